@@ -67,7 +67,6 @@ export {
 } from "./path/index.ts";
 export { type EntryPath, type PathEntry, pathEntries, planNode } from "./plan/index.ts";
 export {
-  deleteFilter,
   type FilterInput,
   filterRetryMs,
   groupsOf,

@@ -98,8 +98,8 @@ export function replaceTable(objects: readonly NftObject[]): unknown[] {
 }
 
 /** Adding first makes the deletion succeed when there is no such table. */
-export function deleteTable(name = nftTableName): unknown[] {
-  const named = { table: { family: nftFamily, name } };
+export function deleteTable(name = nftTableName, family: string = nftFamily): unknown[] {
+  const named = { table: { family, name } };
   return [{ add: named }, { delete: named }];
 }
 

@@ -4,7 +4,7 @@
  * the first time, because compiled policies are kept.
  */
 import { hash } from "node:crypto";
-import { familyOf, type Ip } from "../../addr/index.ts";
+import type { Ip } from "../../addr/index.ts";
 import {
   isGroupMember,
   type Labels,
@@ -17,13 +17,11 @@ import {
 import {
   type Direction,
   type DirectionTable,
-  type FilterRule,
   type FilterTable,
-  type MemberSet,
   open,
   type SegmentTable,
 } from "./filter-table.ts";
-import { type PolicyChain, type PolicyNetwork, policyChain } from "./policy-chain.ts";
+import { type PolicyChain, type PolicyNetwork, policyChain, type Selection } from "./policy-chain.ts";
 
 /** An endpoint of this node. */
 export interface PolicyEndpoint {
@@ -60,28 +58,31 @@ interface SelectedPolicies {
 /** What the endpoints that the same policies select need in the table. */
 interface EndpointChain {
   readonly name: string;
-  readonly chains: readonly (readonly [name: string, rules: readonly FilterRule[]])[];
-  readonly sets: PolicyChain["sets"];
+  readonly chains: readonly (readonly [name: string, rules: readonly string[]])[];
+  readonly selections: readonly Selection[];
 }
 
-interface KnownSet {
+interface KnownMembers {
   readonly remote: readonly (readonly Ip[])[];
   readonly own: string;
-  readonly set: MemberSet;
+  readonly all: ReadonlySet<Ip>;
 }
 
 const nameMax = 120;
 const noLabels: Labels = {};
-const openChain: EndpointChain = { name: open, chains: [], sets: [] };
-const drop: FilterRule = { expr: [{ counter: { packets: 0, bytes: 0 } }, { drop: null }] };
-const closedChain: EndpointChain = { name: "closed", chains: [["closed", [drop]]], sets: [] };
+const openChain: EndpointChain = { name: open, chains: [], selections: [] };
+const drop = "counter drop";
+const closedChain: EndpointChain = { name: "closed", chains: [["closed", [drop]]], selections: [] };
 
 export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
   #prepared: Prepared = { byNetwork: new Map(), groups: new SelectorIndex() };
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
-  #sets: ReadonlyMap<string, KnownSet> = new Map();
+  /** By the ids of their groups. A number never gets another meaning, so compiled policies stay valid. */
+  readonly #selections = new Map<string, Selection>();
+  #lastSelection = 0;
+  readonly #knownMembers = new WeakMap<Selection, KnownMembers>();
   #portNumbers: ReadonlyMap<string, number> = new Map();
 
   /** Undefined when there is no policy. */
@@ -92,13 +93,14 @@ export class FilterDesigner {
     if (policies !== this.#policies || pools !== this.#networks) this.#prepared = prepare(policies);
     this.#policies = policies;
     this.#networks = pools;
-    const chains = new Map<string, readonly FilterRule[]>();
-    const used = new Map<string, PolicyChain["sets"][number]>();
+    const chains = new Map<string, readonly string[]>();
+    const used = new Set<Selection>();
     const design = (direction: Direction) => this.#direction(direction, networks, endpoints, chains, used);
     const [egress, ingress] = [design("egress"), design("ingress")];
-    const sets = this.#members(used, endpoints, remoteMembers);
+    for (const [key, selection] of this.#selections) if (!used.has(selection)) this.#selections.delete(key);
+    const selections = this.#members(used, endpoints, remoteMembers);
     const segments = this.#segments(networks, endpoints, { egress, ingress });
-    return { egress, ingress, chains, sets, ...(segments.ports.length > 0 && { segments }) };
+    return { egress, ingress, chains, selections, ...(segments.ports.length > 0 && { segments }) };
   }
 
   #segments(
@@ -130,8 +132,8 @@ export class FilterDesigner {
     direction: Direction,
     networks: readonly PolicyNetwork[],
     endpoints: readonly PolicyEndpoint[],
-    chains: Map<string, readonly FilterRule[]>,
-    used: Map<string, PolicyChain["sets"][number]>,
+    chains: Map<string, readonly string[]>,
+    used: Set<Selection>,
   ): DirectionTable {
     const { byNetwork } = this.#prepared;
     const verdicts = new Map<Ip, string>();
@@ -144,7 +146,7 @@ export class FilterDesigner {
         ? closedChain
         : this.#endpointChain(policies, labels ?? noLabels, direction, networks);
       for (const [name, rules] of chain.chains) chains.set(name, rules);
-      for (const set of chain.sets) used.set(set.name, set);
+      for (const selection of chain.selections) used.add(selection);
       for (const ip of ips) verdicts.set(ip, chain.name);
     }
     // A bridge also carries the packets of other nodes' containers, which have no verdict here.
@@ -173,16 +175,23 @@ export class FilterDesigner {
   #chain(policy: NetworkPolicy, direction: Direction, networks: readonly PolicyNetwork[]): PolicyChain {
     const known = this.#chains[direction].get(policy);
     if (known) return known;
-    const made = policyChain(policy, direction, networks);
+    const made = policyChain(policy, direction, networks, (groups) => this.#select(groups));
     this.#chains[direction].set(policy, made);
     return made;
   }
 
+  #select(groups: readonly string[]): Selection {
+    const key = groups.join();
+    const selection = this.#selections.get(key) ?? { number: ++this.#lastSelection, groups };
+    this.#selections.set(key, selection);
+    return selection;
+  }
+
   #members(
-    used: ReadonlyMap<string, PolicyChain["sets"][number]>,
+    used: ReadonlySet<Selection>,
     endpoints: readonly PolicyEndpoint[],
     remoteMembers: FilterInput["remoteMembers"],
-  ): ReadonlyMap<string, MemberSet> {
+  ): FilterTable["selections"] {
     const local = new Map<string, Ip[]>();
     for (const { network, ips, labels } of endpoints) {
       if (!labels) continue;
@@ -193,18 +202,18 @@ export class FilterDesigner {
         else local.set(group.id, [...ips]);
       }
     }
-    const sets = new Map<string, KnownSet>();
-    for (const { name, family, groups } of used.values()) {
-      const remote = groups.map(remoteMembers);
-      const ownIps = groups.flatMap((id) => local.get(id) ?? []);
+    const members = new Map<number, ReadonlySet<Ip>>();
+    for (const selection of used) {
+      const remote = selection.groups.map(remoteMembers);
+      const ownIps = selection.groups.flatMap((id) => local.get(id) ?? []);
       const own = ownIps.join();
-      const known = this.#sets.get(name);
+      const known = this.#knownMembers.get(selection);
       const isSame = known?.own === own && remote.every((each, i) => each === known.remote[i]);
-      const all = () => [...remote.flat(), ...ownIps].filter((ip) => familyOf(ip) === family);
-      sets.set(name, isSame ? known : { remote, own, set: { family, members: new Set(all()) } });
+      const all = isSame ? known.all : new Set(ownIps.concat(...remote));
+      if (!isSame) this.#knownMembers.set(selection, { remote, own, all });
+      members.set(selection.number, all);
     }
-    this.#sets = sets;
-    return new Map([...sets].map(([name, { set }]) => [name, set]));
+    return members;
   }
 }
 
@@ -254,7 +263,11 @@ function soleChain(policy: PolicyChain): EndpointChain {
   const known = soleChains.get(policy);
   if (known) return known;
   const name = `e_${policy.name}`;
-  const made: EndpointChain = { name, chains: [[name, [...policy.rules, drop]]], sets: policy.sets };
+  const made: EndpointChain = {
+    name,
+    chains: [[name, [...policy.rules, drop]]],
+    selections: policy.selections,
+  };
   soleChains.set(policy, made);
   return made;
 }
@@ -267,11 +280,11 @@ function endpointChain(policies: readonly PolicyChain[]): EndpointChain {
   const names = policies.map(({ name }) => name).sort();
   const joined = `e_${names.join("_")}`;
   const name = joined.length <= nameMax ? joined : `e${hash("sha256", joined)}`;
-  const sets = policies.flatMap((policy) => policy.sets);
-  const jumps = [...names.map((target) => ({ expr: [{ jump: { target } }] })), drop];
+  const selections = policies.flatMap((policy) => policy.selections);
+  const jumps = [...names.map((target) => `jump ${target}`), drop];
   return {
     name,
     chains: [...policies.map((policy) => [policy.name, policy.rules] as const), [name, jumps]],
-    sets,
+    selections,
   };
 }

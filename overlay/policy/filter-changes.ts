@@ -1,131 +1,105 @@
 /**
- * The nftables commands (libnftables-json(5)) that turn one table into another, as one transaction: a packet meets
- * either. Everything is added before something leads to it, and removed after nothing does.
+ * The nftables commands that turn one table into another, as one transaction: a packet meets either. Everything is
+ * added before something leads to it, and removed after nothing does.
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
-import { hostPrefix, nftFamily } from "../entry/index.ts";
-import { field, match } from "../nft/syntax.ts";
+import { hostPrefix } from "../entry/index.ts";
+import { type Direction, type DirectionTable, directions, type FilterTable, open } from "./filter-table.ts";
 import {
-  type Direction,
-  type DirectionTable,
-  directions,
-  type FilterRule,
-  type FilterTable,
-  open,
-  policyTableName,
-} from "./filter-table.ts";
-import { element } from "./policy-chain.ts";
+  baseChain,
+  difference,
+  elementChanges,
+  families,
+  removeTable,
+  type Script,
+  packetTable as table,
+} from "./script.ts";
 import { portChanges, segmentFrame } from "./segment-changes.ts";
 
-type Command = Readonly<Record<string, unknown>>;
-
-const place = { family: nftFamily, table: policyTableName };
-const table = { table: { family: nftFamily, name: policyTableName } };
-const families = [
-  [4, "ip", "ipv4_addr"],
-  [6, "ip6", "ipv6_addr"],
-] as const;
 /** The side of the endpoint that a direction decides about, its link, and the priority of its base chain. */
 const sides = { egress: ["saddr", "iifname", 0], ingress: ["daddr", "oifname", 1] } as const;
-const counter = { counter: { packets: 0, bytes: 0 } };
 const none: DirectionTable = { verdicts: new Map(), guarded: new Set() };
-const emptyTable: FilterTable = { egress: none, ingress: none, chains: new Map(), sets: new Map() };
+const emptyTable: FilterTable = { egress: none, ingress: none, chains: new Map(), selections: new Map() };
 
 /** Replaces whatever the table contains. */
-export function replaceFilter(after: FilterTable): readonly Command[] {
+export function replaceFilter(after: FilterTable): Script {
   const segments = after.segments ? segmentFrame(after.segments) : [];
-  return [...deleteFilter(), { add: table }, ...frame(), ...segments, ...changeFilter(emptyTable, after)];
-}
-
-/** Adding first makes the deletion succeed when there is no such table. */
-export function deleteFilter(): readonly Command[] {
-  return [{ add: table }, { delete: table }];
+  return [...removeTable(table), ...frame(), ...segments, ...changeFilter(emptyTable, after)];
 }
 
 /** No commands when nothing differs. Both tables must have the same pools in `segments`. */
-export function changeFilter(before: FilterTable, after: FilterTable): readonly Command[] {
-  const newSets = [...after.sets].filter(([name]) => !before.sets.has(name));
-  const oldSets = [...before.sets.keys()].filter((name) => !after.sets.has(name));
+export function changeFilter(before: FilterTable, after: FilterTable): Script {
   const newChains = [...after.chains].filter(([name]) => !before.chains.has(name));
   const oldChains = [...before.chains.keys()].filter((name) => !after.chains.has(name));
   return [
-    ...newSets.map(([name, { family, members }]) => {
-      const set = { ...place, name, type: typeOf(family) };
-      return { add: { set: members.size > 0 ? { ...set, elem: [...members] } : set } };
-    }),
-    ...[...after.sets].flatMap(([name, { members }]) => {
-      const known = before.sets.get(name)?.members;
-      if (!known || known === members) return [];
-      return elements(name, difference(known, members), difference(members, known));
-    }),
-    ...newChains.map(([name]) => ({ add: { chain: { ...place, name } } })),
-    ...newChains.flatMap(([name, rules]) => rules.map((rule) => ({ add: { rule: ruleIn(name, rule) } }))),
+    ...families.flatMap(({ family }) =>
+      elementChanges(
+        table,
+        `peers${family}`,
+        extraPeers(before, after, family),
+        extraPeers(after, before, family),
+      ),
+    ),
+    ...newChains.map(([name]) => `add chain ${table} ${name}`),
+    ...newChains.flatMap(([name, rules]) => rules.map((rule) => `add rule ${table} ${name} ${rule}`)),
     ...selfChanges(before, after),
     ...portChanges(before.segments?.ports, after.segments?.ports),
     ...directions.flatMap((direction) => [
       ...guardChanges(direction, before[direction], after[direction]),
       ...verdictChanges(direction, before[direction], after[direction]),
     ]),
-    ...oldChains.map((name) => ({ flush: { chain: { ...place, name } } })),
-    ...oldChains.map((name) => ({ delete: { chain: { ...place, name } } })),
-    ...oldSets.map((name) => ({ delete: { set: { ...place, name } } })),
+    ...oldChains.map((name) => `flush chain ${table} ${name}`),
+    ...oldChains.map((name) => `delete chain ${table} ${name}`),
   ];
 }
 
-/** The parts that every table has: maps, sets of guarded pools and of restricted endpoints, and the base chains. */
-function frame(): readonly Command[] {
-  const pairs = families.map(([family, , type]) => ({
-    add: { set: { ...place, name: `self${family}`, type: [type, type] } },
-  }));
-  const parts = directions.flatMap((direction) =>
-    families.flatMap(([family, , type]) => [
-      { add: { map: { ...place, name: `${direction}${family}`, type, map: "verdict" } } },
-      { add: { set: { ...place, name: `${direction}_closed${family}`, type, flags: ["interval"] } } },
-    ]),
-  );
-  return [...pairs, ...parts, ...directions.flatMap(baseChain)];
-}
-
-function baseChain(name: Direction): readonly Command[] {
-  const [side, link, prio] = sides[name];
-  const add = (...expr: readonly unknown[]) => ({ add: { rule: ruleIn(name, { expr }) } });
+/** The parts that every table has: its sets, maps and base chains. */
+function frame(): Script {
   return [
-    { add: { chain: { ...place, name, type: "filter", hook: "forward", prio, policy: "accept" } } },
-    add(match("in", { ct: { key: "state" } }, ["established", "related"]), { accept: null }),
-    ...families.map(([family, protocol]) =>
-      add(match("==", { concat: [field(protocol, "saddr"), field(protocol, "daddr")] }, `@self${family}`), {
-        accept: null,
-      }),
-    ),
-    ...families.map(([family, protocol]) =>
-      add({ vmap: { key: field(protocol, side), data: `@${name}${family}` } }),
-    ),
-    ...families.map(([family, protocol]) =>
-      add(
-        match("==", { meta: { key: link } }, `${hostPrefix}*`),
-        match("==", field(protocol, side), `@${name}_closed${family}`),
-        counter,
-        { drop: null },
-      ),
-    ),
+    `add table ${table}`,
+    ...families.flatMap(({ family, type }) => [
+      `add set ${table} peers${family} { type ${type} . mark; }`,
+      `add set ${table} self${family} { type ${type} . ${type}; }`,
+      ...directions.flatMap((direction) => [
+        `add map ${table} ${direction}${family} { type ${type} : verdict; }`,
+        `add set ${table} ${direction}_closed${family} { type ${type}; flags interval; }`,
+      ]),
+    ]),
+    ...directions.flatMap(directionChain),
   ];
 }
 
-function ruleIn(chain: string, { expr, comment }: FilterRule): Command {
-  return { ...place, chain, ...(comment !== undefined && { comment }), expr };
+function directionChain(name: Direction): Script {
+  const [side, link, priority] = sides[name];
+  return baseChain(table, { name, hook: "forward", priority }, [
+    "ct state established,related accept",
+    ...families.map(({ family, ip }) => `${ip} saddr . ${ip} daddr @self${family} accept`),
+    ...families.map(({ family, ip }) => `${ip} ${side} vmap @${name}${family}`),
+    ...families.map(
+      ({ family, ip }) => `${link} "${hostPrefix}*" ${ip} ${side} @${name}_closed${family} counter drop`,
+    ),
+  ]);
+}
+
+/** Returns the elements of a set of peers that `one` has and `other` lacks. */
+function extraPeers(one: FilterTable, other: FilterTable, family: Family): readonly string[] {
+  const elements: string[] = [];
+  for (const [number, members] of one.selections) {
+    const others = other.selections.get(number);
+    if (others === members) continue;
+    for (const ip of members)
+      if (familyOf(ip) === family && !others?.has(ip)) elements.push(`${ip} . ${number}`);
+  }
+  return elements;
 }
 
 /** A restricted endpoint still reaches itself, by its published port. nft cannot compare two fields of a packet. */
-function selfChanges(before: FilterTable, after: FilterTable): readonly Command[] {
-  const [known, wanted] = [restricted(before), restricted(after)];
-  const pair = (ip: Ip) => ({ concat: [ip, ip] });
-  return families.flatMap(([family]) => {
-    const ofFamily = (ip: Ip) => familyOf(ip) === family;
-    return elements(
-      `self${family}`,
-      difference(known, wanted).filter(ofFamily).map(pair),
-      difference(wanted, known).filter(ofFamily).map(pair),
-    );
+function selfChanges(before: FilterTable, after: FilterTable): Script {
+  const [current, desired] = [restricted(before), restricted(after)];
+  const [gone, added] = [difference(current, desired), difference(desired, current)];
+  return families.flatMap(({ family }) => {
+    const pairs = (ips: readonly Ip[]) => ofFamily(ips, family).map((ip) => `${ip} . ${ip}`);
+    return elementChanges(table, `self${family}`, pairs(gone), pairs(added));
   });
 }
 
@@ -136,57 +110,36 @@ function restricted(of: FilterTable): ReadonlySet<Ip> {
   return ips;
 }
 
-function verdictChanges(
-  direction: Direction,
-  before: DirectionTable,
-  after: DirectionTable,
-): readonly Command[] {
+function verdictChanges(direction: Direction, before: DirectionTable, after: DirectionTable): Script {
   const differs = (ip: Ip) => before.verdicts.get(ip) !== after.verdicts.get(ip);
   const gone = [...before.verdicts.keys()].filter(differs);
   const added = [...after.verdicts.keys()].filter(differs);
-  const mapping =
-    ({ verdicts }: DirectionTable) =>
-    (ip: Ip) => {
-      const target = verdicts.get(ip) ?? open;
-      return [ip, target === open ? { accept: null } : { jump: { target } }];
-    };
-  return families.flatMap(([family]) => {
-    const ofFamily = (ip: Ip) => familyOf(ip) === family;
-    return elements(
+  const mapping = (ip: Ip) => {
+    const target = after.verdicts.get(ip) ?? open;
+    return `${ip} : ${target === open ? "accept" : `jump ${target}`}`;
+  };
+  return families.flatMap(({ family }) =>
+    elementChanges(
+      table,
       `${direction}${family}`,
-      gone.filter(ofFamily).map(mapping(before)),
-      added.filter(ofFamily).map(mapping(after)),
-    );
-  });
+      ofFamily(gone, family),
+      ofFamily(added, family).map(mapping),
+    ),
+  );
 }
 
-function guardChanges(
-  direction: Direction,
-  before: DirectionTable,
-  after: DirectionTable,
-): readonly Command[] {
-  return families.flatMap(([family]) => {
-    const ofFamily = (pool: Cidr) => cidrFamily(pool) === family;
-    return elements(
+function guardChanges(direction: Direction, before: DirectionTable, after: DirectionTable): Script {
+  return families.flatMap(({ family }) => {
+    const isOfFamily = (pool: Cidr) => cidrFamily(pool) === family;
+    return elementChanges(
+      table,
       `${direction}_closed${family}`,
-      difference(before.guarded, after.guarded).filter(ofFamily).map(element),
-      difference(after.guarded, before.guarded).filter(ofFamily).map(element),
+      difference(before.guarded, after.guarded).filter(isOfFamily),
+      difference(after.guarded, before.guarded).filter(isOfFamily),
     );
   });
 }
 
-function elements(name: string, gone: readonly unknown[], added: readonly unknown[]): readonly Command[] {
-  const command = (elem: readonly unknown[]) => ({ element: { ...place, name, elem } });
-  return [
-    ...(gone.length > 0 ? [{ delete: command(gone) }] : []),
-    ...(added.length > 0 ? [{ add: command(added) }] : []),
-  ];
-}
-
-function difference<T>(a: ReadonlySet<T>, b: ReadonlySet<T>): readonly T[] {
-  return [...a].filter((each) => !b.has(each));
-}
-
-function typeOf(family: Family): string {
-  return family === 4 ? "ipv4_addr" : "ipv6_addr";
+function ofFamily(ips: readonly Ip[], family: Family): readonly Ip[] {
+  return ips.filter((ip) => familyOf(ip) === family);
 }

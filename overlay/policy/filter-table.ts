@@ -6,26 +6,17 @@
  * - Two sets let endpoints reach themselves.
  * - Four verdict maps lead from the address of an endpoint of this node to its chain.
  * - One chain for all endpoints that the same policies select. It tries the rules of each policy, then drops.
- * - One set for each selection of peers by labels.
+ * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
+ *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
  *
  * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
  */
-import type { Cidr, Family, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../addr/index.ts";
 
 export const policyTableName = "heddle_policy";
 
 export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["egress", "ingress"];
-
-export interface FilterRule {
-  readonly expr: readonly unknown[];
-  readonly comment?: string;
-}
-
-export interface MemberSet {
-  readonly family: Family;
-  readonly members: ReadonlySet<Ip>;
-}
 
 export interface DirectionTable {
   /** Endpoint of this node → its chain; `open` for one that no policy selects. */
@@ -49,8 +40,9 @@ export interface SegmentTable {
 }
 
 export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
-  readonly chains: ReadonlyMap<string, readonly FilterRule[]>;
-  readonly sets: ReadonlyMap<string, MemberSet>;
+  readonly chains: ReadonlyMap<string, readonly string[]>;
+  /** Members by the number of their selection. */
+  readonly selections: ReadonlyMap<number, ReadonlySet<Ip>>;
   readonly segments?: SegmentTable;
 }
 

@@ -1,6 +1,5 @@
 /** The packet filter of network policies. */
 export { type FilterInput, groupsOf, indexGroups, type PolicyEndpoint } from "./design-filter.ts";
-export { deleteFilter } from "./filter-changes.ts";
 export { policyTableName } from "./filter-table.ts";
 export type { PolicyNetwork } from "./policy-chain.ts";
 export {
@@ -9,4 +8,4 @@ export {
   type PolicyFilterOptions,
   type PolicyFilterStatus,
 } from "./policy-filter.ts";
-export { deleteSegments, segmentFamily } from "./segment-changes.ts";
+export { segmentFamily } from "./script.ts";

@@ -1,22 +1,20 @@
 /**
  * Compiles one direction of a policy to a chain of accepting rules, one for each kind of peer, family and protocol. All
- * peers of a rule that are selected by labels share one set.
+ * peers of a rule that are selected by labels are one selection.
  */
 import { hash } from "node:crypto";
-import { type Cidr, cidrFamily, cidrFirst, cidrPrefix, type Family, familyBits } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
 import {
   allPorts,
   matchesLabels,
   type NetworkPolicy,
   networkLabels,
-  type PeerGroup,
   type PolicyPeer,
-  type PolicyRule,
   type PortRange,
   peerGroup,
 } from "../../policy/index.ts";
-import { field, match } from "../nft/syntax.ts";
-import type { Direction, FilterRule } from "./filter-table.ts";
+import type { Direction } from "./filter-table.ts";
+import { families, quoted } from "./script.ts";
 
 export interface PolicyNetwork {
   readonly name: string;
@@ -25,74 +23,87 @@ export interface PolicyNetwork {
   readonly hasSegment?: boolean;
 }
 
+/** The members of some peer groups, which have this number in the sets of peers. */
+export interface Selection {
+  readonly number: number;
+  readonly groups: readonly string[];
+}
+
 export interface PolicyChain {
   readonly name: string;
-  readonly rules: readonly FilterRule[];
-  /** Name of each set that the rules use, with the groups whose members it has. */
-  readonly sets: readonly {
-    readonly name: string;
-    readonly family: Family;
-    readonly groups: readonly string[];
-  }[];
+  readonly rules: readonly string[];
+  readonly selections: readonly Selection[];
 }
+
+/** Returns the selection of the peer groups with these ids, which are sorted. */
+type Select = (groups: readonly string[]) => Selection;
 
 /** nft(8) accepts comments of up to 128 bytes. */
 const commentMax = 120;
-const families = [
-  [4, "ip", "ipv4"],
-  [6, "ip6", "ipv6"],
-] as const;
+/** Up to so many values get a rule each. A list in braces is one more set for Linux to search: see filter-table.ts. */
+const separateRulesMax = 3;
 
 export function policyChain(
   policy: NetworkPolicy,
   direction: Direction,
   networks: readonly PolicyNetwork[],
+  select: Select,
 ): PolicyChain {
-  const sets: PolicyChain["sets"][number][] = [];
-  const expressions = (policy[direction] ?? []).flatMap((rule) => {
-    const places = placesOf(policy.network, rule, direction, networks, sets);
-    const ports = portsOf(rule.ports);
-    return places.flatMap((place) => ports.map((port) => [...place, ...port, { accept: null }]));
-  });
   const key = `${policy.network}/${policy.name}`;
-  const text = JSON.stringify([key, direction, expressions]);
-  const digest = hash("sha256", text).slice(0, 12);
-  const comment = key.slice(0, commentMax);
-  return { name: `p${digest}`, rules: expressions.map((expr) => ({ expr, comment })), sets };
+  const accept = `accept comment ${quoted(key.slice(0, commentMax))}`;
+  const side = direction === "ingress" ? "saddr" : "daddr";
+  const rules: string[] = [];
+  const selections: Selection[] = [];
+  for (const { peers, ports } of policy[direction] ?? []) {
+    const places = peers.length === 0 ? [""] : rangeMatches(policy.network, peers, side, networks);
+    const groups = groupIds(policy.network, peers);
+    if (groups.length > 0) {
+      const selection = select(groups);
+      selections.push(selection);
+      places.push(...selectionMatches(selection, side, networks));
+    }
+    for (const port of portMatches(ports))
+      for (const place of places) rules.push(`${place} ${port} ${accept}`);
+  }
+  const digest = hash("sha256", `${key} ${direction} ${rules.join("\n")}`).slice(0, 12);
+  return { name: `p${digest}`, rules, selections };
 }
 
-type Expression = readonly unknown[];
+function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly string[] {
+  const ids = new Set<string>();
+  for (const peer of peers)
+    if (peer.kind === "endpoints" && peer.endpoints.length > 0) ids.add(peerGroup(ownNetwork, peer).id);
+  return [...ids].sort();
+}
 
-/** Alternatives; each is a list of matches of the peer's address. */
-function placesOf(
-  ownNetwork: string,
-  { peers }: PolicyRule,
-  direction: Direction,
+/** nft has no constants in the key of a lookup. `meta mark & 0 | N` is N for every packet, and changes no mark. */
+function selectionMatches(
+  { number }: Selection,
+  side: string,
   networks: readonly PolicyNetwork[],
-  sets: PolicyChain["sets"][number][],
-): readonly Expression[] {
-  if (peers.length === 0) return [[]];
-  const side = direction === "ingress" ? "saddr" : "daddr";
-  const blocks = peers.flatMap((peer) => (peer.kind === "block" ? [blockMatch(peer, side)] : []));
-  const selected = peers.filter((peer) => peer.kind === "endpoints");
-  const whole = new Set(
-    selected
-      .filter(({ endpoints }) => endpoints.length === 0)
-      .flatMap((peer) => poolsOf(ownNetwork, peer, networks)),
-  );
-  const groups = selected
-    .filter(({ endpoints }) => endpoints.length > 0)
-    .map((peer) => peerGroup(ownNetwork, peer));
-  const byFamily = families.flatMap(([family, protocol]) => {
-    const address = field(protocol, side);
-    const pools = [...whole].filter((pool) => cidrFamily(pool) === family).sort();
-    const isUsed = networks.some((network) => network.pools.some((pool) => cidrFamily(pool) === family));
-    return [
-      ...(pools.length > 0 ? [[match("==", address, { set: pools.map(element) })]] : []),
-      ...(groups.length > 0 && isUsed ? [[match("==", address, `@${memberSet(groups, family, sets)}`)]] : []),
-    ];
-  });
-  return [...blocks, ...byFamily];
+): readonly string[] {
+  return families
+    .filter(({ family }) => networks.some(({ pools }) => pools.some((pool) => cidrFamily(pool) === family)))
+    .map(({ family, ip }) => `${ip} ${side} . meta mark & 0 | ${number} @peers${family}`);
+}
+
+/** Returns alternative matches for the peers that are address blocks or whole networks. */
+function rangeMatches(
+  ownNetwork: string,
+  peers: readonly PolicyPeer[],
+  side: string,
+  networks: readonly PolicyNetwork[],
+): string[] {
+  const matches: string[] = [];
+  const whole = new Set<Cidr>();
+  for (const peer of peers) {
+    if (peer.kind === "block") matches.push(blockMatch(peer, side));
+    else if (peer.endpoints.length === 0)
+      for (const pool of poolsOf(ownNetwork, peer, networks)) whole.add(pool);
+  }
+  for (const { family, ip } of families)
+    matches.push(...anyOf(`${ip} ${side}`, [...whole].filter((pool) => cidrFamily(pool) === family).sort()));
+  return matches;
 }
 
 function poolsOf(
@@ -106,45 +117,27 @@ function poolsOf(
   return chosen.flatMap(({ pools }) => pools);
 }
 
-function memberSet(
-  groups: readonly PeerGroup[],
-  family: Family,
-  sets: PolicyChain["sets"][number][],
-): string {
-  const ids = [...new Set(groups.map(({ id }) => id))].sort();
-  const [only = ""] = ids;
-  const joined = ids.length === 1 ? only : hash("sha256", ids.join()).slice(0, 16);
-  const name = `m${family}_${joined}`;
-  sets.push({ name, family, groups: ids });
-  return name;
+function blockMatch({ cidr, except }: Extract<PolicyPeer, { kind: "block" }>, side: string): string {
+  const { family, ip } = cidrFamily(cidr) === 4 ? families[0] : families[1];
+  const whole = cidrPrefix(cidr) === 0 ? `meta nfproto ipv${family}` : `${ip} ${side} ${cidr}`;
+  return [whole, ...except.map((each) => `${ip} ${side} != ${each}`)].join(" ");
 }
 
-function blockMatch({ cidr, except }: Extract<PolicyPeer, { kind: "block" }>, side: string): Expression {
-  const [, protocol, name] = cidrFamily(cidr) === 4 ? families[0] : families[1];
-  const address = field(protocol, side);
-  const whole =
-    cidrPrefix(cidr) === 0
-      ? match("==", { meta: { key: "nfproto" } }, name)
-      : match("==", address, element(cidr));
-  return [whole, ...except.map((each) => match("!=", address, element(each)))];
-}
-
-export function element(cidr: Cidr): unknown {
-  const len = cidrPrefix(cidr);
-  return len === familyBits(cidrFamily(cidr)) ? cidrFirst(cidr) : { prefix: { addr: cidrFirst(cidr), len } };
-}
-
-/** Alternatives, one for each protocol. */
-function portsOf(ports: readonly PortRange[]): readonly Expression[] {
-  if (ports.length === 0) return [[]];
-  return [...Map.groupBy(ports, ({ protocol }) => protocol)].map(([protocol, ofProtocol]) => {
+/** Returns alternative matches. */
+function portMatches(ports: readonly PortRange[]): readonly string[] {
+  if (ports.length === 0) return [""];
+  return [...Map.groupBy(ports, ({ protocol }) => protocol)].flatMap(([protocol, ofProtocol]) => {
     const ranges = merged(ofProtocol);
     if (ranges.some(({ first, last }) => first === allPorts.first && last === allPorts.last))
-      return [match("==", { meta: { key: "l4proto" } }, protocol)];
-    const elements = ranges.map(({ first, last }) => (first === last ? first : { range: [first, last] }));
-    const [only] = elements;
-    return [match("==", field(protocol, "dport"), elements.length === 1 ? only : { set: elements })];
+      return [`meta l4proto ${protocol}`];
+    const values = ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
+    return anyOf(`${protocol} dport`, values);
   });
+}
+
+function anyOf(field: string, values: readonly string[]): readonly string[] {
+  if (values.length > separateRulesMax) return [`${field} { ${values.join()} }`];
+  return values.map((value) => `${field} ${value}`);
 }
 
 /** nft refuses ranges that overlap. */

@@ -24,11 +24,11 @@ import {
   type NetworkPolicy,
   type PolicyPeer,
   type PolicyRule,
+  peerGroupsOf,
 } from "../../policy/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { requireWorld } from "../../test/world.ts";
-import { FilterDesigner, type FilterInput } from "./design-filter.ts";
-import { replaceFilter } from "./filter-changes.ts";
+import type { FilterInput } from "./design-filter.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
 requireWorld();
@@ -294,10 +294,10 @@ test("a closed endpoint reaches itself by a published port, and nobody else does
   const [a1, host] = [parseIp("10.1.0.1"), parseIp("192.0.2.1")];
   const publish = [
     "add table ip publish",
-    "add chain ip publish to { type nat hook prerouting priority -100; }",
-    `add rule ip publish to ip daddr ${host} udp dport 80 dnat to ${a1}`,
-    "add chain ip publish from { type nat hook postrouting priority 100; }",
-    `add rule ip publish from ip saddr ${a1} ip daddr ${a1} masquerade`,
+    "add chain ip publish inward { type nat hook prerouting priority -100; }",
+    `add rule ip publish inward ip daddr ${host} udp dport 80 dnat to ${a1}`,
+    "add chain ip publish outward { type nat hook postrouting priority 100; }",
+    `add rule ip publish outward ip saddr ${a1} ip daddr ${a1} masquerade`,
   ];
   inNode(`nft '${publish.join("; ")}'`);
   for (const name of ["a1", "a2", "b1", "outside"]) send(name, name, host, 80);
@@ -319,19 +319,75 @@ test("a restarted filter replaces the table that it finds, and repairs what othe
   expect(probe()).toEqual(expected([closed]));
 });
 
-test("members on other nodes and IPv6 are part of the sets", () => {
-  const peers = [{ kind: "endpoints", endpoints: onlyDb.endpoints }] as const;
-  const text = JSON.stringify(replaceFilter(designed([{ ...closed, ingress: [{ peers, ports: [] }] }])));
-  expect(text).toContain('"type":"ipv6_addr","elem":["fd01::7"]');
-  expect(text).toContain('"type":"ipv4_addr","elem":["10.1.0.7","10.1.0.2"]');
+function admitting(app: string, ports: PolicyRule["ports"] = []): NetworkPolicy {
+  const endpoints = labelSelector([{ key: "app", operator: "In", values: [app] }]);
+  return {
+    name: app,
+    network: "a",
+    endpoints: [],
+    ingress: [{ peers: [{ kind: "endpoints", endpoints }], ports }],
+  };
+}
+
+async function load(input: FilterInput): Promise<string> {
+  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+  await filter.update();
+  await filter.stop();
+  return inNode("nft list table inet heddle_policy");
+}
+
+const udp = (...numbers: number[]) =>
+  numbers.map((port) => ({ protocol: "udp" as const, first: port, last: port }));
+
+test("a member on another node passes by its own selection only, and only while it is a member", async () => {
+  const [first, second] = [admitting("first", udp(80)), admitting("second", udp(81))];
+  let input = inputOf([first, second]);
+  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+  const asMemberOf = async (...policies: NetworkPolicy[]) => {
+    const ids = policies.flatMap(peerGroupsOf).map(({ id }) => id);
+    input = { ...input, remoteMembers: (id) => (ids.includes(id) ? [outside.ip, parseIp("fd01::7")] : []) };
+    await filter.update();
+    return probe().filter((text) => text.startsWith("outside a1"));
+  };
+  expect(await asMemberOf(first)).toEqual(["outside a1:80"]);
+  expect(inNode("nft list set inet heddle_policy peers6")).toContain("fd01::7");
+  expect(await asMemberOf(first, second)).toEqual(["outside a1:80", "outside a1:81"]);
+  expect(await asMemberOf(second)).toEqual(["outside a1:81"]);
+  expect(await asMemberOf()).toEqual([]);
+  expect(inNode("nft list set inet heddle_policy peers6")).not.toContain("fd01::7");
+  await filter.stop();
 });
 
-function designed(policies: readonly NetworkPolicy[]) {
-  const remote = [parseIp("10.1.0.7"), parseIp("fd01::7")];
-  const table = new FilterDesigner().design({ ...inputOf(policies), remoteMembers: () => remote });
-  if (!table) throw new Error("expected a table");
-  return table;
-}
+test("the number of sets does not grow with the policies", async () => {
+  const setsFor = async (count: number) => {
+    const policies = Array.from({ length: count }, (_, i) => admitting(`app${i}`, udp(80, 443)));
+    return (await load(inputOf(policies))).match(/\bset |dport \{/g);
+  };
+  expect(await setsFor(50)).toEqual(await setsFor(1));
+});
+
+test("the rules mean the same after an operator has saved and restored them", async () => {
+  const policies = [admitting("web", udp(22, 53, 80, 443)), admitting("db", udp(81))];
+  await load(inputOf(policies));
+  expect(probe()).toEqual(expected(policies));
+  inNode("sh -c '{ echo flush ruleset; nft list ruleset; } | nft -f -'");
+  expect(probe()).toEqual(expected(policies));
+});
+
+test("a packet's mark does not change its selection", async () => {
+  const policies = [admitting("web", udp(80)), admitting("db", udp(81))];
+  await load(inputOf(policies));
+  inNode(
+    "nft 'table ip other { chain c { type filter hook prerouting priority 0; meta mark set 0x4003; }; }'",
+  );
+  expect(probe()).toEqual(expected(policies));
+  inNode("nft delete table ip other");
+});
+
+test("the name of a policy stays a comment", async () => {
+  const listed = await load(inputOf([{ ...admitting("web"), name: 'x"\nflush ruleset' }]));
+  expect(listed).toContain('comment "a/x__flush_ruleset"');
+});
 
 test("a node without policies and without their tables runs no nft transaction", async () => {
   const empty = new MemoryKernel();

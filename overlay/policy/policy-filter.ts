@@ -11,9 +11,9 @@ import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { FilterDesigner, type FilterInput } from "./design-filter.ts";
-import { changeFilter, deleteFilter, replaceFilter } from "./filter-changes.ts";
+import { changeFilter, replaceFilter } from "./filter-changes.ts";
 import { type FilterTable, policyTableName } from "./filter-table.ts";
-import { deleteSegments, segmentFamily } from "./segment-changes.ts";
+import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
 export const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
 const segmentTopic: NftTopic = `nft ${segmentFamily} ${policyTableName}`;
@@ -147,21 +147,22 @@ export class PolicyFilter {
   }
 
   async #load(before: Applied | undefined, table: FilterTable | undefined): Promise<void> {
-    const { kernel } = this.#options;
+    const apply = (script: Script, isFrequent = false) =>
+      this.#options.kernel.nftApply(`${script.join("\n")}\n`, { isFrequent });
     if (!table && (before ? !before.table : await this.#isAbsent())) return;
     if (before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join()) {
       const changes = changeFilter(before.table, table);
-      if (changes.length > 0) await kernel.nftApply(changes, { isFrequent: true });
+      if (changes.length > 0) await apply(changes, true);
       return;
     }
-    const commands = table ? replaceFilter(table) : deleteFilter();
+    const commands = table ? replaceFilter(table) : removeTable(packetTable);
     const hasLeftover = !table?.segments && (!before || before.table?.segments !== undefined);
     try {
-      await kernel.nftApply(hasLeftover ? [...deleteSegments(), ...commands] : commands);
+      await apply(hasLeftover ? [...removeTable(frameTable), ...commands] : commands);
     } catch (error) {
       if (!hasLeftover || !isFabricError(error, "KERNEL_NFT_REFUSED")) throw error;
       // A kernel without the family `bridge` has no such table to delete.
-      await kernel.nftApply(commands);
+      await apply(commands);
     }
   }
 }

@@ -31,7 +31,7 @@ import {
 } from "../observed/index.ts";
 import type { DirectCandidate, PathProber } from "../path/index.ts";
 import { DesignCache, orphanLinks, planDesign } from "../plan/index.ts";
-import { deleteFilter, deleteSegments, policyTableName, segmentFamily } from "../policy/index.ts";
+import { policyTableName, segmentFamily } from "../policy/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { servicesTableName } from "../services/index.ts";
 import type { Attachments } from "./attachments.ts";
@@ -222,8 +222,10 @@ export class NodePass {
     const ruleset = [
       ...(this.#table ? deleteTable() : []),
       ...((await this.#hasTable(nftFamily, servicesTableName)) ? deleteTable(servicesTableName) : []),
-      ...((await this.#hasTable(segmentFamily, policyTableName)) ? deleteSegments() : []),
-      ...deleteFilter(),
+      ...((await this.#hasTable(segmentFamily, policyTableName))
+        ? deleteTable(policyTableName, segmentFamily)
+        : []),
+      ...deleteTable(policyTableName),
       ...this.#userChain.removal,
     ];
     const words = wordsOf(operations, observed);

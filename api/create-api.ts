@@ -34,7 +34,7 @@ import { agentMetrics } from "./metrics/agent-meter.ts";
 import { Query } from "./query.ts";
 import { type ApiHandler, type ApiRequest, type ApiResponse, empty, jsonText, plainText } from "./request.ts";
 import type { Call, PassedRoute, Route } from "./route.ts";
-import { selfRoute } from "./routes/agent.ts";
+import { selfRoutes } from "./routes/agent-self.ts";
 import { completedRoutes, forwardedRoutes } from "./routes/forwarded.ts";
 import * as consul from "./routes/index.ts";
 import { metricsRoute } from "./routes/metrics.ts";
@@ -101,7 +101,7 @@ function routerOf(options: ApiOptions): Router {
 export function routesOf(options: ApiOptions): readonly Route[] {
   const { self, clock, random = Math.random, server, agent, forward, meters = [] } = options;
   const ofAgent = agent ? [() => agentMetrics(agent)] : [];
-  const routes = [selfRoute(self), metricsRoute(self, clock, [...ofAgent, ...meters])];
+  const routes = [...selfRoutes(self), metricsRoute(self, clock, [...ofAgent, ...meters])];
   if (agent) {
     const open = openAgent(agent);
     const agentOf = (call: Call) => {

@@ -101,6 +101,7 @@ export async function wireAgent(
   const journal = writes.store;
   teardown.add("journal", () => journal.close());
   let identity = await nodeIdentity({ ...options, kernel, journal });
+  await server?.announce({ name: identity.name, id: identity.id, address: underlay.addresses[0] });
   const engine =
     options.docker === undefined ? undefined : new EngineClient({ socketPath: options.docker, clock });
   teardown.add("Docker Engine", () => engine?.close());

@@ -3,12 +3,14 @@ import type { ApiOptions, ComponentStatus, Meter, TrustBackend } from "../api/in
 import type { CertificateIssuer } from "../control/index.ts";
 import type { Registry } from "../registry/index.ts";
 import type { HostPort } from "./process/host-port.ts";
+import type { ServerIdentity } from "./servers/server-identity.ts";
 
 export interface LocalServer {
   readonly api: NonNullable<ApiOptions["server"]>;
   readonly trust: TrustBackend;
   readonly certificates: Pick<CertificateIssuer, "issueServing" | "authorities">;
   readonly registry: Pick<Registry, "onChange">;
+  announce(identity: ServerIdentity): Promise<void>;
   components(): readonly ComponentStatus[];
   readonly meter: Meter;
   /** Address for agents of other hosts. */

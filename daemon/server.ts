@@ -2,7 +2,6 @@
  * Starts the server: store, registry, address plan, control protocol and HTTP API, in the order of their dependencies.
  * All authoritative state is in the store, so killing the server loses nothing.
  */
-import { hostname } from "node:os";
 import { join } from "node:path";
 import { type Cidr, parseFqdn } from "../addr/index.ts";
 import {
@@ -11,13 +10,22 @@ import {
   createApi,
   type MesosBackend,
   type Meter,
+  type SelfInfo,
   type TrustBackend,
 } from "../api/index.ts";
 import { PeerBook } from "../bgp/index.ts";
 import { systemClock } from "../clock/index.ts";
 import { CertificateIssuer, ControlServer, Federation } from "../control/index.ts";
 import { gatheringMark, isGathering, PoolAuthority, Recovery } from "../ipam/index.ts";
-import { fabricNodeName, liveKey, NetworkPolicyWriter, Registry, RegistryWriter } from "../registry/index.ts";
+import {
+  consulServerPort,
+  fabricNodeName,
+  liveKey,
+  NetworkPolicyWriter,
+  Registry,
+  RegistryWriter,
+  ServerPresence,
+} from "../registry/index.ts";
 import { isShared, openStore, type Store } from "../store/index.ts";
 import { serverAcl } from "./access.ts";
 import { hostNetworks } from "./host/host-networks.ts";
@@ -39,6 +47,7 @@ import { fabricBackend } from "./servers/fabric-backend.ts";
 import { mesosBackend } from "./servers/mesos-backend.ts";
 import { policyBackend } from "./servers/policy-backend.ts";
 import { recoveryBackend, watchRecovery } from "./servers/recovery.ts";
+import { type ServerIdentity, serverIdentity } from "./servers/server-identity.ts";
 import { chooseServiceRanges } from "./servers/service-ranges.ts";
 import { runSingletons, type Singletons } from "./servers/singletons.ts";
 import { authorityBackend, trustBackend } from "./servers/trust-backend.ts";
@@ -59,6 +68,8 @@ export interface ServerCore {
   /** Pools of the default network at startup. */
   readonly containerPools: readonly Cidr[];
   readonly meter: Meter;
+  /** Lists this server in the service `consul` until it stops. */
+  announce(identity: ServerIdentity): Promise<void>;
   components(): readonly ComponentStatus[];
 }
 
@@ -122,8 +133,9 @@ export async function openServerCore(
     ...(mesos && { mesos }),
     ...(acl && { acl }),
   };
+  const self = selfOf(options, serverIdentity(options));
   const forwarded = createApi({
-    self: selfOf(options, store),
+    self,
     clock,
     server: api,
     onError: (error, { method, target }) => log.error({ error, method, target }, "forwarded request failed"),
@@ -136,7 +148,7 @@ export async function openServerCore(
     backup: () => wholeBackup(store, registry),
   });
   const control = new ControlServer({
-    name: selfOf(options, store).node,
+    name: self.node,
     version,
     registry,
     writer,
@@ -155,14 +167,22 @@ export async function openServerCore(
   teardown.add("recovery", () => recovering.close());
   const localAddress = await control.listen(`unix:${join(options.runDir, controlSocket)}`);
   if (grpc) await control.listen(printHostPort(grpc));
-  const { node: name } = selfOf(options, store);
+  const { node: name } = self;
   const shared = isShared(options.store);
   const singletons = runSingletons({
     ...{ store, shared, registry, pools, name, clock, log },
     ...(options.serviceRanges && { serviceRanges: options.serviceRanges }),
   });
   teardown.add("singletons", () => singletons.close());
+  const presence = new ServerPresence({
+    ...{ store, shared, registry, clock },
+    onFailure: (error) => log.warn({ error }, "list this server in the service consul; retrying"),
+  });
+  teardown.add("presence", () => presence.close());
+  const port = grpc?.port ?? consulServerPort;
   return {
+    announce: (identity) =>
+      presence.announce({ ...identity, port, datacenter, version, startedAtMs: clock.wallMs() }),
     store,
     registry,
     writer,
@@ -201,7 +221,9 @@ export interface RunningServer {
 export function startServer(options: ServerOptions, onRolledBack?: () => void): Promise<RunningServer> {
   return startWhole(async (teardown) => {
     const core = await openServerCore(options, teardown, onRolledBack);
-    const self = selfOf(options, core.store);
+    const identity = serverIdentity(options);
+    await core.announce(identity);
+    const self = selfOf(options, identity);
     const startedAtMs = systemClock.wallMs();
     const api: ApiOptions = {
       self,
@@ -244,13 +266,11 @@ export function startServer(options: ServerOptions, onRolledBack?: () => void): 
   });
 }
 
-/** A server is not a node of the fabric, so it uses its host's name and the id of its store. */
-function selfOf({ datacenter, http }: ServerOptions, { id }: Store) {
-  const node = hostname().split(".")[0] ?? "server";
-  return { node, id, address: http.ip, datacenter, version, server: true, meta: {} };
+function selfOf({ datacenter }: ServerOptions, { name, id, address }: ServerIdentity): SelfInfo {
+  return { node: name, id, address, datacenter, version, server: true, meta: {} };
 }
 
-/** A server lists only itself, because it knows no other. */
+/** Lists only this server as a master. */
 function mesosOf({ mesosDomain, http, grpc }: ServerOptions, registry: Registry): MesosBackend | undefined {
   if (mesosDomain === undefined) return undefined;
   const { ip, port } = grpc ?? http;

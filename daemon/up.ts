@@ -23,6 +23,7 @@ export function startUp(options: UpOptions): Promise<RunningUp> {
       certificates: core.certificates,
       registry: core.registry,
       components: () => core.components(),
+      announce: core.announce,
       meter: core.meter,
       grpc: options.grpc,
     };

@@ -297,7 +297,7 @@ function encode(record: unknown): Uint8Array {
   return encoder.encode(JSON.stringify(record));
 }
 
-function decode<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
+export function decode<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
   let json: unknown;
   try {
     json = JSON.parse(decoder.decode(bytes));

@@ -30,7 +30,7 @@ export {
   defaultAgentLimits,
   type ServiceDefinition,
 } from "./agent/definition.ts";
-export { type NodeSpec, planNode } from "./catalog/plan-node.ts";
+export { derivedNodeId, type NodeSpec, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
 export { cleanAddress, cleanName, isDnsLabel } from "./catalog/typed-names.ts";
@@ -120,6 +120,8 @@ export { LinearRegex } from "./regex/linear-regex.ts";
 export { Registry, type RegistryOptions } from "./registry.ts";
 export { RegistryWriter, type RegistryWriterOptions } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";
+export { ServerPresence } from "./servers/server-presence.ts";
+export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export {
   AddressAssigner,
   type BalancedInstance,

@@ -9,6 +9,7 @@ export const servicesPrefix = "catalog/services/";
 export const checksPrefix = "catalog/checks/";
 export const coordinatesPrefix = "catalog/coordinates/";
 export const livePrefix = "live/";
+export const serversPrefix = "servers/";
 export const kvPrefix = "kv/";
 export const kvTtlPrefix = "kv-ttl/";
 export const historyPrefix = "kv-history/";
@@ -35,6 +36,10 @@ export function nodeKey(node: string): string {
 
 export function liveKey(node: string): string {
   return livePrefix + encodeSegment(node);
+}
+
+export function serverKey(id: string): string {
+  return serversPrefix + encodeSegment(id);
 }
 
 /** Prefix of all services of a node. */
@@ -140,6 +145,7 @@ type IdKind = "session" | "sessionTtl" | "kvTtl" | "event" | "query" | "aclToken
 
 export type KeyParts =
   | { readonly kind: "node" | "live"; readonly node: string }
+  | { readonly kind: "server"; readonly id: string }
   | { readonly kind: "networkPolicy"; readonly key: string }
   | { readonly kind: "service" | "check"; readonly node: string; readonly id: string }
   | { readonly kind: "coordinate"; readonly node: string; readonly segment: string }
@@ -158,6 +164,7 @@ export function parseKey(storeKey: string): KeyParts | undefined {
   if (storeKey.startsWith(nodesPrefix)) return node("node", storeKey.slice(nodesPrefix.length));
   if (storeKey.startsWith(servicesPrefix)) return pair("service", storeKey.slice(servicesPrefix.length));
   if (storeKey.startsWith(checksPrefix)) return pair("check", storeKey.slice(checksPrefix.length));
+  if (storeKey.startsWith(serversPrefix)) return withId("server", storeKey.slice(serversPrefix.length));
   if (storeKey.startsWith(coordinatesPrefix)) return coordinate(storeKey.slice(coordinatesPrefix.length));
   if (storeKey.startsWith(networkPoliciesPrefix)) return { kind: "networkPolicy", key: storeKey };
   if (storeKey.startsWith(sessionsPrefix)) return withId("session", storeKey.slice(sessionsPrefix.length));
@@ -209,7 +216,7 @@ function version(rest: string): KeyParts | undefined {
     : undefined;
 }
 
-function withId(kind: IdKind, segment: string): KeyParts | undefined {
+function withId(kind: IdKind | "server", segment: string): KeyParts | undefined {
   const id = decodeSegment(segment);
   return id ? { kind, id } : undefined;
 }

@@ -19,6 +19,7 @@ import type {
   ServiceInstance,
   SessionEntry,
 } from "./model.ts";
+import type { ServerEntry } from "./servers/server-record.ts";
 import type { Topic } from "./wait/topic.ts";
 import type { Waiter } from "./wait/waiters.ts";
 
@@ -83,6 +84,8 @@ export interface RegistryReads {
   changesAfter(prefix: string, after: ChangePosition): ChangeCursor;
   contact(): StoreContact;
   status(): RegistryStatus;
+  /** The running servers, oldest first. */
+  servers(): readonly ServerEntry[];
 
   /** Sorted by name. */
   nodes(): readonly NodeEntry[];
@@ -105,8 +108,9 @@ export interface RegistryReads {
   addressedServices(): readonly string[];
   /** Ranges of service addresses, at most one per family; empty before the first server has chosen them. */
   readonly serviceRanges: readonly Cidr[];
+  /** Includes the generated instance of `consul` on a server's node. */
   servicesOfNode(node: string): readonly ServiceEntry[];
-  /** Returns one entry of servicesOfNode, at a cost independent of their number. */
+  /** Returns one stored entry of servicesOfNode, at a cost independent of their number. */
   serviceOfNode(node: string, id: string): ServiceEntry | undefined;
   /** Includes the generated `serfHealth` check of a fabric node. `serviceId` selects one instance, "" the node. */
   checksOfNode(node: string, serviceId?: string): readonly CheckEntry[];

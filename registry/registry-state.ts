@@ -26,7 +26,6 @@ import { decodeCut, decodeRule, decodeVersion } from "./history/history-model.ts
 import {
   aclPolicyKey,
   aclTokenKey,
-  checkKey,
   coordinateKey,
   eventKey,
   historyCutKey,
@@ -35,11 +34,8 @@ import {
   type KeyParts,
   kvKey,
   kvTtlKey,
-  liveKey,
-  nodeKey,
   parseKey,
   queryKey,
-  serviceKey,
   sessionKey,
   sessionTtlKey,
 } from "./keys.ts";
@@ -49,6 +45,7 @@ import type { EventEntry } from "./model.ts";
 import type { MarkedTopic, Moved } from "./moved.ts";
 import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./network-policy/network-policy-codec.ts";
 import { QueryIndex } from "./query/query-index.ts";
+import { ServerState } from "./servers/server-state.ts";
 import { AddressState } from "./service-address/address-state.ts";
 import { isSessionTopic, SessionState } from "./session/session-state.ts";
 import { topicKey } from "./wait/topic.ts";
@@ -57,6 +54,7 @@ export class RegistryState {
   readonly kv: KvIndex;
   readonly history = new HistoryIndex();
   readonly catalog: CatalogState;
+  readonly servers: ServerState;
   readonly sessions: SessionState;
   readonly events: EntryList<EventEntry>;
   readonly queries: QueryIndex;
@@ -76,6 +74,7 @@ export class RegistryState {
     const mark = (topic: MarkedTopic) => this.#topics.set(topicKey(topic), topic);
     this.kv = new KvIndex((lease) => this.#partedLeases.push(lease));
     this.catalog = new CatalogState(mark);
+    this.servers = new ServerState(this.catalog, mark);
     this.sessions = new SessionState(mark);
     this.events = new EntryList(() => mark({ kind: "events" }));
     this.queries = new QueryIndex(() => mark({ kind: "queries" }));
@@ -127,7 +126,7 @@ export class RegistryState {
 
   /** Returns the changes since the last call. */
   takeMoved(): Moved {
-    const changes = this.#recorder.take();
+    const changes = this.#recorder.take(this.#topics.size > 0 ? this.servers.settle() : []);
     const moved = {
       topics: this.#topics,
       kvKeys: this.#kvKeys,
@@ -144,12 +143,8 @@ export class RegistryState {
 
   /** Store keys of all current entries. */
   *heldKeys(): Generator<string> {
-    for (const node of this.catalog.nodes.values()) yield nodeKey(node.name);
-    for (const services of this.catalog.services.values())
-      for (const service of services.values()) yield serviceKey(service.node, service.id);
-    for (const checks of this.catalog.checks.values())
-      for (const check of checks.values()) yield checkKey(check.node, check.id);
-    for (const { node, alive } of this.catalog.liveness.values()) if (alive) yield liveKey(node);
+    yield* this.catalog.keys();
+    yield* this.servers.keys();
     for (const key of this.kv.keys()) yield kvKey(key);
     for (const { id } of this.sessions.list()) yield sessionKey(id);
     for (const id of this.sessions.timedIds()) yield sessionTtlKey(id);
@@ -190,6 +185,8 @@ export class RegistryState {
           ...(item.lease !== undefined && { lease: item.lease }),
         });
         return true;
+      case "server":
+        return this.servers.put(parts.id, item);
       case "service": {
         const service = decodeService(item.value);
         if (service) this.catalog.putService({ ...service, node: parts.node, id: parts.id, ...indexes });
@@ -282,6 +279,9 @@ export class RegistryState {
       case "live":
         this.catalog.setLiveness({ node: parts.node, alive: false, revision });
         break;
+      case "server":
+        this.servers.delete(parts.id);
+        break;
       case "service":
         this.catalog.deleteService(parts.node, parts.id);
         break;
@@ -352,6 +352,8 @@ export class RegistryState {
         return this.catalog.nodes.get(fold(parts.node))?.modifyIndex ?? 0;
       case "live":
         return this.catalog.liveness.get(fold(parts.node))?.revision ?? 0;
+      case "server":
+        return this.servers.revisionOf(parts.id);
       case "service":
         return this.catalog.services.get(fold(parts.node))?.get(parts.id)?.modifyIndex ?? 0;
       case "check":

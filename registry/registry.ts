@@ -32,6 +32,7 @@ import type {
 } from "./model.ts";
 import type { RegistryChange, RegistryReads, RegistryStatus, StoreContact } from "./reads.ts";
 import { RegistryState } from "./registry-state.ts";
+import type { ServerEntry } from "./servers/server-record.ts";
 import { follow, loadFrom } from "./wait/feed.ts";
 import { type Topic, topicKey } from "./wait/topic.ts";
 import { TopicIndexes } from "./wait/topic-indexes.ts";
@@ -172,11 +173,15 @@ export class Registry implements RegistryReads {
       waiters: this.#waiters.size,
       tombstones: this.#topicIndexes.tombstoneCount + kv.tombstoneCount,
       nodes: state.nodes.size,
-      services: countAll(state.services),
-      checks: countAll(state.checks),
+      services: catalog.countAll(state.services),
+      checks: catalog.countAll(state.checks),
       keys: kv.size,
       sessions: this.#state.sessions.size,
     };
+  }
+
+  servers(): readonly ServerEntry[] {
+    return this.#state.servers.list();
   }
 
   nodes(): readonly NodeEntry[] {
@@ -389,10 +394,4 @@ export class Registry implements RegistryReads {
     if (following) this.#lostAtMs = undefined;
     else this.#lostAtMs ??= this.#clock.monotonicMs();
   }
-}
-
-function countAll(groups: ReadonlyMap<string, ReadonlyMap<string, unknown>>): number {
-  let count = 0;
-  for (const members of groups.values()) count += members.size;
-  return count;
 }

@@ -33,6 +33,7 @@ export type RegistryProgress = Pick<
   | "changesFrom"
   | "changesAfter"
   | "contact"
+  | "servers"
 >;
 
 /** The registry's content, filtered by the token's rights. */

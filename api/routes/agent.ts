@@ -3,7 +3,7 @@
  * it (python-consul sets and deregisters checks that way).
  */
 import { isFabricError } from "../../errors/index.ts";
-import { type CheckStatus, cleanName, containerNameKind, registryLimits } from "../../registry/index.ts";
+import { type CheckStatus, cleanName, containerNameKind } from "../../registry/index.ts";
 import { filteredHeader } from "../access/guarded-agent.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
 import { type AgentWaitContext, contentHash, waitForOtherHash } from "../agent/agent-wait.ts";
@@ -16,9 +16,6 @@ import { badRequest } from "../query.ts";
 import { refuseUnsupported } from "../read-mode.ts";
 import { type ApiResponse, empty, plainText } from "../request.ts";
 import { argument, type Call, json, type Route, type RouteHandler } from "../route.ts";
-
-/** Patroni reads this value before it creates its session. */
-const sessionTtlMinNs = registryLimits.sessionTtlMinMs * 1e6;
 
 export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly Route[] {
   const { agentOf } = context;
@@ -115,34 +112,6 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
     { path: "/v1/agent/check/fail/*", methods: putOrGet(set("critical")) },
     { path: "/v1/agent/check/update/*", methods: { PUT: update } },
   ];
-}
-
-export function selfRoute(self: SelfInfo): Route {
-  const answer = (call: Call) => {
-    call.rights().assert("agent", self.node, "read");
-    return json(call, {
-      Config: {
-        Datacenter: self.datacenter,
-        PrimaryDatacenter: self.datacenter,
-        NodeName: self.node,
-        NodeID: self.id,
-        Revision: "",
-        Server: self.server,
-        SessionTTLMin: sessionTtlMinNs,
-        Version: self.version,
-      },
-      Stats: {},
-      Member: {
-        Name: self.node,
-        Addr: self.address,
-        Port: 8301,
-        Tags: { dc: self.datacenter, id: self.id, role: self.server ? "consul" : "node" },
-        Status: 1,
-      },
-      Meta: self.meta,
-    });
-  };
-  return { path: "/v1/agent/self", methods: { GET: answer } };
 }
 
 function putOrGet(handler: RouteHandler): Route["methods"] {

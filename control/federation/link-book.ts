@@ -1,5 +1,7 @@
 /** The operator's commands for links and exports. Input is validated before a token is used or the store is changed. */
+
 import { FabricError } from "../../errors/index.ts";
+import { serverService } from "../../registry/index.ts";
 import type { IssuedRecord, TokenSpec } from "../trust/index.ts";
 import { decode, generationsPrefix, issuedPrefix } from "../trust/keys.ts";
 import { linkHolder } from "../trust/link-holder.ts";
@@ -115,7 +117,14 @@ export class LinkBook {
       [...names].reduce((sum, name) => sum + registry.service(name).length, 0);
     return records.exported.map((service) => ({
       service,
-      instances: count(service === "*" ? registry.serviceNames().keys() : [service]),
+      instances: count(
+        service === "*"
+          ? registry
+              .serviceNames()
+              .keys()
+              .filter((name) => name !== serverService)
+          : [service],
+      ),
     }));
   }
 

@@ -6,7 +6,7 @@ import {
   type MesosDirectoryOptions,
   type NamingCatalog,
 } from "../../dns/index.ts";
-import { containerNameKind, type RegistryReads } from "../../registry/index.ts";
+import { containerNameKind, type RegistryReads, serverService } from "../../registry/index.ts";
 import { instanceOf } from "../names/view-answers.ts";
 
 export function mesosBackend(
@@ -17,7 +17,7 @@ export function mesosBackend(
     domain,
     datacenter: registry.datacenter,
     catalog: registryCatalog(registry),
-    serviceNames: () => [...registry.serviceNames().keys()],
+    serviceNames: () => [...registry.serviceNames().keys()].filter((name) => name !== serverService),
     servers,
     health: { onlyPassing: false, panicThreshold: 0 },
     tasksMax: dnsLimitDefaults.mesosTasksMax,

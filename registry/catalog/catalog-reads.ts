@@ -11,6 +11,7 @@ import {
   type ServiceEntry,
   type ServiceInstance,
 } from "../model.ts";
+import { serverService } from "../servers/server-record.ts";
 import { type CatalogState, fold } from "./catalog-state.ts";
 
 export function listNodes(state: CatalogState): NodeEntry[] {
@@ -23,11 +24,13 @@ export function findNode(state: CatalogState, nameOrId: string): NodeEntry | und
 }
 
 export function tagsByService(state: CatalogState): Map<string, readonly string[]> {
-  return state.serviceTags.list();
+  return state.serviceTags.list(state.serverInstances.length > 0 ? [serverService] : []);
 }
 
 export function instancesOf(state: CatalogState, name: string): ServiceInstance[] {
-  return instances(state, state.servicesByName.get(fold(name))?.values() ?? []);
+  const key = fold(name);
+  const found = instances(state, state.servicesByName.get(key)?.values() ?? []);
+  return key === serverService ? found.concat(state.serverInstances).sort(byNodeAndId) : found;
 }
 
 /** Returns the proxies of the service, and its own instances with native mesh support. */
@@ -40,7 +43,9 @@ export function providersOf(state: CatalogState, needs: readonly string[]): Serv
 }
 
 export function servicesOn(state: CatalogState, node: string): ServiceEntry[] {
-  return [...(state.services.get(fold(node))?.values() ?? [])].sort((a, b) => compare(a.id, b.id));
+  const key = fold(node);
+  const servers = state.serverInstances.flatMap(({ service }) => (fold(service.node) === key ? service : []));
+  return [...(state.services.get(key)?.values() ?? []), ...servers].sort((a, b) => compare(a.id, b.id));
 }
 
 export function serviceOn(state: CatalogState, node: string, id: string): ServiceEntry | undefined {
@@ -103,7 +108,7 @@ function instances(state: CatalogState, services: Iterable<ServiceEntry>): Servi
     const node = state.nodes.get(fold(service.node));
     if (node) found.push({ node, service, checks: checksOfInstance(state, node, service) });
   }
-  return found.sort((a, b) => compare(a.node.name, b.node.name) || compare(a.service.id, b.service.id));
+  return found.sort(byNodeAndId);
 }
 
 function checksOfInstance(state: CatalogState, node: NodeEntry, service: ServiceEntry): CheckEntry[] {
@@ -142,8 +147,13 @@ export function livenessCheck(state: CatalogState, node: NodeEntry): CheckEntry 
   const liveness = state.liveness.get(key);
   const held = state.livenessChecks.get(key);
   if (held?.node === node && held.liveness === liveness) return held.check;
-  const alive = liveness?.alive ?? false;
-  const check: CheckEntry = {
+  const check = derivedLivenessCheck(node, liveness?.alive ?? false, liveness?.revision ?? 0);
+  if (state.nodes.get(key) === node) state.livenessChecks.set(key, { node, liveness, check });
+  return check;
+}
+
+export function derivedLivenessCheck(node: NodeEntry, alive: boolean, revision: number): CheckEntry {
+  return {
     node: node.name,
     id: livenessCheckId,
     name: "Serf Health Status",
@@ -157,10 +167,18 @@ export function livenessCheck(state: CatalogState, node: NodeEntry): CheckEntry 
     interval: "",
     timeout: "",
     createIndex: node.createIndex,
-    modifyIndex: Math.max(liveness?.revision ?? 0, node.createIndex),
+    modifyIndex: Math.max(revision, node.createIndex),
   };
-  if (state.nodes.get(key) === node) state.livenessChecks.set(key, { node, liveness, check });
-  return check;
+}
+
+export function countAll(groups: ReadonlyMap<string, ReadonlyMap<string, unknown>>): number {
+  let count = 0;
+  for (const members of groups.values()) count += members.size;
+  return count;
+}
+
+function byNodeAndId(a: ServiceInstance, b: ServiceInstance): number {
+  return compare(a.node.name, b.node.name) || compare(a.service.id, b.service.id);
 }
 
 function compare(a: string, b: string): number {

@@ -7,14 +7,17 @@
  */
 import { type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { CoordinateTopic } from "../coordinate/coordinate-state.ts";
+import { checkKey, liveKey, nodeKey, serviceKey } from "../keys.ts";
 import {
   type CheckEntry,
   type CheckStatus,
   containerNameKind,
   type NodeEntry,
   type ServiceEntry,
+  type ServiceInstance,
 } from "../model.ts";
 import { pathsOf, ResourceIndex } from "../resource/resource-index.ts";
+import { serverService } from "../servers/server-record.ts";
 import type { SessionTopic } from "../session/session-state.ts";
 import type { Topic } from "../wait/topic.ts";
 import { ChecksByService } from "./checks-by-service.ts";
@@ -80,6 +83,8 @@ export class CatalogState {
   /** Counts only instances whose node exists. */
   readonly serviceTags = new ServiceTags();
   readonly resources = new ResourceIndex();
+  /** Instances of the service `consul`, set by ServerState. No other index contains them. */
+  serverInstances: readonly ServiceInstance[] = [];
   readonly #mark: (topic: CatalogTopic) => void;
 
   constructor(mark: (topic: CatalogTopic) => void) {
@@ -174,11 +179,21 @@ export class CatalogState {
     }
   }
 
+  /** Store keys of all entries. */
+  *keys(): Generator<string> {
+    for (const node of this.nodes.values()) yield nodeKey(node.name);
+    for (const services of this.services.values())
+      for (const service of services.values()) yield serviceKey(service.node, service.id);
+    for (const checks of this.checks.values())
+      for (const check of checks.values()) yield checkKey(check.node, check.id);
+    for (const { node, alive } of this.liveness.values()) if (alive) yield liveKey(node);
+  }
+
   /** Whether the topic has a subject; if not, its index is that of a tombstone. */
   exists(topic: CatalogTopic): boolean {
     switch (topic.kind) {
       case "service":
-        return this.servicesByName.has(fold(topic.name));
+        return this.servicesByName.has(fold(topic.name)) || fold(topic.name) === serverService;
       case "connect":
         return this.connectByName.has(fold(topic.name));
       case "serviceChecks":

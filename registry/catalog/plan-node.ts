@@ -23,12 +23,12 @@ export function planNode(spec: NodeSpec, limits: AgentLimits = defaultAgentLimit
   if (spec.id !== "") assertText(what, "ID", spec.id, limits.idBytesMax);
   assertMeta(what, meta, limits);
   assertTextMap(what, "tagged address", taggedAddresses, limits);
-  const id = spec.id || idOf(name);
+  const id = spec.id || derivedNodeId(name);
   return { name, id, address: parseIp(spec.address), datacenter, meta, taggedAddresses };
 }
 
 /** Clients join on the id, so every node has one, and equal names produce equal ids. */
-function idOf(name: string): string {
+export function derivedNodeId(name: string): string {
   const hex = createHash("sha256").update(name.toLowerCase()).digest("hex");
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
 }

@@ -17,9 +17,9 @@ export class ServiceTags {
     else this.#tags.set(name, counts);
   }
 
-  /** Returns the names with their tags, both sorted. */
-  list(): Map<string, readonly string[]> {
-    const names = [...this.#instances.keys()].sort();
+  /** Returns the counted names and `others` with their tags, both sorted. */
+  list(others: readonly string[]): Map<string, readonly string[]> {
+    const names = [...this.#instances.keys(), ...others].sort();
     return new Map(names.map((name) => [name, [...(this.#tags.get(name)?.keys() ?? [])].sort()]));
   }
 }

@@ -63,6 +63,7 @@ export class ChangeRecorder {
       case "check":
         this.#touchCheck(fold(parts.node), parts.id);
         break;
+      case "server":
       case "session":
       case "sessionTtl":
       case "kvTtl":
@@ -83,9 +84,9 @@ export class ChangeRecorder {
     }
   }
 
-  /** Returns the changes sorted by path and resets the recorder. */
-  take(): readonly Change[] {
-    const changes: Change[] = [];
+  /** Returns the changes, with the `derived` ones, sorted by path and resets the recorder. */
+  take(derived: readonly Change[]): readonly Change[] {
+    const changes = [...derived];
     for (const [key, { before, isOutOfTime }] of this.#keys) {
       const after = this.#kv.get(key);
       const entry = after ?? before;

@@ -105,6 +105,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
     case "check":
       return decodeCheck(value) !== undefined;
     case "live":
+    case "server":
     case "coordinate":
     case "session":
     case "sessionTtl":

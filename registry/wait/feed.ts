@@ -22,6 +22,7 @@ import {
   livePrefix,
   networkPoliciesPrefix,
   queriesPrefix,
+  serversPrefix,
   serviceAddressPrefix,
   sessionsPrefix,
   sessionTtlPrefix,
@@ -30,6 +31,7 @@ import {
 const loadedPrefixes = [
   catalogPrefix,
   livePrefix,
+  serversPrefix,
   kvPrefix,
   kvTtlPrefix,
   historyRulesPrefix,

@@ -199,6 +199,6 @@ describe("inside a container", () => {
 
   test("no list of services shows the names", () => {
     const names = JSON.parse(h1.run(["curl", "-sf", "http://127.0.0.1:8500/v1/catalog/services"])) as object;
-    expect(Object.keys(names)).toEqual(["web"]);
+    expect(Object.keys(names)).toEqual(["consul", "web"]);
   });
 });

@@ -33,7 +33,10 @@ function services(): readonly string[] {
     id: string;
     port: number;
   }[];
-  return listed.map(({ id, port }) => `${id}:${port}`).toSorted();
+  return listed
+    .filter(({ id }) => id !== "consul")
+    .map(({ id, port }) => `${id}:${port}`)
+    .toSorted();
 }
 
 async function become(...expected: readonly string[]): Promise<void> {

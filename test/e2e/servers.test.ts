@@ -101,6 +101,19 @@ describe("two servers over one etcd", () => {
     expect(await read.text()).toBe("two");
   });
 
+  it("are both in the service consul, also in DNS, but are no nodes", async () => {
+    expect([await passing(first, "consul"), await passing(second, "consul")]).toEqual([2, 2]);
+    const dig = (...question: string[]) =>
+      run(["dig", "+short", "@127.0.0.1", "-p", "8600", ...question]).trim();
+    const records = dig("consul.service.consul", "SRV").split("\n").sort();
+    expect(records.map((record) => record.replace(/\S+$/, (target) => dig(target)))).toEqual([
+      "1 1 7301 127.0.0.1",
+      "1 1 7401 127.0.0.1",
+    ]);
+    const nodes = await fetch(`${agentHttp}/v1/catalog/nodes`);
+    expect(await nodes.json()).toMatchObject([{ Node: "far" }, { Node: "n1" }]);
+  });
+
   it("have one of them reclaim and end sessions", async () => {
     const status = async () => [await storeStatus(first), await storeStatus(second)];
     await waitFor("one to be elected", async () =>
@@ -124,6 +137,10 @@ describe("two servers over one etcd", () => {
       "the second server to do the work of both",
       async () => (await storeStatus(second)).details.reclaims || undefined,
       40_000,
+    );
+    await waitFor(
+      "the dead server to leave",
+      async () => (await passing(second, "consul")) === 1 || undefined,
     );
   });
 

@@ -123,6 +123,7 @@ it("a name that DNS cannot carry does not resolve, and services are listed once"
     expect.any(String),
     expect.stringContaining(" a "),
     expect.stringContaining("b\\x1b[2J"),
+    expect.stringMatching(/^consul +consul .* passing$/),
   ]);
 });
 

@@ -6,7 +6,12 @@
  * Cost: a change encodes the instances of its service again, at the pace of other views.
  */
 import type { Clock } from "../../../clock/index.ts";
-import { containerNameKind, type RegistryReads, type ServiceInstance } from "../../../registry/index.ts";
+import {
+  containerNameKind,
+  type RegistryReads,
+  type ServiceInstance,
+  serverService,
+} from "../../../registry/index.ts";
 import { controlServerLimits } from "../../limits.ts";
 import { RefreshPace } from "../../server/views/refresh-pace.ts";
 import { instanceItemKey, servicesIn, withoutIndexes } from "../../server/views/service-items.ts";
@@ -60,8 +65,9 @@ export class ExportedCatalog {
     this.#mark([...this.#registry.serviceNames().keys()].map((name) => name.toLowerCase()));
   }
 
+  /** The servers are exported only by name, as in Consul's peering. */
   #isExported(name: string): boolean {
-    return this.#exported.has(name) || this.#exported.has("*");
+    return this.#exported.has(name) || (this.#exported.has("*") && name !== serverService);
   }
 
   #mark(names: readonly string[]): void {

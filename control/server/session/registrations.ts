@@ -78,8 +78,12 @@ async function write(
   return { revision };
 }
 
+/** Omits the generated instance of a server, which its agent does not know. */
 function servicesOf({ registry, node }: RegistrationTarget): ServiceRecord[] {
-  return registry.servicesOfNode(node).map(withoutIndexes);
+  return registry
+    .servicesOfNode(node)
+    .filter(({ id }) => registry.serviceOfNode(node, id))
+    .map(withoutIndexes);
 }
 
 function checksOf({ registry, node }: RegistrationTarget): CheckRecord[] {

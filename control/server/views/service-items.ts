@@ -7,6 +7,7 @@ import {
   type RegistryReads,
   type ServiceEntry,
   type ServiceInstance,
+  serverService,
   topicKey,
 } from "../../../registry/index.ts";
 import type { CheckBrief, NodeViewItem, ServiceViewItem } from "../../view-items.ts";
@@ -88,7 +89,11 @@ function itemJson({ node, service, checks }: ServiceInstance, coordinate: Coordi
 }
 
 export function nodeItems(registry: RegistryReads, name: string): Items {
-  const node = registry.node(name);
+  // A server without an agent is no node, but SRV records name it as their target.
+  const node =
+    registry.node(name) ??
+    registry.service(serverService).find((server) => server.node.name.toLowerCase() === name.toLowerCase())
+      ?.node;
   if (node?.name.toLowerCase() !== name.toLowerCase()) return new Map();
   const checks = registry.checksOfNode(node.name, "");
   const [held] = registry.coordinatesOfNode(node.name);

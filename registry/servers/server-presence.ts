@@ -1,0 +1,102 @@
+/**
+ * Keeps the record of this server in the store while it runs. On a shared store the record has a lease, so that it
+ * disappears when the server dies or loses the store. An embedded store has one server, which replaces the record of
+ * its predecessor and writes nothing more.
+ */
+import type { Clock } from "../../clock/index.ts";
+import { isFabricError } from "../../errors/index.ts";
+import type { Store } from "../../store/index.ts";
+import { serverKey, serversPrefix } from "../keys.ts";
+import type { RegistryReads } from "../reads.ts";
+import { encodeServer, type ServerRecord } from "./server-record.ts";
+
+/** Time for which a dead server stays listed. */
+export const serverTtlMs = 10_000;
+const renewEveryMs = serverTtlMs / 4;
+/** Maximum time that a stopping server waits for the store to remove its record. */
+const leaveMaxMs = 1000;
+
+export interface ServerPresenceOptions {
+  readonly store: Pick<Store, "txn" | "grantLease" | "keepAlive" | "revokeLease">;
+  /** True if other servers may use the same store. */
+  readonly shared: boolean;
+  readonly registry: Pick<RegistryReads, "servers">;
+  readonly clock: Clock;
+  /** Called for the first of consecutive failures. The write is retried. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+export class ServerPresence {
+  readonly #options: ServerPresenceOptions;
+  readonly #ending = new AbortController();
+  #running: Promise<void> = Promise.resolve();
+  #lease: string | undefined;
+  #isFailing = false;
+
+  constructor(options: ServerPresenceOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves after the first attempt. Never rejects: a server that cannot write can still answer reads. */
+  async announce(server: ServerRecord): Promise<void> {
+    const first = this.#attempt(server);
+    this.#running = first.then(() => this.#repeat(server));
+    await first;
+  }
+
+  async close(): Promise<void> {
+    const { store, clock } = this.#options;
+    this.#ending.abort();
+    const left = new AbortController();
+    const leaving = this.#running.then(() => (this.#lease ? store.revokeLease(this.#lease) : undefined));
+    // The lease expires by itself if the store does not respond.
+    await Promise.race([leaving, clock.sleep(leaveMaxMs, left.signal)]).catch(() => undefined);
+    left.abort();
+  }
+
+  async #repeat(server: ServerRecord): Promise<void> {
+    const { shared, clock } = this.#options;
+    const { signal } = this.#ending;
+    while (shared || this.#isFailing) {
+      await clock.sleep(renewEveryMs, signal).catch(() => undefined);
+      if (signal.aborted) return;
+      await this.#attempt(server);
+    }
+  }
+
+  async #attempt(server: ServerRecord): Promise<void> {
+    try {
+      await this.#write(server);
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing) this.#options.onFailure(error);
+      this.#isFailing = true;
+    }
+  }
+
+  async #write(server: ServerRecord): Promise<void> {
+    const { store, shared, registry } = this.#options;
+    const put = { op: "put", key: serverKey(server.id), value: encodeServer(server) } as const;
+    if (!shared) {
+      await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put] });
+      return;
+    }
+    const previous = this.#lease;
+    this.#lease = await this.#renewedLease();
+    if (this.#lease === previous && registry.servers().some(({ id }) => id === server.id)) return;
+    await store.txn({ success: [{ ...put, lease: this.#lease }] });
+  }
+
+  async #renewedLease(): Promise<string> {
+    const { store } = this.#options;
+    if (this.#lease !== undefined) {
+      try {
+        await store.keepAlive(this.#lease);
+        return this.#lease;
+      } catch (error) {
+        if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
+      }
+    }
+    return (await store.grantLease(serverTtlMs)).id;
+  }
+}

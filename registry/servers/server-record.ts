@@ -1,0 +1,37 @@
+/** The record that each running server keeps in the store, under `servers/<id>`. */
+import * as z from "zod";
+import type { Ip } from "../../addr/index.ts";
+import { decode, nodeSchema } from "../codec.ts";
+import type { Indexes } from "../model.ts";
+
+/** Name and instance id under which the catalog lists the servers, as in Consul. */
+export const serverService = "consul";
+/** Consul's server port. It is shown where clients parse a port and Heddle has none. */
+export const consulServerPort = 8300;
+
+export interface ServerRecord {
+  /** UUID; that of the node if the process also runs an agent. */
+  readonly id: string;
+  readonly name: string;
+  readonly address: Ip;
+  /** Port for agents. */
+  readonly port: number;
+  readonly datacenter: string;
+  /** Heddle's release. */
+  readonly version: string;
+  readonly startedAtMs: number;
+}
+
+export type ServerEntry = ServerRecord & Indexes;
+
+const serverSchema = nodeSchema
+  .pick({ id: true, name: true, address: true, datacenter: true })
+  .extend({ port: z.int(), version: z.string(), startedAtMs: z.number() });
+
+export function encodeServer(server: ServerRecord): Uint8Array {
+  return Buffer.from(JSON.stringify(server));
+}
+
+export function decodeServer(bytes: Uint8Array): ServerRecord | undefined {
+  return decode(serverSchema, bytes);
+}

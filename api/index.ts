@@ -21,6 +21,7 @@ export {
   clientTimeoutMs,
   parseApiAddress,
 } from "./client.ts";
+export { BlockingRead } from "./client-blocking-read.ts";
 export { createApi } from "./create-api.ts";
 export type {
   AuthorityBackend,

@@ -146,7 +146,7 @@ const patterns = {
   space: /[ \t\uFEFF\u00A0]+/y,
   comment: /#[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?\*\//y,
   text: /"(?:[^"\\\n]|\\[^\n])*"/y,
-  hereDocument: /<<-?\w+\n/y,
+  hereDocument: /<<-?\w+[ \t]*\n/y,
   word: /[\w.+-]+/y,
 };
 
@@ -194,7 +194,7 @@ function hereDocument(
   opening: string,
 ): { readonly content: string; readonly endsAt: number | undefined } {
   const isIndented = opening.startsWith("<<-");
-  const end = opening.slice(isIndented ? 3 : 2, -1);
+  const end = opening.slice(isIndented ? 3 : 2).trimEnd();
   const lines: string[] = [];
   for (let at = from; at < text.length; ) {
     const next = text.indexOf("\n", at);

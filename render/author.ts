@@ -34,7 +34,7 @@ export interface Fabric {
   keys(prefix: string): Readonly<Record<string, string>>;
   /** Returns all nodes, sorted by name. */
   nodes(): readonly Node[];
-  /** Returns the names of the datacenters. */
+  /** Returns the name of this datacenter, then those of all links sorted by name, also while a link is down. */
   datacenters(): readonly string[];
   /**
    * Makes one word of a text from other people, such as a tag or the value of a key, so that it cannot add directives. Throws if
@@ -49,6 +49,8 @@ export interface Fabric {
 }
 
 export interface ServiceOptions {
+  /** Reads the services that a linked datacenter exports. An unreachable one counts as having no healthy instance. */
+  readonly datacenter?: string;
   /** Only instances with this tag. */
   readonly tag?: string;
   /** Only instances with one of these states (default: passing and warning). */

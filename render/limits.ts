@@ -6,7 +6,13 @@ export const renderLimits = {
   /** Services that are followed by a stream each; for more of them, one stream follows all services. */
   serviceStreamsMax: 16,
   /** Interval at which the list of datacenters is read. */
-  datacentersMs: 30_000,
+  datacentersMs: 2000,
+  /** Services of other datacenters that a module reads; each needs a connection. */
+  linkedServicesMax: 128,
+  /** Time for which a link must be unreachable before modules see that; a restarted server connects sooner. */
+  linkGraceMs: 5000,
+  /** Interval at which a link that is down is read again. */
+  linkRetryMs: 1000,
   /** Time for a module to load and to return. */
   moduleTimeoutMs: 10_000,
   /** Interval at which the files of a module are checked for changes. */

@@ -8,7 +8,7 @@ import type { Clock } from "../clock/index.ts";
 import { FabricError, isFabricError } from "../errors/index.ts";
 import { type Agenda, begin, dueMs, finish, note, type Occasion, type Quiet, startAgenda } from "./agenda.ts";
 import type { Failure, Files, Outcome } from "./evaluate/evaluate.ts";
-import type { FabricData, LastInstances } from "./evaluate/read-fabric.ts";
+import type { FabricData, LastInstances } from "./evaluate/reads.ts";
 import { FabricFollower, type FollowerOptions } from "./fabric/fabric-follower.ts";
 import type { Published } from "./publish/publish-files.ts";
 
@@ -150,6 +150,7 @@ export class Renderer {
     this.#agenda = begin(this.#agenda);
     const { queries, result } = await this.#template.evaluate({
       views: this.#follower.views,
+      unreachable: this.#follower.unreachable,
       last: this.#last,
     });
     if (queries) this.#follower.follow(queries);
@@ -160,6 +161,9 @@ export class Renderer {
         return { kind: "failed", error: moduleFailed(this.#options.name, result) };
       case "rendered":
         this.#last = result.last;
+        this.#reportOnce("links", result.unreachable.join(", "), (datacenters) =>
+          this.#options.log.warn({ datacenters }, "no working link; check `heddle link ls`"),
+        );
         this.#reportOnce("kept", result.kept.join(", "), (services) =>
           this.#options.log.warn({ services }, "no healthy instance left; the last ones stay in the files"),
         );

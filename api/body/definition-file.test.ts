@@ -83,3 +83,18 @@ describe("a mistake is reported with its line and cause", () => {
     expect(errors[0]).toContain(message);
   });
 });
+
+test.each([
+  ['meta { checks = "1" ports = "2" token = "3" }', { meta: { checks: "1", ports: "2", token: "3" } }],
+  ['meta = [{ a = "1" }] weights = [{ passing = 3 }]', { meta: { a: "1" }, weights: { passing: 3 } }],
+  ['Token = "x" check = [{ id = "1" ttl = "9s" token = "x" }]', { checks: [{ id: "1" }] }],
+  ['check { id = "1" ttl = "9s" } check { id = "2" ttl = "9s" }', { checks: [{ id: "1" }, { id: "2" }] }],
+  ["meta { a = <<EOF \ntext\nEOF\n}", { meta: { a: "text\n" } }],
+  ["check = null checks = null meta = []", { checks: [] }],
+])("a service with %s", (fields, service) => {
+  expect(read(`service { name = "a" ${fields} }`)).toMatchObject({ definitions: [{ service }], errors: [] });
+});
+
+test("null defines nothing", () => {
+  expect(read('{"service": null, "checks": null}')).toMatchObject({ ids: [], errors: [] });
+});

@@ -8,6 +8,7 @@ import { FabricError } from "../../errors/index.ts";
 import { type HclBody, type HclEntry, type HclValue, isHclBody, parseHcl } from "../../files/index.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../registry/index.ts";
 import { BodyFields } from "./body-fields.ts";
+import { isAgentSetting } from "./definition-file-settings.ts";
 import { readCheck, readService } from "./service-body.ts";
 
 export interface DefinitionPlace {
@@ -31,17 +32,22 @@ export type FileDefinition = DefinitionPlace &
 export interface DefinitionFile {
   readonly definitions: readonly FileDefinition[];
   readonly errors: readonly FabricError[];
+  /** Names of the settings of a Consul agent in the file, which have no effect. */
+  readonly settings: readonly string[];
 }
 
 export const definitionDepthMax = 32;
 
 /** Fields that are a list, of which HCL repeats the blocks. */
 const lists = new Set(["checks", "ports"]);
+/** Fields that are one block. Converters from HCL to JSON write them as a list with one item. */
+const blocks = new Set(["check", "meta", "header", "weights", "taggedaddresses", "connect", "proxy"]);
 
 /** Returns FILES_READ_FAILED for each definition that cannot be used. */
 export function readDefinitions(path: string, text: string): DefinitionFile {
   const definitions: FileDefinition[] = [];
   const errors: FabricError[] = [];
+  const settings = new Set<string>();
   const attempt = (action: () => void) => {
     try {
       action();
@@ -57,7 +63,9 @@ export function readDefinitions(path: string, text: string): DefinitionFile {
     if (bare) throw fail(bare.line, 'a definition needs its kind around it; write {"service": {…}}');
     for (const entry of entries)
       attempt(() => {
+        if (isAgentSetting(entry.name)) return void settings.add(entry.name);
         const kind = kindOf(entry, fail);
+        if (entry.value === null) return;
         for (const item of Array.isArray(entry.value) ? (entry.value as readonly HclValue[]) : [entry.value])
           attempt(() => {
             if (!isHclBody(item)) throw fail(entry.line, `${entry.name} must be { … }`);
@@ -65,7 +73,7 @@ export function readDefinitions(path: string, text: string): DefinitionFile {
           });
       });
   });
-  return { definitions, errors };
+  return { definitions, errors, settings: [...settings] };
 }
 
 /** Adds file and line to an error about a definition. */
@@ -102,7 +110,7 @@ function readDefinition(
   content: HclBody,
   fail: Fail,
 ): FileDefinition {
-  const { token: _, ...body } = objectOf(content, fail);
+  const body = apiBodyOf(objectOf(content, fail));
   const place = { path, line: content.line, body };
   const fields = BodyFields.of(body, "");
   try {
@@ -132,6 +140,25 @@ function lineOf(content: HclBody, field: string): number {
   return lines.length === 1 ? (lines[0] ?? content.line) : content.line;
 }
 
+/** Gives the fields of a service or check the shapes of the API. Keys inside of them, such as those of `meta`, are the user's. */
+function apiBodyOf(definition: object): Record<string, unknown> {
+  const body = new Map<string, unknown>();
+  for (const [name, value] of Object.entries(definition)) {
+    const field = plainName(name);
+    if (field === "token") continue;
+    const isCheck = field === "check" || field === "checks";
+    const items = [value].flat().map((item) => (isCheck && isObject(item) ? apiBodyOf(item) : item));
+    const list = field === "check" && items.length > 1 ? "checks" : field;
+    if (lists.has(list)) body.set(list, [body.get(list) ?? [], items].flat());
+    else body.set(name, blocks.has(field) && items.length < 2 ? (items[0] ?? null) : value);
+  }
+  return Object.fromEntries(body);
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
 function objectOf({ entries }: HclBody, fail: Fail): Record<string, unknown> {
   const found = new Map<string, unknown>();
   for (const { name, line, value } of entries) {
@@ -140,9 +167,7 @@ function objectOf({ entries }: HclBody, fail: Fail): Record<string, unknown> {
     const before = found.get(name);
     if (found.has(name) && !(isBlock && typeof before === "object"))
       throw fail(line, `${name} is set twice; remove one of them`);
-    const isList = Array.isArray(json) || !lists.has(plainName(name));
-    if (before === undefined) found.set(name, isList ? json : [json]);
-    else found.set(name, [before, json].flat());
+    found.set(name, before === undefined ? json : [before, json].flat());
   }
   return Object.fromEntries(found);
 }

@@ -2,6 +2,8 @@
  * `heddle kv export | import`: keys as JSON, in the form of `consul kv export`. Flags are unsigned 64-bit numbers, so they
  * are read from their digits.
  */
+import { existsSync } from "node:fs";
+import { type ApiClient, assertDone } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { printable, withoutMark } from "../../files/index.ts";
 import { connect } from "../connection.ts";
@@ -19,14 +21,23 @@ interface ExportedKey {
 const writesAtOnce = 8;
 
 export async function exportKeys(prefix: string | undefined, options: RemoteOptions): Promise<void> {
-  const path = `/v1/kv/${encodeURIComponent(prefix ?? "")}?recurse`;
-  const response = await connect(options).find("GET", path);
-  const keys = response ? parseKeys("the API's answer", response.body.toString()) : [];
+  const keys = await readKeys(connect(options), prefix ?? "");
   const entries = keys.map(
     ({ key, flags, value }) =>
       `\t{\n\t\t"key": ${JSON.stringify(key)},\n\t\t"flags": ${flags},\n\t\t"value": ${JSON.stringify(value)}\n\t}`,
   );
   process.stdout.write(entries.length === 0 ? "[]\n" : `[\n${entries.join(",\n")}\n]\n`);
+}
+
+/** As in Consul's commands, `/` means all keys, and `/app` means `app`, unless keys do start with `/app`. */
+export async function readKeys(client: ApiClient, prefix: string): Promise<readonly ExportedKey[]> {
+  const path = `/v1/kv/${encodeURIComponent(prefix === "/" ? "" : prefix)}?recurse`;
+  const response = await client.exchange("GET", path);
+  // Otherwise an incomplete export would pass for a backup.
+  if (response.headers["x-consul-results-filtered-by-acls"] === "true")
+    process.stderr.write("heddle: keys that the token may not read are left out\n");
+  if (response.status !== 404) return parseKeys("the API's answer", assertDone(response).body.toString());
+  return prefix.startsWith("/") ? readKeys(client, prefix.slice(1)) : [];
 }
 
 /** Checks the whole text before the first write. */
@@ -35,6 +46,8 @@ export async function importKeys(
   options: RemoteOptions & { readonly prefix?: string },
 ): Promise<void> {
   const { prefix = "" } = options;
+  if (data !== undefined && data !== "-" && existsSync(data))
+    throw unusable("the keys to import", `${data} is a file name; write @${data}`);
   const keys = parseKeys("the keys to import", withoutMark(await textFrom(data)));
   const client = connect(options);
   const waiting = keys.values();

@@ -8,14 +8,22 @@ import { connect } from "../connection.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
 import { bytesFrom } from "../standard-input.ts";
-import { parseKeys } from "./kv-transfer.ts";
+import { readKeys } from "./kv-transfer.ts";
 
 export async function get(
-  key: string,
+  key: string | undefined,
   options: RemoteOptions & { readonly recurse?: boolean },
 ): Promise<void> {
-  if (options.recurse) return getAll(key, options);
-  const value = await connect(options).kvGet(key);
+  if (options.recurse) return getAll(key ?? "", options);
+  if (!key)
+    throw new FabricError(
+      "CLI_USAGE",
+      "kv get: missing required argument 'key'; name one, or add --recurse for all",
+    );
+  const client = connect(options);
+  // `consul kv get` drops a leading slash.
+  const value =
+    (await client.kvGet(key)) ?? (/^\/./.test(key) ? await client.kvGet(key.slice(1)) : undefined);
   if (!value) throw noSuchKey("get", key);
   if (options.json) return print(options, { key, value: value.toString("base64") }, () => "");
   process.stdout.write(process.stdout.isTTY ? `${printableLines(value.toString())}\n` : value);
@@ -23,9 +31,8 @@ export async function get(
 
 /** Prints `key:value` lines, as Consul does. */
 async function getAll(prefix: string, options: RemoteOptions): Promise<void> {
-  const response = await connect(options).find("GET", `/v1/kv/${encodeURIComponent(prefix)}?recurse`);
-  if (!response) throw noSuchKey("get", prefix);
-  const entries = parseKeys("the API's answer", response.body.toString());
+  const entries = await readKeys(connect(options), prefix);
+  if (entries.length === 0) throw noSuchKey("get", prefix);
   if (options.json) {
     const shown = entries.map(({ key, value }) => ({ key, value }));
     return print(options, shown, () => "");

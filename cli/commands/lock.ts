@@ -1,57 +1,93 @@
 /**
  * `heddle lock`: runs a command while a session of this process holds `PREFIX/.lock`. It exits with the status of the
- * command. If the lock is lost, the command gets SIGTERM, and SIGKILL after some seconds.
+ * command. If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
  */
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
-import { KeyLock } from "../key-lock.ts";
-import { duration, type RemoteOptions } from "../options.ts";
+import { KeyLock } from "../lock/key-lock.ts";
+import { lockLimits } from "../lock/limits.ts";
+import { ProcessTree } from "../lock/process-tree.ts";
+import { lockKey } from "../lock/protocol.ts";
+import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 
 interface LockOptions extends RemoteOptions {
+  readonly limit: string;
   readonly timeout?: string;
   readonly name?: string;
 }
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-const killAfterMs = 5000;
 
-export async function lock(prefix: string, command: readonly string[], options: LockOptions): Promise<void> {
-  const { timeout, name = `heddle lock ${prefix}` } = options;
+export async function lock(path: string, words: readonly string[], options: LockOptions): Promise<void> {
+  const { timeout, name = `heddle lock ${path}` } = options;
   const timeoutMs = timeout === undefined ? undefined : duration("--timeout", timeout);
+  // Consul's users write -n=3.
+  const limit = wholeNumber("-n", options.limit.replace(/^=/, ""), 1, lockLimits.holdersMax);
+  const command = commandOf(words);
+  const prefix = path.replace(/^\/+|\/+$/g, "");
+  const key = lockKey(prefix);
   const stopped = new AbortController();
-  let passOn: (signal: NodeJS.Signals) => void = () => stopped.abort();
-  const onSignal = (signal: NodeJS.Signals) => passOn(signal);
-  for (const signal of signals) process.on(signal, onSignal);
-  const key = `${prefix.replace(/^\/+|\/+$/g, "")}/.lock`;
-  const held = await KeyLock.open(connect(options), { key, name });
+  const stopListening = onSignals(() => stopped.abort());
+  const held = await KeyLock.open(connect(options), { prefix, name, limit });
   try {
-    if (!(await held.acquire(stopped.signal, timeoutMs))) {
-      if (stopped.signal.aborted) process.exitCode = 130;
-      else if (held.isLost)
-        throw new FabricError("CLI_CONFLICT", `acquire ${key}: the session ended; try again`);
-      else throw new FabricError("CLI_CONFLICT", `acquire ${key}: another session holds it; try again later`);
-      return;
+    if (await held.acquire(stopped.signal, timeoutMs)) {
+      process.exitCode = await runHolding(held, command);
+      if (held.isLost)
+        throw new FabricError("CLI_CONFLICT", `hold ${key}: the lock was lost, and the command was ended`);
+    } else if (stopped.signal.aborted) process.exitCode = 130;
+    else {
+      const busy = limit > 1 ? `other sessions hold all ${limit} slots` : "another session holds it";
+      const cause = held.isLost ? "the session ended" : busy;
+      throw new FabricError("CLI_CONFLICT", `acquire ${key}: ${cause}; try again later`);
     }
-    const child = startChild(command, {
-      stdio: "inherit",
-      env: { CONSUL_LOCK_HELD: "true", HEDDLE_LOCK_HELD: "true" },
-    });
-    passOn = (signal) => void child.process.kill(signal);
-    const lost = held.whenLost().then(() => {
-      child.process.kill("SIGTERM");
-      setTimeout(() => child.process.kill("SIGKILL"), killAfterMs).unref();
-      return true;
-    });
-    const status = await child.ended;
-    process.exitCode = status;
-    if (held.isLost && (await lost))
-      throw new FabricError("CLI_CONFLICT", `hold ${key}: the lock was lost, and the command was ended`);
   } finally {
-    for (const signal of signals) process.off(signal, onSignal);
+    stopListening();
     await held.close().catch((error: unknown) => {
       // The session ends by itself when its TTL has passed.
       if (!isFabricError(error)) throw error;
     });
   }
+}
+
+/** Returns the status of the command. After a signal, it also waits for the processes that the command leaves behind. */
+async function runHolding(held: KeyLock, command: readonly string[]): Promise<number> {
+  const env = { CONSUL_LOCK_HELD: "true", HEDDLE_LOCK_HELD: "true" };
+  const child = startChild(command, { stdio: "inherit", env });
+  const tree = new ProcessTree(child.process.pid);
+  const stopListening = onSignals((signal) => {
+    tree.refresh();
+    // While the command runs, it decides how its children stop.
+    if (!child.process.kill(signal)) tree.signal(signal);
+  });
+  void held.whenLost().then(() => {
+    tree.signal("SIGTERM");
+    setTimeout(() => tree.signal("SIGKILL"), lockLimits.killAfterMs).unref();
+  });
+  try {
+    const status = await child.ended;
+    if (!held.isLost) tree.signal("SIGTERM");
+    await tree.ended();
+    return status;
+  } finally {
+    stopListening();
+  }
+}
+
+/** Returns a function that unsubscribes. */
+function onSignals(listener: (signal: NodeJS.Signals) => void): () => void {
+  for (const signal of signals) process.on(signal, listener);
+  return () => {
+    for (const signal of signals) process.off(signal, listener);
+  };
+}
+
+/** @throws CLI_USAGE */
+function commandOf(words: readonly string[]): readonly string[] {
+  const command = words[0] === "--" ? words.slice(1) : words;
+  if (command[0] && !command[0].startsWith("-")) return command;
+  throw new FabricError(
+    "CLI_USAGE",
+    "lock: no command follows the prefix; write heddle lock [OPTIONS] PREFIX COMMAND",
+  );
 }

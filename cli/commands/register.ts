@@ -41,7 +41,10 @@ export async function register(files: readonly string[], options: RegisterOption
       ...(port !== undefined && { port: wholeNumber("--port", port, 0, 65_535) }),
     },
   });
-  const registrations = files.length > 0 ? files.flatMap(read) : [ofFlags()];
+  const given = files.length > 0 ? files.flatMap(read) : [ofFlags()];
+  // A check may belong to a service that is defined after it.
+  const registrations = given.toSorted((a, b) => Number(a.kind === "check") - Number(b.kind === "check"));
+  if (registrations.length === 0) throw definesNothing(files);
   const client = connect(options);
   for (const { kind, body } of registrations)
     await client.send("PUT", `/v1/agent/${kind}/register`, JSON.stringify(body));
@@ -51,10 +54,11 @@ export async function register(files: readonly string[], options: RegisterOption
 
 export async function deregister(services: readonly string[], options: RemoteOptions): Promise<void> {
   const removed = services.flatMap((service) =>
-    /\.(?:json|hcl)$/.test(service) && existsSync(service)
+    /\.(?:json|hcl)$/i.test(service) && existsSync(service)
       ? read(service).map(({ kind, id }) => ({ kind, id }))
       : [{ kind: "service" as const, id: service }],
   );
+  if (removed.length === 0) throw definesNothing(services);
   const client = connect(options);
   for (const { kind, id } of removed) {
     const done = await client.find("PUT", `/v1/agent/${kind}/deregister/${encodeURIComponent(id)}`);
@@ -74,19 +78,23 @@ function named(registrations: readonly Pick<Registration, "kind" | "id">[]): str
 
 /** @throws FILES_READ_FAILED */
 function read(path: string): readonly Registration[] {
-  const { definitions, errors } = readDefinitions(path, readText("", path));
+  const { definitions, errors, settings } = readDefinitions(path, readText("", path));
   const [error] = errors;
   if (error) throw error;
-  if (definitions.length === 0)
-    throw new FabricError(
-      "FILES_READ_FAILED",
-      `read ${path}: it defines nothing; write for example {"service": {"name": "web", "port": 80}}`,
-    );
+  if (settings.length > 0)
+    process.stderr.write(`heddle: ${printable(path)}: ignored settings of Consul: ${settings.join(", ")}\n`);
   return definitions.map((definition) => ({
     kind: definition.kind,
     id: idOf(definition),
     body: definition.body,
   }));
+}
+
+function definesNothing(paths: readonly string[]): FabricError {
+  return new FabricError(
+    "FILES_READ_FAILED",
+    `read ${paths.join(", ")}: it defines nothing; write for example {"service": {"name": "web", "port": 80}}`,
+  );
 }
 
 function idOf(definition: FileDefinition): string {

@@ -137,6 +137,11 @@ function planOf(name: string, flags: RenderFlags): Plan {
     );
   if (!isReady) {
     const path = resolve(name);
+    if (/\.(?:ctmpl|tmpl|tpl)$/.test(name))
+      throw new FabricError(
+        "CLI_USAGE",
+        `render ${name}: Go templates are not supported; write a TypeScript module (docs/render.md maps the functions)`,
+      );
     readText("module", path);
     const template: Plan["template"] = (onEdit) => new UserModule(path, clock, onEdit);
     return { template, output: flags.output, commands: commandsOf(flags) };

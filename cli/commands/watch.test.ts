@@ -9,6 +9,9 @@ test("each type has the route that Consul's clients read", () => {
     "/v1/health/service/web?passing&tag=v1&tag=a%20b",
   );
   expect(pathOf({ ...base, type: "checks" })).toBe("/v1/health/state/any?");
+  expect(decodeURIComponent(pathOf({ ...base, type: "checks", service: "web", state: "critical" }))).toBe(
+    '/v1/health/checks/web?filter=Status == "critical"',
+  );
   expect(pathOf({ ...base, type: "event", name: "deploy" })).toBe("/v1/event/list?name=deploy");
 });
 

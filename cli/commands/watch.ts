@@ -3,8 +3,8 @@
  * the command are passed together afterwards. After the first response, failed requests are repeated.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { BlockingRead } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { BlockingRead } from "../blocking-read.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";
@@ -27,6 +27,9 @@ export interface WatchOptions extends RemoteOptions {
 const [retryMinMs, retryMaxMs] = [1000, 30_000];
 
 export async function watch(command: readonly string[], options: WatchOptions): Promise<void> {
+  // --tag takes several values, so it also takes a command that follows it directly.
+  if (command.length === 0 && options.tag?.slice(1).some((tag) => /^\.{0,2}\/|\s/.test(tag)))
+    process.stderr.write("heddle: all words after --tag are tags; write -- before a command\n");
   const read = new BlockingRead(connect(options), pathOf(options));
   const viewOf =
     options.type === "event" ? newEvents() : (response?: string) => shownAs(options.type, response);
@@ -83,10 +86,11 @@ export function pathOf(options: WatchOptions): string {
       const tags = tag.map((each) => `&tag=${encodeURIComponent(each)}`).join("");
       return `/v1/health/service/${value("service")}?${options.passingonly ? "passing" : ""}${tags}`;
     }
-    case "checks":
-      return options.service === undefined
-        ? `/v1/health/state/${state}?`
-        : `/v1/health/checks/${value("service")}?`;
+    case "checks": {
+      if (options.service === undefined) return `/v1/health/state/${state}?`;
+      const filter = state === "any" ? "" : `filter=${encodeURIComponent(`Status == "${state}"`)}`;
+      return `/v1/health/checks/${value("service")}?${filter}`;
+    }
     case "event":
       return `/v1/event/list?name=${encodeURIComponent(name)}`;
     default:

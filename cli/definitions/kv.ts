@@ -19,8 +19,8 @@ export function defineKv(program: Command): void {
       "heddle kv get config/ --recurse",
     ),
   )
-    .argument("<key>")
-    .option("--recurse", "print KEY:VALUE for every key that starts with <key>")
+    .argument("[key]", "key to read; with --recurse, start of the keys (default: all keys)")
+    .option("--recurse", "print KEY:VALUE for every key that starts with [key]")
     .action(async (key, options) => (await import("../commands/kv.ts")).get(key, options));
   remote(
     define(

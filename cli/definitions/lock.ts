@@ -10,8 +10,10 @@ export function defineLock(program: Command): void {
       "run a command while holding a lock, so that it runs on one node at a time",
       "heddle lock locks/backup ./backup.sh",
       "heddle lock --timeout 10s locks/backup ./backup.sh --full",
+      "heddle lock -n 3 locks/upgrade ./upgrade.sh",
     ),
   )
+    .option("-n, --limit <count>", "number of holders at a time; all of them must give the same", "1")
     .option("--timeout <time>", "give up if the lock is not free within this time (default: wait)")
     .option("--name <name>", "name of the session")
     .argument("<prefix>", "the key PREFIX/.lock is the lock, also for `consul lock`")

@@ -17,7 +17,7 @@ export function defineRender(program: Command): void {
     .argument("[module]", "haproxy, nginx, or a TypeScript file of your own")
     .option(
       "--service <name...>",
-      "haproxy, nginx: services to publish, as NAME, NAME=PORT or NAME=HOST:PORT (default port: 8080)",
+      "haproxy, nginx: services to publish, as NAME, NAME=PORT or NAME=HOST:PORT (default port: 8080); NAME@DATACENTER reads a linked datacenter",
     )
     .option("--allow-none", "haproxy, nginx: write a service without a healthy instance, too")
     .option(

@@ -21,7 +21,10 @@ export function defineWatch(program: Command): void {
     .option("--key <key>", "for key: the key")
     .option("--prefix <prefix>", "for keyprefix: start of the keys")
     .option("--service <name>", "for service and checks: name of the service")
-    .option("--tag <tag...>", "for service: tags that an instance must have")
+    .option(
+      "--tag <tag...>",
+      "for service: tags that an instance must have; write -- between them and a command",
+    )
     .option("--passingonly", "for service: only healthy instances")
     .addOption(
       new Option("--state <state>", "for checks: their status").choices([

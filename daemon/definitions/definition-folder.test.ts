@@ -1,5 +1,5 @@
 /** The definition files of a folder, as an operator adds, edits, breaks and deletes them. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -151,4 +151,33 @@ test("what the node refuses is reported with its line, and applies when the caus
   await first.close();
   const { state } = await start(true);
   expect(state.check("service:web")?.record.type).toBe("script");
+});
+
+test("settings of a Consul agent are named once, and do not keep a removed service", async () => {
+  const { start, write, noticed, logged } = host();
+  const settings = 'datacenter = "dc1"\nacl { tokens { agent = "secret" } }\n';
+  write("consul.hcl", `${settings}service { name = "web" }`);
+  const { ids, components } = await start();
+  expect([ids(), components()]).toMatchObject([["web"], [{ state: "ok" }]]);
+  write("consul.hcl", settings);
+  await noticed(() => ids().length === 0);
+  expect(logged.filter((line) => line.includes('["datacenter","acl"]'))).toHaveLength(1);
+  expect(logged.join()).not.toContain("secret");
+});
+
+test("files behind a link that is swapped, as in a ConfigMap, are followed", async () => {
+  const { start, write, noticed, servicesDir } = host();
+  const at = (name: string) => join(servicesDir, name);
+  const publish = (name: string) => {
+    mkdirSync(at(`..${name}`), { recursive: true });
+    write(`..${name}/app.hcl`, `service { name = "${name}" }`);
+    symlinkSync(`..${name}`, at("..new"));
+    renameSync(at("..new"), at("..data"));
+  };
+  publish("one");
+  symlinkSync("..data/app.hcl", at("app.hcl"));
+  const { ids } = await start();
+  expect(ids()).toEqual(["one"]);
+  publish("two");
+  await noticed(() => ids().join() === "two");
 });

@@ -134,7 +134,9 @@ export class DefinitionFolder {
       try {
         // Taken before the files are read, so that a later change is seen.
         this.#read = await signatureOf(folder).catch(String);
-        this.#files = await readFolder(folder);
+        const files = await readFolder(folder);
+        this.#reportSettings(files);
+        this.#files = files;
       } catch (error) {
         this.#report([error]);
         return;
@@ -207,6 +209,14 @@ export class DefinitionFolder {
       await registrations.deregisterService(id);
     if (kind === "check" && registrations.checks().some((check) => check.id === id))
       await registrations.deregisterCheck(id);
+  }
+
+  /** Logs the settings of a file once, and again when their names change. */
+  #reportSettings(files: readonly ReadFile[]): void {
+    const known = new Map(this.#files.map(({ path, settings }) => [path, settings.join()]));
+    for (const { path, settings } of files)
+      if (settings.length > 0 && known.get(path) !== settings.join())
+        this.#options.log.warn({ path, settings }, "settings of Consul are ignored; use heddle.yaml");
   }
 
   /** Logs each problem once, until it is solved. */

@@ -39,7 +39,7 @@ async function readFile(path: string): Promise<DefinitionFile> {
     return readDefinitions(path, readText("", path));
   } catch (cause) {
     const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, cause);
-    return { definitions: [], errors: [error] };
+    return { definitions: [], errors: [error], settings: [] };
   }
 }
 

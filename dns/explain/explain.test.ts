@@ -172,3 +172,14 @@ describe("size", () => {
     expect(small.wholeBytes).toBeGreaterThan(1232);
   });
 });
+
+test.each([
+  ['{"host":"10.0.0.1","port":"http"}', "port must be a whole number from 0 to 65535"],
+  ['{"address":"10.0.0.1"}', "host must be an address or a name"],
+  ["10.0.0.1", "the value must be a JSON object"],
+])("the invalid SkyDNS record %s is named", async (value, reason) => {
+  const { catalog, explain } = world();
+  catalog.setKey("skydns/local/skydns/web/1", value);
+  const { reply } = await explain("web.skydns.local");
+  expect(reply.meaning).toContain(`key skydns/local/skydns/web/1 is ignored: ${reason}`);
+});

@@ -41,12 +41,14 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
   const lookups: Lookup[] = [];
   const choices: ExplainedChoice[] = [];
   const forwards: { name: string; tookMs: number; failed: boolean }[] = [];
+  const ignored = new Set<string>();
   let failure: string | undefined;
   const { clock } = parts;
   const resolver = new Resolver({
     ...parts.resolver,
     catalog: observedCatalog(parts.resolver.catalog, clock, (lookup) => lookups.push(lookup)),
     onChoice: (choice) => choices.push(explainedChoice(choice)),
+    onIgnored: (reason) => ignored.add(reason),
   });
   const exchange = new Exchange({
     ...parts.exchange,
@@ -96,7 +98,7 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
     reply: {
       rcode: rcodeName(sent.rcode),
       outcome: outcomeOf(whole),
-      meaning: meaningOf(whole, facts),
+      meaning: [meaningOf(whole, facts), ...ignored].join("; "),
       answers: sent.answers.map(recordText),
       authorities: sent.authorities.map(recordText),
       additionals: sent.additionals.map(recordText),

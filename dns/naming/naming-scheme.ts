@@ -38,6 +38,8 @@ export interface NamingQuestion {
   ) => Promise<Resolution>;
   /** Resolves another question in our domains; returns undefined for other names, or when the chain is too long. */
   readonly lookup: (name: string, type: number) => Promise<Resolution | undefined>;
+  /** Set by `heddle explain`, which names invalid data. */
+  readonly onIgnored?: ((reason: string) => void) | undefined;
 }
 
 /** The meaning of a name, for `heddle explain`. */

@@ -265,7 +265,7 @@ describe("targets", () => {
     catalog.setService("ring", [instance(1, { address: "ring.service.consul" })]);
     expect(said((await ask("inner.service.consul", "A")).answers)).toEqual(["n1.node.heddle", address(1)]);
     expect(await ask("outer.service.consul", "A")).toMatchObject({ chase: "db.example.com" });
-    expect((await ask("ring.service.consul", "A")).answers).toHaveLength(4);
+    expect((await ask("ring.service.consul", "A")).answers).toHaveLength(1);
   });
 });
 

@@ -45,6 +45,8 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
+  /** Called for stored data that an answer leaves out because it is invalid. */
+  readonly onIgnored?: (reason: string) => void;
 }
 
 interface Origin {
@@ -53,10 +55,12 @@ interface Origin {
   readonly subnet: Cidr | undefined;
   /** Number of CNAMEs followed. */
   readonly depth: number;
+  /** Owners of these CNAMEs, in lower case. */
+  readonly visited?: readonly string[];
 }
 
 /** Maximum number of CNAMEs in our own domains that are followed for one answer. */
-const chaseDepthMax = 3;
+const chaseDepthMax = 10;
 
 export class Resolver {
   readonly #options: ResolverOptions;
@@ -139,6 +143,7 @@ export class Resolver {
       choose: (all, selector = anyInstance) => chooseInstances(this.#options, all, selector, origin.client),
       random,
       nameservers: nameserverAddresses(),
+      onIgnored: this.#options.onIgnored,
       follow: (alias, answers, dependsOn) => this.#follow(question, origin, alias, answers, dependsOn),
       lookup: async (name, type) => {
         if (!this.schemeOf(nameLabels(lowerName(name))) || origin.depth >= chaseDepthMax) return undefined;
@@ -190,8 +195,10 @@ export class Resolver {
   ): Promise<Resolution> {
     const first = { ...found(answers, dependsOn), anyOrder: false };
     if (!this.schemeOf(nameLabels(lowerName(alias)))) return { ...first, chase: alias };
-    if (origin.depth >= chaseDepthMax) return first;
-    const next = await this.#resolveAt({ ...question, name: alias }, { ...origin, depth: origin.depth + 1 });
+    const visited = [...(origin.visited ?? []), lowerName(question.name)];
+    if (origin.depth >= chaseDepthMax || visited.includes(lowerName(alias))) return first;
+    const further = { ...origin, depth: origin.depth + 1, visited };
+    const next = await this.#resolveAt({ ...question, name: alias }, further);
     if (!next) return first;
     return {
       ...next,

@@ -1,8 +1,11 @@
 /**
  * A SkyDNS record: the JSON value of a key (SkyDNS's README, "Service Announcements"; CoreDNS's etcd plugin). An
- * invalid value is ignored and does not affect other records.
+ * invalid value is ignored and does not affect other records. People type these values, so unambiguous slips are accepted:
+ * numbers in quotes, trailing commas, comments, a byte-order mark, spaces around the host.
  */
 import { type Ip, isIp, parseIp } from "../../addr/index.ts";
+import { parseHcl } from "../../files/index.ts";
+import { isPlainName } from "../wire/index.ts";
 
 export interface SkyRecord {
   readonly key: string;
@@ -25,70 +28,85 @@ const defaultPriority = 10;
 const defaultTtlSeconds = 300;
 const numberMax = 0xffff;
 const ttlSecondsMax = 0x7fffffff;
+const depthMax = 8;
 
+/** Returns undefined for an invalid value. */
 export function parseSkyRecord(key: string, value: string): SkyRecord | undefined {
-  const fields = readFields(value);
-  if (!fields) return undefined;
-  const text = (name: string) => typed(fields.get(name), "string", "");
-  const whole = (name: string, max: number) => {
-    const number = typed(fields.get(name), "number", 0);
-    return number !== undefined && Number.isInteger(number) && number >= 0 && number <= max
-      ? number
-      : undefined;
+  const read = readRecord(key, value);
+  return typeof read === "string" ? undefined : read;
+}
+
+/** Returns the reason why a value adds nothing to any answer; undefined for a usable record and for a folder. */
+export function skyRecordFault(key: string, value: string): string | undefined {
+  if (key.endsWith("/")) return undefined;
+  const read = readRecord(key, value);
+  if (typeof read === "string") return read;
+  const isUsable = read.text !== "" || read.ip !== undefined || (read.host !== "" && isPlainName(read.host));
+  return isUsable ? undefined : "host must be an address or a name";
+}
+
+/** Returns the record, or its first fault. */
+function readRecord(key: string, value: string): SkyRecord | string {
+  // `trim` also removes a byte-order mark.
+  const entries = entriesOf(value.trim());
+  if (!entries) return "the value must be a JSON object";
+  // Names are case-insensitive, as in Go.
+  const fields = new Map(entries.map(([name, field]) => [name.toLowerCase(), field]));
+  let fault: string | undefined;
+  const text = (name: string) => {
+    const field = fields.get(name) ?? "";
+    if (typeof field === "string") return field;
+    fault ??= `${name} must be a string`;
+    return "";
   };
-  const [host, words, group] = [text("host"), text("text"), text("group")];
-  const [port, priority, weight] = [
-    whole("port", numberMax),
-    whole("priority", numberMax),
-    whole("weight", numberMax),
-  ];
-  const [ttl, targetStrip] = [whole("ttl", ttlSecondsMax), whole("targetstrip", numberMax)];
-  const mail = typed(fields.get("mail"), "boolean", false);
-  if (host === undefined || words === undefined || group === undefined || mail === undefined)
-    return undefined;
-  if (port === undefined || priority === undefined || weight === undefined) return undefined;
-  if (ttl === undefined || targetStrip === undefined) return undefined;
-  return {
+  const whole = (name: string, max = numberMax) => {
+    const field = fields.get(name) ?? 0;
+    const number = typeof field === "string" && /^\d+$/.test(field) ? Number(field) : field;
+    if (typeof number === "number" && Number.isInteger(number) && number >= 0 && number <= max) return number;
+    fault ??= `${name} must be a whole number from 0 to ${max}`;
+    return 0;
+  };
+  const truth = (name: string) => {
+    const field = fields.get(name) ?? false;
+    if (field === true || field === "true") return true;
+    if (field !== false && field !== "false") fault ??= `${name} must be true or false`;
+    return false;
+  };
+  const host = text("host").trim();
+  const record: SkyRecord = {
     key,
     host: host.endsWith(".") ? host.slice(0, -1) : host,
     ip: isIp(host) ? parseIp(host) : undefined,
-    port,
-    priority: priority || defaultPriority,
-    weight,
-    text: words,
-    ttlSeconds: ttl || defaultTtlSeconds,
-    mail,
-    targetStrip,
-    group,
+    port: whole("port"),
+    priority: whole("priority") || defaultPriority,
+    weight: whole("weight"),
+    text: text("text"),
+    ttlSeconds: whole("ttl", ttlSecondsMax) || defaultTtlSeconds,
+    mail: truth("mail"),
+    targetStrip: whole("targetstrip"),
+    group: text("group"),
   };
+  return fault ?? record;
 }
 
-/** Reads the fields of an object; names are case-insensitive, as in Go. */
-function readFields(value: string): ReadonlyMap<string, unknown> | undefined {
-  let parsed: unknown;
+type Entries = readonly (readonly [string, unknown])[];
+
+function entriesOf(text: string): Entries | undefined {
+  if (!text.startsWith("{")) return undefined;
   try {
-    parsed = JSON.parse(value);
+    return Object.entries(JSON.parse(text));
+  } catch {
+    return lenientEntriesOf(text);
+  }
+}
+
+function lenientEntriesOf(text: string): Entries | undefined {
+  try {
+    const { entries } = parseHcl(text, { depthMax, fail: (_line, why) => new SyntaxError(why) });
+    return entries.map(({ name, value }) => [name, value]);
   } catch {
     return undefined;
   }
-  if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) return undefined;
-  return new Map(Object.entries(parsed).map(([name, field]) => [name.toLowerCase(), field]));
-}
-
-interface FieldTypes {
-  readonly string: string;
-  readonly number: number;
-  readonly boolean: boolean;
-}
-
-/** Returns the default for a missing or null field; undefined for one of another type. */
-function typed<Type extends keyof FieldTypes>(
-  field: unknown,
-  type: Type,
-  absent: FieldTypes[Type],
-): FieldTypes[Type] | undefined {
-  if (field === undefined || field === null) return absent;
-  return typeof field === type ? (field as FieldTypes[Type]) : undefined;
 }
 
 /**

@@ -7,6 +7,7 @@
  * Sources: SkyDNS's README, CoreDNS's etcd plugin.
  */
 import { FabricError } from "../../errors/index.ts";
+import { printable } from "../../files/index.ts";
 import { changeKey } from "../catalog/index.ts";
 import {
   addressAnswers,
@@ -34,7 +35,7 @@ import {
 } from "../wire/index.ts";
 import { mxTargets, nsTargets, smallestTtl, srvTargets, type Targets, textRecords } from "./sky-answers.ts";
 import { keyMatches, skyDnsPath } from "./sky-path.ts";
-import { oneGroup, parseSkyRecord, type SkyRecord } from "./sky-record.ts";
+import { oneGroup, parseSkyRecord, type SkyRecord, skyRecordFault } from "./sky-record.ts";
 
 /** Maximum number of target names whose addresses are added to one answer. */
 const targetsFollowedMax = 16;
@@ -107,7 +108,7 @@ export class SkyDnsNaming implements NamingScheme {
 
   async #answer(asked: NamingQuestion, read: Records): Promise<Resolution> {
     const { question, soa } = asked;
-    const { records, own, exists, dependsOn } = read;
+    const { records, exists, dependsOn } = read;
     if (!exists) return negative(rcodes.NXDOMAIN, soa, dependsOn);
     if (records.length === 0) return negative(rcodes.NOERROR, soa, dependsOn);
     switch (question.type) {
@@ -122,7 +123,7 @@ export class SkyDnsNaming implements NamingScheme {
       case typeNumbers.TXT:
         return answer(textRecords(question, records), soa, dependsOn);
       case typeNumbers.CNAME:
-        return answer(aliasOf(asked, own), soa, dependsOn);
+        return answer(aliasOf(asked, records), soa, dependsOn);
       default:
         return negative(rcodes.NOERROR, soa, dependsOn);
     }
@@ -135,19 +136,23 @@ export class SkyDnsNaming implements NamingScheme {
   ): Resolution | Promise<Resolution> {
     const { question, soa } = asked;
     const ips = records.flatMap(({ ip }) => (ip === undefined ? [] : [ip]));
-    const alias = ips.length === 0 ? aliasOf(asked, records) : [];
+    const alias = aliasOf(asked, records);
     const target = alias[0]?.data;
     if (target?.kind === "CNAME") return asked.follow(target.target, alias, dependsOn);
     return answer(addressAnswers(question, smallestTtl(records), ips), soa, dependsOn);
   }
 
-  #read({ catalog }: NamingQuestion, labels: readonly string[]): Promise<Records> {
-    return readRecords(catalog, [...labels, ...this.#domainLabels]);
+  #read({ catalog, onIgnored }: NamingQuestion, labels: readonly string[]): Promise<Records> {
+    return readRecords(catalog, [...labels, ...this.#domainLabels], onIgnored);
   }
 }
 
 /** @throws DNS_SUBTREE_TOO_LARGE */
-async function readRecords(catalog: NamingCatalog, labels: readonly string[]): Promise<Records> {
+async function readRecords(
+  catalog: NamingCatalog,
+  labels: readonly string[],
+  onIgnored?: NamingQuestion["onIgnored"],
+): Promise<Records> {
   const asked = skyDnsPath(labels);
   const { values, complete } = await catalog.keys(asked.path);
   if (!complete) {
@@ -159,6 +164,11 @@ async function readRecords(catalog: NamingCatalog, labels: readonly string[]): P
   }
   const matching = [...values].filter(([key]) => keyMatches(key, asked));
   const records = matching.flatMap(([key, value]) => parseSkyRecord(key, value) ?? []);
+  if (onIgnored)
+    for (const [key, value] of matching) {
+      const fault = skyRecordFault(key, value);
+      if (fault) onIgnored(`key ${printable(key)} is ignored: ${fault}`);
+    }
   const depth = asked.parts.length;
   const own = records.filter(({ key }) => key.split("/").length === depth);
   const below = records.filter(({ key }) => key.split("/").length > depth);
@@ -170,12 +180,11 @@ async function readRecords(catalog: NamingCatalog, labels: readonly string[]): P
   };
 }
 
-/** Returns one CNAME to a random host that is a name, but never to the name itself. */
+/** Returns one CNAME to a random host, but never to the name itself. A name that has an address is no alias. */
 function aliasOf({ question, random }: NamingQuestion, records: readonly SkyRecord[]): DnsRecord[] {
+  if (records.some(({ ip }) => ip !== undefined)) return [];
   const self = lowerName(question.name);
-  const hosts = records.filter(
-    ({ ip, host }) => ip === undefined && isPlainName(host) && lowerName(host) !== self,
-  );
+  const hosts = records.filter(({ host }) => isPlainName(host) && lowerName(host) !== self);
   const chosen = hosts[Math.floor(random() * hosts.length)];
   return chosen ? [record(question.name, smallestTtl(hosts), { kind: "CNAME", target: chosen.host })] : [];
 }
@@ -186,17 +195,18 @@ async function withTargets(
   { answers, additionals, named }: Targets,
   dependsOn: readonly string[],
 ): Promise<Resolution> {
-  const extra: DnsRecord[] = [];
+  // Both address types, and several targets, can lead through the same alias.
+  const extra = new Map<string, DnsRecord>();
   const sources = [...dependsOn];
   let mayKeep = true;
   for (const name of named.slice(0, targetsFollowedMax)) {
     for (const type of [typeNumbers.A, typeNumbers.AAAA]) {
       const addresses = await asked.lookup(name, type);
-      extra.push(...(addresses?.answers ?? []));
+      for (const each of addresses?.answers ?? []) extra.set(JSON.stringify([each.name, each.data]), each);
       sources.push(...(addresses?.dependsOn ?? []));
       // An answer without dependencies was made for this client only.
       if (addresses && addresses.dependsOn.length === 0) mayKeep = false;
     }
   }
-  return answer(answers, asked.soa, mayKeep ? sources : [], [...additionals, ...extra]);
+  return answer(answers, asked.soa, mayKeep ? sources : [], [...additionals, ...extra.values()]);
 }

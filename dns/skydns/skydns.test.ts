@@ -87,6 +87,15 @@ describe("names", () => {
 });
 
 describe("a record", () => {
+  test.each([
+    '{"host":"10.0.0.1","port":"8080","mail":"false"}',
+    '{"host":"10.0.0.1","port":8080,}',
+    '\uFEFF{"host":"10.0.0.1","port":8080}\r\n',
+    '{"host":" 10.0.0.1 ", // web\n"port":8080}',
+  ])("can be typed as %j", (value) => {
+    expect(parseSkyRecord("skydns/a", value)).toMatchObject({ ip: "10.0.0.1", port: 8080, mail: false });
+  });
+
   test("any value is either a record within the limits or ignored", () => {
     const field = fc.oneof(fc.string(), fc.integer(), fc.boolean(), fc.constant(null), fc.double());
     const names = [
@@ -191,14 +200,31 @@ describe("answers", () => {
     put("out/1", { host: "example.com" });
     expect(await ask("out.skydns.local", "A")).toMatchObject({ chase: "example.com" });
     expect(said((await ask("1.out.skydns.local", "CNAME")).answers)).toEqual(["example.com"]);
+  });
+
+  test("a CNAME query shows the alias exactly when an address query does", async () => {
+    put("out/1", { host: "example.com" });
+    expect(said((await ask("out.skydns.local", "CNAME")).answers)).toEqual(["example.com"]);
+    put("out/2", { host: "10.0.0.1" });
     expect(await ask("out.skydns.local", "CNAME")).toMatchObject({ rcode: rcodes.NOERROR, answers: [] });
+  });
+
+  test("a chain of ten aliases leads to its address", async () => {
+    put("c0", { host: "10.0.0.1" });
+    for (let at = 1; at <= 11; at++) put(`c${at}`, { host: `c${at - 1}.skydns.local` });
+    expect(said((await ask("c10.skydns.local", "A")).answers).slice(9)).toEqual([
+      "c0.skydns.local",
+      "10.0.0.1",
+    ]);
+    expect(said((await ask("c11.skydns.local", "A")).answers)).not.toContain("10.0.0.1");
+    expect(said((await ask("c2.skydns.local", "SRV")).additionals)).toEqual(["c0.skydns.local", "10.0.0.1"]);
   });
 
   test("a loop of names ends", async () => {
     put("a", { host: "b.skydns.local" });
     put("b", { host: "a.skydns.local" });
     put("self/x", { host: "self.skydns.local" });
-    expect((await ask("a.skydns.local", "A")).answers.length).toBeLessThanOrEqual(4);
+    expect(said((await ask("A.skydns.local", "A")).answers)).toEqual(["b.skydns.local", "a.skydns.local"]);
     expect((await ask("a.skydns.local", "SRV")).answers).toHaveLength(1);
     expect((await ask("self.skydns.local", "A")).answers).toEqual([]);
   });

@@ -1,9 +1,10 @@
 /** A module's function runs on complete views. Missing data is named, and wrong results are refused. */
 import { describe, expect, it } from "vitest";
-import type { Render } from "../author.ts";
+import type { Fabric, Render, ServiceOptions } from "../author.ts";
 import type { InstanceItem, Item, View } from "../fabric/view.ts";
+import { renderLimits } from "../limits.ts";
 import { evaluate } from "./evaluate.ts";
-import type { FabricData, LastInstances } from "./read-fabric.ts";
+import type { FabricData, LastInstances } from "./reads.ts";
 
 function instance(id: string, changes: Partial<InstanceItem> = {}): InstanceItem {
   return {
@@ -137,4 +138,49 @@ describe("evaluate()", () => {
     const result = await resultOf(() => value as never, data({}));
     expect(result).toEqual({ kind: "failed", message: expect.stringContaining(message) });
   });
+});
+
+describe.each(["service", "services"])("%s() of another datacenter", (call) => {
+  const instancesOf = (fabric: Fabric, options: ServiceOptions) =>
+    call === "service"
+      ? fabric.service("web", options)
+      : fabric.services(options).flatMap(({ instances }) => instances);
+  const ids =
+    (options: ServiceOptions = {}): Render =>
+    (fabric) =>
+      ["dc1", "dc2"]
+        .flatMap((datacenter) => instancesOf(fabric, { ...options, datacenter }))
+        .map(({ id }) => id)
+        .join();
+  const views = { datacenters: ["dc1", "dc2"], services: [instance("1")], "linked dc2": ["web"] };
+  const down = (last: LastInstances) => ({
+    ...data({ ...views, services: [instance("3")], "linked dc2": [], "linked dc2 web": [] }, last),
+    unreachable: new Set(["dc2"]),
+  });
+
+  it("returns its instances, and keeps them beside local changes while the link is down", async () => {
+    expect(await resultOf(ids(), data(views))).toMatchObject({ kind: "waiting", isLoading: true });
+    let result = await resultOf(ids(), data({ ...views, "linked dc2 web": [instance("2")] }));
+    expect(result).toMatchObject({ files: { "": "1,2" } });
+    for (let round = 0; round < 2; round++) {
+      result = await resultOf(ids(), down(result.kind === "rendered" ? result.last : {}));
+      expect(result).toMatchObject({ files: { "": "3,2" }, kept: ["web@dc2"], unreachable: ["dc2"] });
+    }
+  });
+
+  it("waits for a link that is down or unknown, unless none is allowed", async () => {
+    for (const fabric of [down({}), data({ datacenters: ["dc1"], services: [instance("3")] })]) {
+      const missing = ["a working link to datacenter dc2"];
+      expect(await resultOf(ids(), fabric)).toEqual({ kind: "waiting", missing, isLoading: false });
+      expect(await resultOf(ids({ allowNone: true }), fabric)).toMatchObject({ files: { "": "3" } });
+    }
+  });
+});
+
+it("refuses to follow more than linkedServicesMax services of other datacenters", async () => {
+  const names = Array.from({ length: renderLimits.linkedServicesMax + 1 }, (_, at) => `s${at}`);
+  const loaded = Object.fromEntries(names.map((name) => [`linked dc2 ${name}`, []]));
+  const fabric = data({ datacenters: ["dc1", "dc2"], "linked dc2": names, ...loaded });
+  const result = await resultOf(({ services }) => services({ datacenter: "dc2" }).join(), fabric);
+  expect(result).toMatchObject({ kind: "failed", message: expect.stringContaining("read fewer") });
 });

@@ -5,7 +5,8 @@ import { type ErrorCode, FabricError } from "../../errors/index.ts";
 import type { Render } from "../author.ts";
 import type { Query } from "../fabric/query.ts";
 import { renderLimits } from "../limits.ts";
-import { type FabricData, type LastInstances, readFabric } from "./read-fabric.ts";
+import { readFabric } from "./read-fabric.ts";
+import type { FabricData, LastInstances } from "./reads.ts";
 
 /** Plain data, so that it can cross threads. */
 export interface Outcome {
@@ -21,6 +22,7 @@ export type Result =
       readonly kind: "rendered";
       readonly files: Files;
       readonly kept: readonly string[];
+      readonly unreachable: readonly string[];
       readonly last: LastInstances;
     };
 
@@ -52,6 +54,7 @@ export async function evaluate(
           kind: "rendered",
           files: typeof rendered === "string" ? { "": rendered } : (rendered as Files),
           kept: [...reads.kept],
+          unreachable: [...reads.unreachable],
           last: reads.last,
         };
   } catch (error) {

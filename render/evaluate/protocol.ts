@@ -1,6 +1,6 @@
 /** Messages between the process and the thread that runs a module. */
 import type { Outcome } from "./evaluate.ts";
-import type { FabricData } from "./read-fabric.ts";
+import type { FabricData } from "./reads.ts";
 
 export interface ModuleThreadData {
   /** Absolute path of the module. */

@@ -9,7 +9,7 @@ import type { Clock, Timer } from "../../clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import type { Outcome } from "./evaluate.ts";
 import type { ModuleReply } from "./protocol.ts";
-import type { FabricData } from "./read-fabric.ts";
+import type { FabricData } from "./reads.ts";
 
 export class UserModule {
   readonly #path: string;

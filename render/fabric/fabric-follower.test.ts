@@ -3,6 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { describe, expect, it } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { renderLimits } from "../limits.ts";
 import { FabricFollower } from "./fabric-follower.ts";
 import { distinctQueries, type Query } from "./query.ts";
 
@@ -13,13 +14,18 @@ function start() {
   const opened: { readonly path: string; readonly body: PassThrough }[] = [];
   const changes: string[] = [];
   const failures: unknown[] = [];
+  const remote = { datacenters: ["dc1"], state: "stale" as "stale" | "unreachable" };
   const client = {
+    exchange: async (_method: string, path: string) =>
+      remote.state === "stale" && !path.includes("index=")
+        ? { status: 200, headers: { "x-consul-index": "7" }, body: Buffer.from('{"web":[]}') }
+        : { status: 500, headers: {}, body: Buffer.from("Remote DC has no server currently reachable") },
     download: (path: string, take: (body: IncomingMessage) => Promise<void>) => {
       const body = new PassThrough();
       opened.push({ path, body });
       return take(body as unknown as IncomingMessage);
     },
-    json: async () => ["dc1"] as never,
+    json: async () => remote.datacenters as never,
   };
   const follower = new FabricFollower({
     ...{ client, clock, onChange: (kind) => changes.push(kind) },
@@ -35,7 +41,7 @@ function start() {
   };
   const ids = () =>
     [...(follower.views.get("service web")?.values() ?? [])].map((item) => (item as { id: string }).id);
-  return { clock, opened, changes, failures, follower, send, ids };
+  return { remote, clock, opened, changes, failures, follower, send, ids };
 }
 
 describe("FabricFollower", () => {
@@ -77,6 +83,45 @@ describe("FabricFollower", () => {
     expect(opened).toHaveLength(2);
     expect(opened[1]?.body.destroyed).toBe(true);
   });
+});
+
+it("an outage is reported for one query only", async () => {
+  const { clock, follower, opened, failures } = start();
+  follower.follow([web, { kind: "nodes" }]);
+  for (const { body } of opened) body.destroy(new Error("reset"));
+  await clock.advance(1000);
+  expect(failures).toHaveLength(1);
+});
+
+it("a link keeps its view while it is stale or briefly unreachable", async () => {
+  const { clock, follower, remote, changes, failures } = start();
+  const seconds = async (count: number) => {
+    for (let at = 0; at < count; at++) await clock.advance(1000);
+  };
+  follower.follow([{ kind: "linked", datacenter: "dc2" }]);
+  await seconds(60);
+  remote.state = "unreachable";
+  await seconds(3);
+  expect(changes).toEqual(["loaded"]);
+  await seconds(9);
+  expect([...follower.unreachable]).toEqual(["dc2"]);
+  remote.state = "stale";
+  await seconds(2);
+  expect([...follower.unreachable]).toEqual([]);
+  expect([...(follower.views.get("linked dc2")?.values() ?? [])]).toEqual(["web"]);
+  expect([changes, failures]).toEqual([["loaded", "changed", "changed"], []]);
+});
+
+it("the datacenters change with a new link, but not with round trips", async () => {
+  const { clock, follower, remote, changes } = start();
+  follower.follow([{ kind: "datacenters" }]);
+  await clock.advance(0);
+  for (const names of ["dc1 b a", "dc1 a b"]) {
+    remote.datacenters = names.split(" ");
+    await clock.advance(renderLimits.datacentersMs);
+    expect([...(follower.views.get("datacenters")?.keys() ?? [])]).toEqual(["dc1", "a", "b"]);
+  }
+  expect(changes).toEqual(["loaded", "changed"]);
 });
 
 it("distinctQueries() replaces many single services by one stream of all", () => {

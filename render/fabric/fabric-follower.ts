@@ -1,5 +1,5 @@
 /**
- * Follows queries, each by one event stream of the HTTP API. A change arrives once, without polling.
+ * Follows queries, each by one event stream or blocking read of the HTTP API. Only the list of datacenters is polled.
  *
  * Always holds: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
  * of its items.
@@ -8,23 +8,27 @@ import type { ApiClient } from "../../api/index.ts";
 import type { Clock } from "../../clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
-import { distinctQueries, type Query } from "./query.ts";
+import { followLink } from "./follow-link.ts";
+import { distinctQueries, type LinkedQuery, type Query } from "./query.ts";
 import { Reading, type View } from "./view.ts";
 
 export interface FollowerOptions {
-  readonly client: Pick<ApiClient, "download" | "json">;
+  readonly client: Pick<ApiClient, "download" | "json" | "exchange">;
   readonly clock: Clock;
   /** `loaded`: the first view of a query. */
   readonly onChange: (kind: "loaded" | "changed") => void;
-  /** Called at each failure, and with undefined when the API responds again. */
+  /** Called at each failure of the first failing query, and with undefined when all queries work again. */
   readonly onFailure: (error: unknown) => void;
 }
 
-type StreamedQuery = Exclude<Query, { readonly kind: "datacenters" }>;
+type StreamedQuery = Exclude<Query, { readonly kind: "datacenters" | "linked" }>;
 
 interface Followed {
   readonly stop: AbortController;
   view?: View;
+  isFailing?: boolean;
+  /** Name of the query's datacenter while it is unreachable. */
+  unreachable?: string | undefined;
 }
 
 export class FabricFollower {
@@ -39,6 +43,11 @@ export class FabricFollower {
   get views(): ReadonlyMap<string, View> {
     const complete = [...this.#followed].flatMap(([id, { view }]) => (view ? [[id, view] as const] : []));
     return new Map(complete);
+  }
+
+  /** Names of the datacenters whose views are not usable. */
+  get unreachable(): ReadonlySet<string> {
+    return new Set([...this.#followed.values()].flatMap(({ unreachable }) => unreachable ?? []));
   }
 
   /** Follows these queries and no others. */
@@ -67,18 +76,26 @@ export class FabricFollower {
     let failures = 0;
     const onComplete = () => {
       failures = 0;
-      onFailure(undefined);
+      followed.isFailing = false;
+      if (!this.#firstFailing()) onFailure(undefined);
     };
     while (!signal.aborted) {
       try {
         if (query.kind === "datacenters") await this.#poll(followed, onComplete);
+        else if (query.kind === "linked") await this.#link(query, followed, onComplete);
         else await this.#stream(query, followed, onComplete);
       } catch (error) {
-        if (!signal.aborted) onFailure(error);
+        followed.isFailing = true;
+        // An outage breaks all queries, each with a message of its own.
+        if (this.#firstFailing() === followed) onFailure(error);
       }
       const delayMs = Math.min(renderLimits.reconnectMinMs * 2 ** failures++, renderLimits.reconnectMaxMs);
       await clock.sleep(delayMs, signal).catch(() => undefined);
     }
+  }
+
+  #firstFailing(): Followed | undefined {
+    return this.#followed.values().find(({ isFailing }) => isFailing);
   }
 
   #stream(query: StreamedQuery, followed: Followed, onComplete: () => void): Promise<void> {
@@ -103,10 +120,24 @@ export class FabricFollower {
     });
   }
 
+  #link(query: LinkedQuery, followed: Followed, onComplete: () => void): Promise<void> {
+    const { client, clock } = this.#options;
+    return followLink(query, {
+      ...{ client, clock, signal: followed.stop.signal },
+      onResult: (result) => {
+        onComplete();
+        followed.unreachable = result === "unreachable" ? query.datacenter : undefined;
+        this.#update(followed, result === "unreachable" ? new Map() : result);
+      },
+    });
+  }
+
   async #poll(followed: Followed, onComplete: () => void): Promise<void> {
     const { client, clock } = this.#options;
     while (!followed.stop.signal.aborted) {
-      const names = await client.json<readonly string[]>("GET", "/v1/catalog/datacenters");
+      const listed = await client.json<readonly string[]>("GET", "/v1/catalog/datacenters");
+      // The API sorts links by round trip, which must not cause reloads.
+      const names = [...listed.slice(0, 1), ...listed.slice(1).toSorted()];
       onComplete();
       if (!followed.view || [...followed.view.keys()].join("\n") !== names.join("\n"))
         this.#update(followed, new Map(names.map((name) => [name, name])));

@@ -1,10 +1,18 @@
 /**
- * The queries that a module can make. Each query is followed by one event stream; one for all services also
+ * The queries that a module can make. Each local query is followed by one event stream; one for all services also
  * answers those for single ones.
  */
 import { renderLimits } from "../limits.ts";
 
+/** The names of the services that another datacenter exports, or the instances of one of them. */
+export interface LinkedQuery {
+  readonly kind: "linked";
+  readonly datacenter: string;
+  readonly service?: string;
+}
+
 export type Query =
+  | LinkedQuery
   | { readonly kind: "services" }
   | { readonly kind: "service"; readonly name: string }
   | { readonly kind: "keys"; readonly prefix: string }
@@ -16,6 +24,8 @@ export function queryId(query: Query): string {
     case "service":
       // The catalog ignores case.
       return `service ${query.name.toLowerCase()}`;
+    case "linked":
+      return `linked ${query.datacenter} ${query.service?.toLowerCase() ?? ""}`.trimEnd();
     case "keys":
       return `keys ${query.prefix}`;
     case "services":

@@ -94,3 +94,23 @@ it("says what to do about a missing directory", async () => {
   const path = at("no/such/file");
   await expect(publishFiles({ [path]: "" }, {})).rejects.toThrow(/write .*: .*; create its directory/);
 });
+
+it("of two renderers, neither installs the unchecked text of the other", async () => {
+  const [check, path] = ["grep -q good {}", at("a")];
+  const good = publishFiles({ [path]: "good" }, { check });
+  const bad = publishFiles({ [path]: "bad" }, { check });
+  expect(await Promise.allSettled([good, bad])).toMatchObject([
+    { status: "fulfilled" },
+    { reason: { code: "RENDER_CHECK_FAILED" } },
+  ]);
+  expect(read("a")).toBe("good");
+  expectOnly("a");
+});
+
+it("keeps an edit that was saved during the check", async () => {
+  const published = publishFiles({ [at("a")]: "new" }, { check: "test -e {}" });
+  writeFileSync(at("a"), "edited");
+  await expect(published).rejects.toMatchObject({ code: "RENDER_FILE_CHANGED" });
+  expect(read("a")).toBe("edited");
+  expectOnly("a");
+});

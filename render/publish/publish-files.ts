@@ -9,7 +9,7 @@ import { FabricError } from "../../errors/index.ts";
 import type { Files } from "../evaluate/evaluate.ts";
 import { planFiles } from "./plan-files.ts";
 import { runCheck, runReload } from "./shell-command.ts";
-import { StagedFile } from "./staged-file.ts";
+import { removeLeftovers, StagedFile } from "./staged-file.ts";
 
 export interface PublishCommands {
   readonly check?: string;
@@ -24,12 +24,13 @@ export interface Published {
 /** Stands for the new file in a check command. */
 const newFile = "{}";
 
-/** @throws FILES_WRITE_FAILED, RENDER_CHECK_FAILED (no file was changed), RENDER_RELOAD_FAILED (files were replaced) */
+/** @throws FILES_WRITE_FAILED, RENDER_CHECK_FAILED, RENDER_FILE_CHANGED (no file was changed), RENDER_RELOAD_FAILED (files were replaced) */
 export async function publishFiles(texts: Files, { check, reload }: PublishCommands): Promise<Published> {
   const files = new Map(Object.keys(texts).map((path) => [path, new StagedFile(path)]));
   const found = new Map([...files].map(([path, file]) => [path, file.find()]));
   const { changed, needsReload } = planFiles(texts, found);
   const changing = [...files].filter(([path]) => changed.includes(path));
+  removeLeftovers([...files.values()]);
   try {
     for (const [path, file] of changing) file.stage(texts[path] ?? "");
     if (check !== undefined && changing.length > 0)
@@ -37,6 +38,7 @@ export async function publishFiles(texts: Files, { check, reload }: PublishComma
         check,
         changing.map(([, file]) => file),
       );
+    for (const [path, file] of changing) assertUntouched(file, [found.get(path)?.content, texts[path]]);
     replaceAll(changing.map(([, file]) => file));
   } finally {
     for (const [, file] of changing) file.tidy();
@@ -44,6 +46,16 @@ export async function publishFiles(texts: Files, { check, reload }: PublishComma
   if (needsReload && reload !== undefined) await runReload(reload);
   if (needsReload) for (const file of files.values()) file.reloaded();
   return { changed, isReloaded: needsReload && reload !== undefined };
+}
+
+/** Protects an edit that was saved during the check. A missing file equals an empty one. @throws RENDER_FILE_CHANGED */
+function assertUntouched(file: StagedFile, expected: readonly (Uint8Array | string | undefined)[]): void {
+  const content = Buffer.from(file.find().content ?? "");
+  if (expected.some((each) => content.equals(Buffer.from(each ?? "")))) return;
+  throw new FabricError(
+    "RENDER_FILE_CHANGED",
+    `replace ${file.path}: another program changed it meanwhile; render again, and run one renderer per file`,
+  );
 }
 
 async function checkStaged(check: string, files: readonly StagedFile[]): Promise<void> {

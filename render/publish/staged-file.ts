@@ -2,8 +2,10 @@
  * Replaces one file in steps, so that several files can be checked first and then replaced together. The new text lies beside
  * the old file until then, with the same mode and owner. Symbolic links stay, and the file that they name is replaced.
  *
- * Names begin with a dot, so that programs which read a whole directory skip them.
+ * Names begin with a dot, so that programs which read a whole directory skip them. They are unique, so that of two renderers
+ * neither can install a text that only the other one has checked.
  */
+import { randomBytes } from "node:crypto";
 import {
   chmodSync,
   chownSync,
@@ -12,6 +14,7 @@ import {
   fsyncSync,
   linkSync,
   openSync,
+  readdirSync,
   readFileSync,
   readlinkSync,
   realpathSync,
@@ -31,6 +34,7 @@ const linksMax = 40;
 export class StagedFile {
   /** Where a symbolic link leads. */
   readonly path: string;
+  readonly #owner = `${process.pid}-${randomBytes(4).toString("hex")}`;
   #isPlaceholder = false;
 
   /** @throws FILES_WRITE_FAILED */
@@ -55,7 +59,6 @@ export class StagedFile {
   stage(text: string): void {
     attempt(this.path, () => {
       const old = statSync(this.path, { throwIfNoEntry: false });
-      rmSync(this.staged, { force: true });
       writeFileSync(this.staged, text, { mode: 0o600, flag: "wx", flush: true });
       const made = statSync(this.staged);
       if (old && (old.uid !== made.uid || old.gid !== made.gid)) chownSync(this.staged, old.uid, old.gid);
@@ -66,7 +69,7 @@ export class StagedFile {
   /** Makes an empty file where there is none, because nothing can be mounted over a missing one. @throws FILES_WRITE_FAILED */
   holdPlace(): void {
     if (existsSync(this.path)) return;
-    attempt(this.path, () => writeFileSync(this.path, "", { flag: "wx" }));
+    attempt(this.path, () => writeFileSync(this.path, "", { flag: "a" }));
     this.#isPlaceholder = true;
   }
 
@@ -77,7 +80,6 @@ export class StagedFile {
   replace({ keepsOld }: { readonly keepsOld: boolean }): void {
     attempt(this.path, () => {
       writeFileSync(this.#beside("reload"), "");
-      rmSync(this.#beside("old"), { force: true });
       if (keepsOld && existsSync(this.path) && !this.#isPlaceholder) linkSync(this.path, this.#beside("old"));
       renameSync(this.staged, this.path);
       this.#isPlaceholder = false;
@@ -94,17 +96,33 @@ export class StagedFile {
 
   /** Removes what is left of `stage` and `replace`, except the note about the reload. */
   tidy(): void {
-    if (this.#isPlaceholder) rmSync(this.path, { force: true });
+    const isUnused = this.#isPlaceholder && statSync(this.path, { throwIfNoEntry: false })?.size === 0;
+    if (isUnused) rmSync(this.path, { force: true });
     this.#isPlaceholder = false;
-    for (const part of ["new", "old"]) rmSync(this.#beside(part), { force: true });
+    for (const part of ["new", "old"] as const) rmSync(this.#beside(part), { force: true });
   }
 
   reloaded(): void {
     rmSync(this.#beside("reload"), { force: true });
   }
 
-  #beside(part: string): string {
-    return join(dirname(this.path), `.${basename(this.path)}.heddle-${part}`);
+  #beside(part: "new" | "old" | "reload"): string {
+    const suffix = part === "reload" ? part : `${part}-${this.#owner}`;
+    return join(dirname(this.path), `.${basename(this.path)}.heddle-${suffix}`);
+  }
+}
+
+/** Removes the temporary files that killed renderers left beside these files. */
+export function removeLeftovers(files: readonly StagedFile[]): void {
+  for (const directory of new Set(files.map(({ path }) => dirname(path)))) {
+    try {
+      for (const name of readdirSync(directory)) {
+        const pid = /^\..+\.heddle-(?:new|old)-(\d+)-[0-9a-f]{8}$/.exec(name)?.[1];
+        if (pid !== undefined && !existsSync(`/proc/${pid}`)) rmSync(join(directory, name), { force: true });
+      }
+    } catch {
+      // Leftovers do no harm, so those of another user must not prevent a rendering.
+    }
   }
 }
 

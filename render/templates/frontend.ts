@@ -1,9 +1,10 @@
 /** Logic shared by the built-in modules: which services they publish, where, and to which servers. */
 import { isIP } from "node:net";
 import { FabricError } from "../../errors/index.ts";
-import type { Instance } from "../author.ts";
+import type { Fabric, Instance, ServiceOptions } from "../author.ts";
 
 export interface Frontend {
+  /** `NAME` or `NAME@DATACENTER`. */
   readonly service: string;
   /** Empty: all addresses of the host. */
   readonly host: string;
@@ -37,6 +38,25 @@ function parseFrontend(text: string): Frontend {
     "CLI_USAGE",
     `read --service ${JSON.stringify(text)}: expected NAME, NAME=PORT or NAME=HOST:PORT, for example web=8080`,
   );
+}
+
+export interface Backend {
+  readonly name: string;
+  readonly frontends: readonly Frontend[];
+  readonly servers: readonly Server[];
+}
+
+/** Returns one backend per service, which may have several frontends. @throws RENDER_NO_SERVER */
+export function backendsOf(
+  fabric: Fabric,
+  all: readonly Frontend[],
+  options: ServiceOptions,
+): readonly Backend[] {
+  return [...Map.groupBy(all, ({ service }) => service)].map(([target, frontends]) => {
+    const [, service = target, datacenter] = /^(.+)@([\w-]+)$/.exec(target) ?? [];
+    const instances = fabric.service(service, { ...options, ...(datacenter && { datacenter }) });
+    return { name: identifier(target), frontends, servers: serversOf(target, instances) };
+  });
 }
 
 /** Returns a name that both formats accept, and that differs for different services. */

@@ -6,7 +6,7 @@
  */
 import { FabricError } from "../../errors/index.ts";
 import type { Render, ServiceOptions } from "../author.ts";
-import { type Frontend, identifier, serversOf } from "./frontend.ts";
+import { backendsOf, type Frontend } from "./frontend.ts";
 
 const first = "# heddle: begin. `heddle render` writes this section; changes in it are lost.";
 const last = "# heddle: end";
@@ -24,10 +24,10 @@ export function haproxy(
   options: ServiceOptions,
   current: () => string | undefined,
 ): Render {
-  return ({ service }) => {
-    const parts = frontends.map((frontend) => {
-      const name = identifier(frontend.service);
-      const servers = serversOf(frontend.service, service(frontend.service, options)).map(
+  return (fabric) => {
+    const parts = backendsOf(fabric, frontends, options).map((backend) => {
+      const { name } = backend;
+      const servers = backend.servers.map(
         ({ hostPort, weight }) =>
           `  server ${hostPort.replaceAll(/[[\]]/g, "")} ${hostPort} check weight ${weight}`,
       );
@@ -36,7 +36,7 @@ export function haproxy(
         "  mode http",
         // Otherwise a reload closes connections on which a client is about to send a request.
         "  option idle-close-on-response",
-        `  bind ${frontend.host || "*"}:${frontend.port}`,
+        ...backend.frontends.map(({ host, port }) => `  bind ${host || "*"}:${port}`),
         `  default_backend ${name}`,
         `backend ${name}`,
         "  mode http",
@@ -46,7 +46,7 @@ export function haproxy(
         ...servers,
       ];
     });
-    return withSection(current() ?? base, parts.flat().join("\n"));
+    return withSection(current() || base, parts.flat().join("\n"));
   };
 }
 

@@ -4,17 +4,16 @@
  * Source: ngx_http_upstream_module, ngx_http_proxy_module.
  */
 import type { Render, ServiceOptions } from "../author.ts";
-import { type Frontend, identifier, serversOf } from "./frontend.ts";
+import { backendsOf, type Frontend } from "./frontend.ts";
 
 export function nginx(frontends: readonly Frontend[], options: ServiceOptions): Render {
-  return ({ service }) => {
-    const parts = frontends.map((frontend) => {
-      const name = identifier(frontend.service);
-      const servers = serversOf(frontend.service, service(frontend.service, options)).map(
-        ({ hostPort, weight }) => `  server ${hostPort} weight=${weight};`,
-      );
+  return (fabric) => {
+    const parts = backendsOf(fabric, frontends, options).map((backend) => {
+      const { name } = backend;
+      const servers = backend.servers.map(({ hostPort, weight }) => `  server ${hostPort} weight=${weight};`);
       // An upstream without a server is refused; one that is down returns 502.
       if (servers.length === 0) servers.push("  server 127.0.0.1:1 down;");
+      const listens = backend.frontends.map(({ host, port }) => `  listen ${host ? `${host}:` : ""}${port};`);
       return `
 upstream ${name} {
   zone ${name} 256k;
@@ -22,7 +21,7 @@ ${servers.join("\n")}
   keepalive 32;
 }
 server {
-  listen ${frontend.host ? `${frontend.host}:` : ""}${frontend.port};
+${listens.join("\n")}
   location / {
     proxy_pass http://${name};
     proxy_http_version 1.1;

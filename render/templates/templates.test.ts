@@ -81,3 +81,9 @@ it("identifier() gives different services different names without special charac
   expect(new Set(names).size).toBe(names.length);
   for (const name of names) expect(name).toMatch(/^[\w.-]+$/);
 });
+
+it("a service on two ports has one backend", async () => {
+  const [twice, fabric] = [parseFrontends(["web=80", "web=81"]), fabricOf([instance("10.0.0.1")])];
+  expect(await haproxy(twice, {}, () => undefined)(fabric)).toContain("bind *:80\n  bind *:81\n");
+  expect(await nginx(twice, {})(fabric)).toContain("listen 80;\n  listen 81;\n");
+});

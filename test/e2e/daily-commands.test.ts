@@ -68,6 +68,7 @@ it("keys move between stores as JSON, in Consul's form", () => {
     stdout: "imported 2 keys\n",
   });
   expect(heddle("kv", "export", "config/").stdout).toBe(exported);
+  for (const prefix of ["/", "/config"]) expect(heddle("kv", "export", prefix).stdout).toBe(exported);
   expect(heddle("kv", "get", "config/", "--recurse").stdout).toBe("config/color:blue\nconfig/empty:\n");
   expect(host.tryRun(host.heddle("kv", "import", "--prefix", "old/"), { input: exported }).status).toBe(0);
   expect(heddle("kv", "get", "old/config/color").stdout).toBe("blue");
@@ -132,6 +133,33 @@ it("a lock lets one command run at a time, and passes on its status", async () =
   expect(heddle("kv", "ls", "locks/").stdout).toBe("");
 });
 
+it("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
+  const hold = (name: string) => {
+    const file = inDirectory(name);
+    const line = `(trap 'echo ended > ${file}; exit' TERM; echo held > ${file}; sleep 600 & wait); true`;
+    return host.start(wrapper("lock", "-n", "2", "locks/two", "--", line));
+  };
+  const [first, second] = [hold("first"), hold("second")];
+  await waitFor("both slots", () => (contentOf("first") && contentOf("second")) || undefined);
+  first.kill("SIGTERM");
+  expect([await first.ended, contentOf("first")]).toEqual([143, "ended\n"]);
+  heddle("kv", "rm", "locks/two/.lock");
+  expect([await second.ended, contentOf("second")]).toEqual([1, "ended\n"]);
+  expect(second.stderr).toContain("the lock was lost");
+});
+
+it("a file is registered with its check before its service, and with settings of Consul", () => {
+  const file = inDirectory("once.txt");
+  writeFileSync(
+    file,
+    'server = false check { name = "c" ttl = "1h" service_id = "a" } service { name = "a" }',
+  );
+  expect(heddle("service", "register", file)).toMatchObject({
+    stdout: "registered service a, check c\n",
+    stderr: expect.stringContaining("ignored settings of Consul: server"),
+  });
+});
+
 it("ACL tokens get their rights from policies", () => {
   const root = json<{ SecretID: string }>("acl", "bootstrap");
   expect(heddle("acl", "bootstrap")).toMatchObject({
@@ -158,6 +186,7 @@ it("ACL tokens get their rights from policies", () => {
     status: 1,
     stderr: expect.stringContaining("Permission denied"),
   });
+  expect(asToken("kv", "export").stderr).toContain("may not read are left out");
   expect(asToken("acl", "token", "show").stdout).toContain(token.AccessorID);
 
   expect(heddle("acl", "policy", "update", "app", "--description", "the app").status).toBe(0);

@@ -1,4 +1,5 @@
 /** Three datacenters behind NAT, seen by dig, curl and npm's `consul` on an agent of dc1 that runs no server. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { Clouds } from "../lab/clouds.ts";
@@ -64,6 +65,25 @@ it("leaves out a colliding address and names it in the status, until the instanc
     TaggedAddresses: { wan: { Address: dc2.cloud.publicAddress, Port: 5432 } },
   });
   await answers("db.service.dc2", fresh(dc2.cloud.publicAddress));
+});
+
+it("renders the services of all datacenters, and follows them", async () => {
+  const [module, file] = [join(agent.dataDir, "all.ts"), join(agent.dataDir, "all.txt")];
+  writeFileSync(
+    module,
+    `export default ({ datacenters, services }) => datacenters()
+      .flatMap((datacenter) => services({ datacenter, tag: "v2", allowNone: true }))
+      .flatMap(({ instances }) => instances.map(({ hostPort }) => hostPort)).join();`,
+  );
+  const renderer = agent.start(agent.heddle("render", module, "--output", file, "--quiet", "50ms"));
+  const rendered = (text: string) => vi.waitFor(() => expect(readFileSync(file, "utf8")).toBe(text));
+  await rendered("10.3.0.1:80");
+  await dc3.register("cache", "10.3.0.3", { Tags: ["v2"], Check: { TTL: "1h", Status: "passing" } });
+  await rendered("10.3.0.3:80,10.3.0.1:80");
+  await dc3.api.send("PUT", "/v1/agent/check/fail/service:cache");
+  await rendered("10.3.0.1:80");
+  expect(await renderer.stop()).toBe(0);
+  expect(dc1.heddle("render", "nginx", "--service", "web@dc2", "--dry-run")).toContain("server 10.2.0.1:80");
 });
 
 it("fails over, states the age during a partition, and returns", async () => {

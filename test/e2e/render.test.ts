@@ -2,7 +2,7 @@
  * `heddle render` with HAProxy and nginx as Debian ships them: requests continue while a service has 1, 20
  * and 3 instances, and a wrong template never replaces a good file.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { Agent, get } from "node:http";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { Backend } from "../conformance/backend.ts";
@@ -63,12 +63,15 @@ class Load {
   }
 }
 
-/** Changes a service from 1 to 20 to 3 instances under load. `start` returns when the load balancer runs. */
+/**
+ * Changes a service from 1 to 20 to 3 instances under load, then tries a wrong template on the live file. `start` returns when
+ * the load balancer runs.
+ */
 async function grow(
   service: string,
   subnet: string,
   url: string,
-  keepAlive: boolean,
+  { keepAlive, file, check }: { readonly keepAlive: boolean; readonly file: string; readonly check: string },
   start: () => Promise<Background>,
 ): Promise<Load> {
   const backends: Backend[] = [];
@@ -98,6 +101,12 @@ async function grow(
     return count() === served;
   });
   await Promise.all(leaving.map((backend) => backend.stop()));
+  const good = readFileSync(file, "utf8");
+  const module = node.path("wrong.ts", `export default () => ${JSON.stringify(`${good}nonsense;\n`)};`);
+  const wrong = node.run(render(module, "--once", "--output", file, "--check", check));
+  expect(await wrong.ended).toBe(1);
+  expect(wrong.stderr).toMatch(/nonsense.*RENDER_CHECK_FAILED/);
+  expect(readFileSync(file, "utf8")).toBe(good);
   await load.more(200);
   await load.stop();
   return load;
@@ -106,7 +115,8 @@ async function grow(
 it("HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all", async () => {
   const file = node.path("haproxy.cfg");
   const module = ["haproxy", "--service", "web=127.0.0.1:8080", "--output", file];
-  const load = await grow("web", "1", "http://127.0.0.1:8080/", true, async () => {
+  const balancer = { keepAlive: true, file, check: "haproxy -c -f {}" };
+  const load = await grow("web", "1", "http://127.0.0.1:8080/", balancer, async () => {
     run(render(...module, "--once", "--reload", ""));
     const haproxy = node.run(["haproxy", "-W", "-db", "-f", file]);
     return node.run(render(...module, "--quiet", "200ms", "--reload", `kill -USR2 ${haproxy.pid}`));
@@ -140,7 +150,8 @@ it("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   const file = node.path("conf.d/heddle.conf");
   const module = ["nginx", "--service", "api=127.0.0.1:8081", "--output", file, "--check", check];
   // nginx closes idle connections of clients when it reloads, so each request has its own.
-  const load = await grow("api", "2", "http://127.0.0.1:8081/", false, async () => {
+  const balancer = { keepAlive: false, file, check };
+  const load = await grow("api", "2", "http://127.0.0.1:8081/", balancer, async () => {
     run(render(...module, "--once", "--reload", ""));
     const nginx = node.run(command);
     return node.run(render(...module, "--quiet", "200ms", "--reload", `kill -HUP ${nginx.pid}`));
@@ -235,4 +246,19 @@ export default render;
     const done = tryRun(render(write("better"), "--once", "--check", `${command} -t`));
     expect(done).toMatchObject({ status: 0, stdout: `replaced ${site}, ${types}\n` });
   });
+});
+
+it("completes a rendering after kill -9 during its check and before its reload", async () => {
+  const folder = node.path("killed/");
+  const [file, reloaded] = [node.path("killed/a", "old"), node.path("reloaded")];
+  const module = node.path("new.ts", 'export default () => "new";');
+  const once = (...flags: readonly string[]) =>
+    node.run(render(module, "--once", "--output", file, ...flags)).ended;
+  await once("--check", "kill -9 $PPID");
+  expect(readFileSync(file, "utf8")).toBe("old");
+  expect(readdirSync(folder)).toHaveLength(2);
+  await once("--reload", "kill -9 $PPID");
+  expect(readFileSync(file, "utf8")).toBe("new");
+  expect(await once("--reload", `touch ${reloaded}`)).toBe(0);
+  expect([existsSync(reloaded), readdirSync(folder)]).toEqual([true, ["a"]]);
 });

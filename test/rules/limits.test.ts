@@ -20,6 +20,7 @@ import {
   warningsMax,
 } from "../../api/index.ts";
 import { bgpLimits } from "../../bgp/index.ts";
+import { lockLimits } from "../../cli/lock/limits.ts";
 import {
   controlClientLimits,
   controlServerLimits,
@@ -94,6 +95,7 @@ const limits: Readonly<Record<string, object>> = {
     definitionDepthMax,
   },
   bgp: bgpLimits,
+  "cli: lock": lockLimits,
   "control: server": controlServerLimits,
   "control: agent": controlClientLimits,
   "control: links": { ...linkLimits, ...failbackLimits },

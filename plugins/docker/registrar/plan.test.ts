@@ -299,3 +299,20 @@ test("for any labels, ids are unique, everything is marked, and nothing throws",
     }),
   );
 });
+
+describe("a port that is exposed and not published", () => {
+  const ports = { exposed: [tcp(22), tcp(80)], published: [{ ...tcp(80), hostAddress: "", hostPort: 8080 }] };
+  const environment = { SERVICE_NAME: "pub" };
+
+  test.each([{ environment }, { labels: { "heddle.service": "pub" } }])(
+    "changes neither name nor port of %j",
+    (naming) => {
+      expect(services({ ...ports, ...naming })).toMatchObject({ places: ["pub :8080"], problems: [] });
+    },
+  );
+
+  test("counts in the fabric, where it is reachable", () => {
+    const { places } = services({ ...ports, environment, attachments: [shop] });
+    expect(places).toEqual(["pub-22 10.1.0.5:22", "pub-80 10.1.0.5:80"]);
+  });
+});

@@ -125,10 +125,14 @@ function wishes({ common, byPort, asRegistrator }: ServiceFields, facts: Contain
   return [...named, ...grouped];
 }
 
-/** Returns exposed and published ports, lowest first. */
+/**
+ * Returns the ports that can become services, lowest first. Where only published ports are reachable, the other ports of
+ * the image do not count, as in Registrator. If none is published, they stay, so that they are reported.
+ */
 function knownPorts(facts: ContainerFacts): readonly Port[] {
+  const onlyPublished = facts.attachments.length === 0 && !facts.onHostNetwork && facts.published.length > 0;
   const all = new Map<string, Port>();
-  for (const { number, protocol } of [...facts.exposed, ...facts.published])
+  for (const { number, protocol } of [...(onlyPublished ? [] : facts.exposed), ...facts.published])
     all.set(`${number}/${protocol}`, { number, protocol });
   return [...all.values()].toSorted((a, b) => a.number - b.number);
 }

@@ -2,18 +2,18 @@
  * Follows a route of the API by blocking queries, as Consul's clients do: a request returns when the index has passed that
  * of the previous response, or after `wait`.
  */
-import { type ApiClient, assertDone } from "../api/index.ts";
+import { type ApiClient, assertDone } from "./client.ts";
 
 /** Shorter than the time limit of a request. */
 const wait = "20s";
 
 export class BlockingRead {
-  readonly #client: ApiClient;
+  readonly #client: Pick<ApiClient, "exchange">;
   readonly #path: string;
   #index = 0n;
 
   /** `path` has a query. */
-  constructor(client: ApiClient, path: string) {
+  constructor(client: Pick<ApiClient, "exchange">, path: string) {
     this.#client = client;
     this.#path = path;
   }

@@ -1,0 +1,148 @@
+/**
+ * Answers `service` and `services` for this datacenter and linked ones. An unreachable datacenter is treated like a service
+ * without healthy instances: the last ones stay, so that changes elsewhere are still rendered.
+ */
+import { FabricError } from "../../errors/index.ts";
+import type { Instance, Service, ServiceOptions, Status } from "../author.ts";
+import { type LinkedQuery, queryId } from "../fabric/query.ts";
+import type { InstanceItem } from "../fabric/view.ts";
+import { renderLimits } from "../limits.ts";
+import { compare, type FabricData, type Reads } from "./reads.ts";
+
+/** Instances in any state; undefined while they are loading. */
+type Items = readonly InstanceItem[] | "unreachable" | undefined;
+
+export class ServiceReader {
+  readonly #data: FabricData;
+  readonly #reads: Reads;
+  readonly #linked = new Set<string>();
+
+  constructor(data: FabricData, reads: Reads) {
+    this.#data = data;
+    this.#reads = reads;
+  }
+
+  service(name: string, options: ServiceOptions): readonly Instance[] {
+    const items = this.#items(name, options);
+    if (!items) return [];
+    const instances = this.#healthy(name, items === "unreachable" ? [] : items, options);
+    const tagged = options.tag === undefined ? "" : ` with tag ${options.tag}`;
+    if (instances.length === 0) this.#miss(`a healthy instance of service ${name}${tagged}`, items, options);
+    return instances;
+  }
+
+  services(options: ServiceOptions): readonly Service[] {
+    const items = this.#items(undefined, options);
+    if (!items) return [];
+    const id = lastId(undefined, options);
+    const current = items === "unreachable" ? [] : items;
+    const byName = Map.groupBy(current, ({ name }) => name.toLowerCase());
+    // A service that lost the tag was withdrawn; one whose instances are critical or unreachable was not.
+    const listed: readonly Pick<Service, "name" | "tags">[] =
+      items === "unreachable" && !options.allowNone
+        ? (this.#data.last[id] ?? []).map(({ service, tags }) => ({ name: service, tags }))
+        : current.filter((item) => hasTag(item, options));
+    const services = [...Map.groupBy(listed, ({ name }) => name.toLowerCase())].map(
+      ([lower, each]): Service => {
+        const name = each[0]?.name ?? lower;
+        const tags = [...new Set(each.flatMap((item) => item.tags))].toSorted();
+        return { name, tags, instances: this.#healthy(name, byName.get(lower) ?? [], options) };
+      },
+    );
+    const found = services.filter(({ instances }) => options.allowNone || instances.length > 0);
+    if (found.length === 0) this.#miss("a service with a healthy instance", items, options);
+    if (options.datacenter && !options.allowNone)
+      this.#reads.last[id] = found.flatMap(({ instances }) => instances);
+    return found.toSorted((a, b) => compare(a.name, b.name));
+  }
+
+  /** Without a name, returns the instances of all services. */
+  #items(name: string | undefined, { datacenter }: ServiceOptions): Items {
+    if (!datacenter) return this.#local(name);
+    const known = this.#reads.datacenters();
+    if (!known) return undefined;
+    const found = known.find((each) => each.toLowerCase() === datacenter.toLowerCase());
+    if (found === known[0]) return this.#local(name);
+    // An unreachable datacenter is read as well, so that its return is noticed.
+    const items = found === undefined ? undefined : this.#exported(name, found);
+    if (found !== undefined && !this.#data.unreachable?.has(found)) return items;
+    this.#reads.unreachable.add(datacenter);
+    return "unreachable";
+  }
+
+  #local(name: string | undefined): Items {
+    return name === undefined
+      ? this.#reads.view<InstanceItem>({ kind: "services" }, "the services")
+      : this.#reads.view<InstanceItem>({ kind: "service", name }, `the instances of service ${name}`);
+  }
+
+  /** @throws RENDER_MODULE_FAILED */
+  #exported(service: string | undefined, datacenter: string): readonly InstanceItem[] | undefined {
+    const what = `the services of datacenter ${datacenter}`;
+    if (service === undefined) {
+      const names = this.#reads.view<string>({ kind: "linked", datacenter }, what);
+      const distinct = new Set(names?.map((name) => name.toLowerCase()));
+      return names && [...distinct].flatMap((name) => this.#exported(name, datacenter) ?? []);
+    }
+    const query: LinkedQuery = { kind: "linked", datacenter, service };
+    const { linkedServicesMax: max } = renderLimits;
+    if (this.#linked.add(queryId(query)).size <= max) return this.#reads.view(query, what);
+    throw new FabricError(
+      "RENDER_MODULE_FAILED",
+      `read ${what}: a module can follow ${max} services of other datacenters; read fewer, by name`,
+    );
+  }
+
+  /** Returns the healthy instances, else the last ones, else none. */
+  #healthy(name: string, items: readonly InstanceItem[], options: ServiceOptions): readonly Instance[] {
+    const instances = items.filter((item) => isWanted(item, name, options)).map(instanceOf);
+    if (options.allowNone) return instances.toSorted(byAddress);
+    const id = lastId(name, options);
+    const found = instances.length > 0 ? instances.toSorted(byAddress) : this.#data.last[id];
+    if (!found) return [];
+    this.#reads.last[id] = found;
+    if (instances.length === 0)
+      this.#reads.kept.add(options.datacenter ? `${name}@${options.datacenter}` : name);
+    return found;
+  }
+
+  #miss(what: string, items: Items, { allowNone, datacenter }: ServiceOptions): void {
+    if (allowNone) return;
+    const { missing } = this.#reads;
+    if (items === "unreachable") missing.add(`a working link to datacenter ${datacenter}`);
+    else
+      missing.add(
+        datacenter ? `${what} in datacenter ${datacenter} (links show only exported services)` : what,
+      );
+  }
+}
+
+function lastId(name: string | undefined, { tag, status = usable, datacenter }: ServiceOptions): string {
+  return JSON.stringify([name?.toLowerCase(), tag, status, datacenter]);
+}
+
+/** States in which DNS returns an instance, too. */
+const usable: readonly Status[] = ["passing", "warning"];
+
+function hasTag({ tags }: InstanceItem, { tag }: ServiceOptions): boolean {
+  return tag === undefined || tags.includes(tag);
+}
+
+function isWanted(item: InstanceItem, name: string, options: ServiceOptions): boolean {
+  if (item.name.toLowerCase() !== name.toLowerCase()) return false;
+  return hasTag(item, options) && (options.status ?? usable).includes(item.status);
+}
+
+function instanceOf(item: InstanceItem): Instance {
+  const { id, name, node, address, port, ports = [], tags, meta, weights, status } = item;
+  return {
+    ...{ id, service: name, node, address, port, tags, meta, status },
+    hostPort: `${address.includes(":") ? `[${address}]` : address}:${port}`,
+    ports: Object.fromEntries(ports.map((each) => [each.name, each.port])),
+    weight: status === "critical" ? 0 : weights[status],
+  };
+}
+
+function byAddress(a: Instance, b: Instance): number {
+  return compare(a.address, b.address) || a.port - b.port || compare(a.node, b.node) || compare(a.id, b.id);
+}

@@ -179,6 +179,7 @@ describe("without a token", () => {
 
   /** Open to every client: information about the responding process and about the client itself. */
   const open = new Set([
+    "/",
     "/v1/agent/version",
     "/v1/status/leader",
     "/v1/status/peers",

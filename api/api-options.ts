@@ -1,7 +1,7 @@
 /** The parts of one process that its API uses. */
 import type { Clock } from "../clock/index.ts";
 import type { LinkBook } from "../control/index.ts";
-import type { Datacenters, RegistryReads, RegistryWrites } from "../registry/index.ts";
+import type { AutopilotSettings, Datacenters, RegistryReads, RegistryWrites } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type {
@@ -16,6 +16,7 @@ import type { PolicyBackend } from "./heddle/policy.ts";
 import type { MesosBackend } from "./mesos-backend.ts";
 import type { Meter } from "./metrics/metric.ts";
 import type { ApiHandler, ApiRequest } from "./request.ts";
+import type { FollowLog } from "./routes/monitor.ts";
 
 export interface ApiOptions {
   readonly self: SelfInfo;
@@ -36,6 +37,8 @@ export interface ApiOptions {
   readonly ownToken?: () => string;
   /** Measure the parts of the process, for `/v1/agent/metrics`. */
   readonly meters?: readonly Meter[];
+  /** Source of `/v1/agent/monitor`. */
+  readonly followLog?: FollowLog | undefined;
   /** Called once per warning for accepted requests of which a part will not work. */
   readonly onWarning?: (warning: string) => void;
   /** Called with the request for each error that results in status 500. */
@@ -49,6 +52,7 @@ export interface ServerBackends {
   readonly authorities?: AuthorityBackend;
   readonly recovery?: RecoveryBackend;
   readonly policies?: PolicyBackend;
+  readonly autopilot?: AutopilotSettings;
   readonly bgp?: BgpBackend;
   readonly datacenters?: Datacenters;
   readonly links?: LinkBook;

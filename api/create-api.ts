@@ -31,13 +31,16 @@ import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
 import { LongPolls } from "./long-polls.ts";
 import { agentMetrics } from "./metrics/agent-meter.ts";
+import { AgentStreams } from "./operator/agent-streams.ts";
 import { Query } from "./query.ts";
 import { type ApiHandler, type ApiRequest, type ApiResponse, empty, jsonText, plainText } from "./request.ts";
 import type { Call, PassedRoute, Route } from "./route.ts";
 import { selfRoutes } from "./routes/agent-self.ts";
 import { completedRoutes, forwardedRoutes } from "./routes/forwarded.ts";
 import * as consul from "./routes/index.ts";
-import { metricsRoute } from "./routes/metrics.ts";
+import { metricsRoutes } from "./routes/metrics.ts";
+import { monitorRoute } from "./routes/monitor.ts";
+import { profileRoutes } from "./routes/profile.ts";
 import { unsupportedRoutes } from "./routes/unsupported.ts";
 import { Warnings } from "./warnings.ts";
 
@@ -101,14 +104,20 @@ function routerOf(options: ApiOptions): Router {
 export function routesOf(options: ApiOptions): readonly Route[] {
   const { self, clock, random = Math.random, server, agent, forward, meters = [] } = options;
   const ofAgent = agent ? [() => agentMetrics(agent)] : [];
-  const routes = [...selfRoutes(self), metricsRoute(self, clock, [...ofAgent, ...meters])];
+  const renewRights = ({ request, query }: Call) => rightsSourceOf(options)(secretOf(request, query));
+  const streams = new AgentStreams(renewRights);
+  const routes = [
+    ...selfRoutes(options),
+    ...metricsRoutes(clock, [...ofAgent, ...meters], streams),
+    monitorRoute(options.followLog, streams),
+    ...profileRoutes(clock),
+  ];
   if (agent) {
     const open = openAgent(agent);
     const agentOf = (call: Call) => {
       const rights = call.rights();
       return rights === allRights ? open : guardedAgent(agent, self.node, rights);
     };
-    const renewRights = ({ request, query }: Call) => rightsSourceOf(options)(secretOf(request, query));
     const context = { agentOf, renewRights, clock, random, warnings: new Warnings(options.onWarning) };
     routes.push(...consul.onAgent.flatMap((make) => make({ context, self })));
     if (forward && !server) routes.push(...completedRoutes(forward, self));

@@ -73,6 +73,7 @@ export {
 } from "./metrics/metric.ts";
 export { ResponseTimes } from "./metrics/response-times.ts";
 export { clientAddressHeader } from "./near.ts";
+export { agentStreamsMax } from "./operator/agent-streams.ts";
 export {
   type ApiHandler,
   type ApiRequest,
@@ -81,6 +82,8 @@ export {
   isByteStream,
   isStreamed,
 } from "./request.ts";
+export { type LogEntry, logQueueBytesMax } from "./routes/monitor.ts";
+export { profileSecondsMax } from "./routes/profile.ts";
 export { txnBytesMax } from "./routes/txn.ts";
 export { packSnapshot, snapshotBytesMax, unpackSnapshot } from "./snapshot/archive.ts";
 export type { CertificateSource, ServingCertificate } from "./tls/certificate-source.ts";

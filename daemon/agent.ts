@@ -319,6 +319,7 @@ export async function wireAgent(
         };
       },
     },
+    followLog: log.follow,
     onWarning: (warning) => log.warn({}, warning),
     onError: (error, { method, target }) => log.error({ error, method, target }, "request failed"),
   };

@@ -18,6 +18,7 @@ import { systemClock } from "../clock/index.ts";
 import { CertificateIssuer, ControlServer, Federation } from "../control/index.ts";
 import { gatheringMark, isGathering, PoolAuthority, Recovery } from "../ipam/index.ts";
 import {
+  AutopilotSettings,
   consulServerPort,
   fabricNodeName,
   liveKey,
@@ -125,6 +126,7 @@ export async function openServerCore(
     writer,
     fabric,
     bgp: new PeerBook(store, (node) => fabricNodeName(registry, node)),
+    autopilot: new AutopilotSettings(store),
     datacenters: federation,
     links: federation.book,
     recovery,
@@ -229,6 +231,7 @@ export function startServer(options: ServerOptions, onRolledBack?: () => void): 
       self,
       clock: systemClock,
       server: core.api,
+      followLog: options.log.follow,
       meters: [core.meter],
       local: {
         leases: async () => [],

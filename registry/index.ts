@@ -67,6 +67,7 @@ export {
   nodeKey,
   nodeServicesPrefix,
   nodesPrefix,
+  queriesPrefix,
   serviceAddressPrefix,
   serviceKey,
   servicesPrefix,
@@ -120,6 +121,7 @@ export { LinearRegex } from "./regex/linear-regex.ts";
 export { Registry, type RegistryOptions } from "./registry.ts";
 export { RegistryWriter, type RegistryWriterOptions } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";
+export { AutopilotSettings } from "./servers/autopilot-settings.ts";
 export { ServerPresence } from "./servers/server-presence.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export {

@@ -1,6 +1,7 @@
 /**
  * Limits and times of a server's registry, collected for display and documentation. Each is defined where it is used.
  */
+
 import { aclTextBytesMax, grantsPerTokenMax, policiesMax, tokensMax } from "./acl/acl-writer.ts";
 import { rulesDepthMax } from "./acl/hcl.ts";
 import { rulesBytesMax, rulesPerPolicyMax } from "./acl/parse-rules.ts";
@@ -30,6 +31,7 @@ import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
 import { regexStepsMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
+import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
 import { serviceAddressesMax, serviceAddressHoldMs, virtualPortsMax } from "./service-address/index.ts";
 import {
   sessionChecksMax,
@@ -85,6 +87,8 @@ export const registryLimits = {
   sessionChecksMax,
   sessionNameBytesMax,
   endsInFlightMax,
+  serverTtlMs,
+  serverLeaveMaxMs,
   serviceAddressesMax,
   serviceAddressHoldMs,
   virtualPortsMax,

@@ -1,12 +1,15 @@
 /** The parts of a server that routes receive: neither the registry nor its writer, in type and at run time. */
 import type { QueryEntry, RegistryReads } from "../../registry/index.ts";
 import type { ServerBackends } from "../api-options.ts";
+import { usageOf } from "../operator/usage.ts";
 import type { Call } from "../route.ts";
 import { type QueryTarget, queryTarget } from "./query-target.ts";
 
 export interface RouteBackends extends Omit<ServerBackends, "registry" | "writer" | "datacenters"> {
   /** Returns the whole registry to a token that could grant itself every right. @throws REGISTRY_PERMISSION_DENIED */
   unfiltered(call: Call): RegistryReads;
+  /** Counts the whole catalog for an operator. @throws REGISTRY_PERMISSION_DENIED */
+  usage(call: Call): object;
   /** Returns the linked datacenters, nearest first. */
   readonly linkedNames: () => readonly string[];
   targetOf(call: Call, query: QueryEntry): QueryTarget;
@@ -22,6 +25,10 @@ export function routeBackends({
     ...backends,
     linkedNames: () => datacenters?.linked().map(({ name }) => name) ?? [],
     targetOf: (call, query) => queryTarget(registry, datacenters, query, call.rights()),
+    usage(call) {
+      call.rights().assert("operator", "", "read");
+      return usageOf(registry);
+    },
     unfiltered(call) {
       call.rights().assert("acl", "", "write");
       return registry;

@@ -37,6 +37,8 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
   const node = { rest: "n1" };
   const service = { Node: "n1", Service: { Service: name, Port: 81 } };
   return {
+    "/debug/pprof/heap": { query: "?seconds=0.001" },
+    "/debug/pprof/profile": { query: "?seconds=0.001" },
     "/v1/acl/policy": { body: { Name: "new" } },
     "/v1/acl/policy/*": { rest: policy, body: { Name: name } },
     "/v1/acl/token/*": { rest: accessor },

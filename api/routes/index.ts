@@ -11,6 +11,7 @@ import type { Route } from "../route.ts";
 import { aclRoutes } from "./acl.ts";
 import { agentRoutes } from "./agent.ts";
 import { agentHealthRoutes } from "./agent-health.ts";
+import { autopilotRoute } from "./autopilot.ts";
 import { catalogRoutes } from "./catalog.ts";
 import { catalogWriteRoutes } from "./catalog-write.ts";
 import { connectCaRoutes } from "./connect-ca.ts";
@@ -51,7 +52,8 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
   ({ context }) => eventRoutes(context),
   ({ context, self }) => statusRoutes(context, self),
   ({ context, self }) => sessionRoutes(context, self),
-  ({ context, self }) => operatorRoutes(context, self),
+  ({ context, self, backends }) => operatorRoutes(context, self, backends),
+  ({ self, backends: { autopilot } }) => (autopilot ? [autopilotRoute(autopilot, self)] : []),
   ({ context, backends: { unfiltered }, clock }) => [
     snapshotRoute({ ...context, unfiltered, wallMs: () => clock.wallMs() }),
   ],

@@ -1,26 +1,56 @@
-/** `/v1/agent/metrics`, on agents and servers. */
+/** `/v1/agent/metrics` and their stream, on agents and servers. */
+
+import { hostname } from "node:os";
 import type { Clock } from "../../clock/index.ts";
-import type { SelfInfo } from "../agent/agent-backend.ts";
 import { consulForm } from "../metrics/consul-form.ts";
 import { gauge, type Meter } from "../metrics/metric.ts";
+import type { AgentStreams } from "../operator/agent-streams.ts";
 import { badRequest } from "../query.ts";
 import { plainText } from "../request.ts";
 import { type Call, json, type Route } from "../route.ts";
 
-export function metricsRoute({ node }: SelfInfo, clock: Clock, meters: readonly Meter[]): Route {
-  const read = async (call: Call) => {
-    call.rights().assert("agent", node, "read");
-    const format = call.query.get("format");
-    if (format !== "" && format !== "prometheus")
-      throw badRequest(`Invalid format ${JSON.stringify(format)}: "prometheus" or nothing`);
-    const measured = await Promise.all(meters.map(async (meter) => meter()));
-    const metrics = [...measured.flat(), ...memory()];
-    if (format === "")
-      return json(call, consulForm(metrics, { wallMs: clock.wallMs(), uptimeSeconds: process.uptime() }));
-    const { contentType, printForPrometheus } = await import("../metrics/prometheus.ts");
-    return plainText(200, await printForPrometheus(metrics), { "Content-Type": contentType });
+/** Consul's interval. */
+const streamEveryMs = 10_000;
+
+export function metricsRoutes(
+  clock: Clock,
+  meters: readonly Meter[],
+  streams: AgentStreams,
+): readonly Route[] {
+  const measure = async () => [
+    ...(await Promise.all(meters.map(async (meter) => meter()))).flat(),
+    ...memory(),
+  ];
+  const summary = async () => {
+    // In JSON, Consul puts the host's name into its runtime gauges.
+    const ofHost = gauge(`consul.${hostname()}.runtime.alloc_bytes`, "", process.memoryUsage().heapUsed);
+    return consulForm([...(await measure()), ofHost], {
+      wallMs: clock.wallMs(),
+      uptimeSeconds: process.uptime(),
+    });
   };
-  return { path: "/v1/agent/metrics", methods: { GET: read } };
+  const read = async (call: Call) => {
+    call.rights().assert("agent", call.node, "read");
+    const format = call.query.get("format");
+    if (format === "") return json(call, await summary());
+    if (format !== "prometheus")
+      throw badRequest(`Invalid format ${JSON.stringify(format)}: "prometheus" or nothing`);
+    const { contentType, printForPrometheus } = await import("../metrics/prometheus.ts");
+    return plainText(200, await printForPrometheus(await measure()), { "Content-Type": contentType });
+  };
+  async function* summaries(signal: AbortSignal) {
+    while (!signal.aborted) {
+      yield `${JSON.stringify(await summary())}\n`;
+      await clock.sleep(streamEveryMs, signal).catch(() => undefined);
+    }
+  }
+  return [
+    { path: "/v1/agent/metrics", methods: { GET: read } },
+    {
+      path: "/v1/agent/metrics/stream",
+      methods: { GET: (call) => streams.open(call, "application/json", summaries) },
+    },
+  ];
 }
 
 function memory() {

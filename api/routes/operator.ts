@@ -1,47 +1,98 @@
 /**
- * Consul's operator routes for servers and consensus. Heddle lists the responding server only, as leader while it
- * follows its store.
+ * Consul's operator routes. Consensus is the store's job, so every running server is shown as a healthy voter while the
+ * responding one follows its store. Revision and last contact are those of the responding server.
  */
+import type { RouteBackends } from "../access/route-backends.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
-import type { ReadContext } from "../blocking.ts";
+import { blockingRead, type ReadContext } from "../blocking.ts";
+import { consulVersion } from "../operator/members.ts";
+import { type ListedServer, serversOf } from "../operator/servers.ts";
+import { assertDatacenter } from "../read-mode.ts";
 import { empty, plainText } from "../request.ts";
 import { argument, type Call, json, type Route } from "../route.ts";
-import { serverAddress } from "./status.ts";
 
-export function operatorRoutes(context: ReadContext, self: SelfInfo): readonly Route[] {
+export function operatorRoutes(
+  context: ReadContext,
+  self: SelfInfo,
+  backends: Pick<RouteBackends, "usage">,
+): readonly Route[] {
   const { registry } = context;
-  const address = serverAddress(self);
-
-  const raft = (call: Call) => {
+  const serversFor = (call: Call) => {
     call.rights().assert("operator", "", "read");
-    const { following } = registry.contact();
-    const server = { ID: self.id, Node: self.node, Address: address, Leader: following };
-    const voting = { ProtocolVersion: "3", Voter: true, LastIndex: registry.index };
-    return json(call, { Servers: [{ ...server, ...voting }], Index: registry.index });
+    assertDatacenter(call.query, registry.datacenter);
+    return serversOf(registry, self);
   };
 
-  const autopilot = (call: Call) => {
-    call.rights().assert("operator", "", "read");
-    const { following, lastContactMs } = registry.contact();
-    const server = {
-      ID: self.id,
-      Name: self.node,
-      Address: address,
-      SerfStatus: "alive",
-      Version: self.version,
-      Leader: following,
+  const raft = (call: Call) => {
+    const Servers = serversFor(call).map(({ id, name, peerAddress, isLeader }) => ({
+      ID: id,
+      Node: name,
+      Address: peerAddress,
+      Leader: isLeader,
+      ProtocolVersion: "3",
       Voter: true,
-      LastContact: `${lastContactMs}ms`,
       LastIndex: registry.index,
-      Healthy: following,
-    };
+    }));
+    // Consul reports no index for the configuration either.
+    return json(call, { Servers, Index: 0 });
+  };
+
+  const healthOf = ({ id, name, peerAddress, startedAtMs }: ListedServer) => ({
+    ID: id,
+    Name: name,
+    Address: peerAddress,
+    Version: consulVersion,
+    LastContact: `${registry.contact().lastContactMs}ms`,
+    LastTerm: 0,
+    LastIndex: registry.index,
+    Healthy: registry.contact().following,
+    StableSince: new Date(startedAtMs).toISOString(),
+  });
+
+  /** One server is enough, as long as the store works. */
+  const summaryOf = ({ length }: readonly ListedServer[]) => {
+    const { following } = registry.contact();
+    return { Healthy: following, FailureTolerance: following ? length - 1 : 0 };
+  };
+
+  const health = (call: Call) => {
+    const servers = serversFor(call);
+    const summary = summaryOf(servers);
+    const Servers = servers.map((server) => ({
+      ...healthOf(server),
+      SerfStatus: "alive",
+      Leader: server.isLeader,
+      Voter: true,
+    }));
     // Clients check only the status code.
-    return json(
-      call,
-      { Healthy: following, FailureTolerance: 0, Servers: [server] },
-      {},
-      following ? 200 : 429,
-    );
+    return json(call, { ...summary, Servers }, {}, summary.Healthy ? 200 : 429);
+  };
+
+  const state = (call: Call) => {
+    const servers = serversFor(call);
+    const summary = summaryOf(servers);
+    const stateOf = (server: ListedServer) => ({
+      ...healthOf(server),
+      NodeStatus: "alive",
+      NodeType: "voter",
+      Status: server.isLeader ? "leader" : "voter",
+      Meta: { heddle_version: server.version },
+    });
+    return json(call, {
+      ...summary,
+      OptimisticFailureTolerance: summary.FailureTolerance,
+      Leader: servers.find(({ isLeader }) => isLeader)?.id ?? "",
+      Voters: servers.map(({ id }) => id),
+      Servers: Object.fromEntries(servers.map((server) => [server.id, stateOf(server)])),
+    });
+  };
+
+  const usage = (call: Call) => {
+    call.rights().assert("operator", "", "read");
+    return blockingRead(context, call, { kind: "instances" }, (headers) => {
+      const Usage = { [registry.datacenter]: backends.usage(call) };
+      return json(call, { Usage, KnownLeader: registry.contact().following }, headers);
+    });
   };
 
   /**
@@ -52,14 +103,17 @@ export function operatorRoutes(context: ReadContext, self: SelfInfo): readonly R
     const name = argument(call, "Missing node name");
     const reads = context.reads(call);
     const node = reads.node(name);
-    if (!node) return plainText(500, `agent: No node found with name '${name}'`);
-    if (node.fabric && !reads.isLive(node.name)) await context.writes(call).removeNode(node.name);
+    if (!node && !registry.servers().some((server) => server.name === name))
+      return plainText(500, `agent: No node found with name '${name}'`);
+    if (node?.fabric && !reads.isLive(node.name)) await context.writes(call).removeNode(node.name);
     return empty();
   };
 
   return [
     { path: "/v1/operator/raft/configuration", methods: { GET: raft } },
-    { path: "/v1/operator/autopilot/health", methods: { GET: autopilot } },
+    { path: "/v1/operator/autopilot/health", methods: { GET: health } },
+    { path: "/v1/operator/autopilot/state", methods: { GET: state } },
+    { path: "/v1/operator/usage", methods: { GET: usage } },
     { path: "/v1/agent/force-leave/*", methods: { PUT: forceLeave } },
   ];
 }

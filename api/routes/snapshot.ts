@@ -1,15 +1,16 @@
 /**
- * `/v1/snapshot`: everything that people wrote, as one archive of a single revision. The routes are Consul's; the
- * archive format is Heddle's own.
+ * `/v1/snapshot`: everything that people wrote, as one archive of a single revision. `?format=lines` selects the
+ * format that releases up to 0.2 can restore.
  */
 import { FabricError } from "../../errors/index.ts";
 import { snapshotRecords } from "../../registry/index.ts";
 import type { RouteBackends } from "../access/route-backends.ts";
 import { type ReadContext, readHeaders } from "../blocking.ts";
+import { badRequest } from "../query.ts";
 import { assertDatacenter, readMode } from "../read-mode.ts";
 import { type ApiResponse, empty } from "../request.ts";
 import type { Call, Route } from "../route.ts";
-import { packSnapshot, unpackSnapshot } from "../snapshot/archive.ts";
+import { packForConsul, packSnapshot, unpackSnapshot } from "../snapshot/archive.ts";
 
 /** The routes read and replace everything, so they use the unfiltered registry and check for that right. */
 export interface SnapshotContext
@@ -24,6 +25,10 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const { query, request } = call;
     const everything = context.unfiltered(call);
     const mode = readMode(query, registry.datacenter);
+    const format = query.get("format");
+    if (format !== "" && format !== "lines")
+      throw badRequest(`Invalid format ${JSON.stringify(format)}: "lines" or nothing`);
+    const pack = format === "lines" ? packSnapshot : packForConsul;
     // A snapshot contains all writes that were confirmed before the request, unless the client accepts stale data.
     if (mode !== "stale") await registry.barrier(request.signal);
     const headers = { ...readHeaders(context, registry.index, mode), "Content-Type": "application/x-gzip" };
@@ -33,7 +38,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     return {
       status: 200,
       headers,
-      body: packSnapshot({ datacenter: registry.datacenter, revision, at }, records),
+      body: pack({ datacenter: registry.datacenter, revision, at }, records),
     };
   };
 

@@ -1,40 +1,39 @@
-/** `/v1/status/…` and `/v1/agent/members`: the servers. Consul's port 8300 is included because clients parse it. */
+/** `/v1/status/…` and `/v1/agent/members`: the servers and agents. Nodes outside the fabric are no members. */
 import type { SelfInfo } from "../agent/agent-backend.ts";
-import { marked, type ReadContext } from "../blocking.ts";
+import { filterOf, marked, type ReadContext } from "../blocking.ts";
+import { memberJson } from "../operator/members.ts";
+import { leaderAddress, serversOf } from "../operator/servers.ts";
+import { assertDatacenter, refuseUnsupported } from "../read-mode.ts";
 import { type Call, json, type Route } from "../route.ts";
-
-const serverPort = 8300;
-const aliveStatus = 1;
-const failedStatus = 4;
-
-export function serverAddress({ address }: SelfInfo): string {
-  return address.includes(":") ? `[${address}]:${serverPort}` : `${address}:${serverPort}`;
-}
 
 export function statusRoutes(context: ReadContext, self: SelfInfo): readonly Route[] {
   const { registry } = context;
-  const address = serverAddress(self);
-  const leader = (call: Call) => json(call, registry.contact().following ? address : "");
-  const peers = (call: Call) => json(call, [address]);
-  const members = (call: Call) => {
-    const reads = context.reads(call);
-    const shown = json(
+  const leader = (call: Call) => {
+    assertDatacenter(call.query, registry.datacenter);
+    return json(call, leaderAddress(registry, self));
+  };
+  const peers = (call: Call) => {
+    assertDatacenter(call.query, registry.datacenter);
+    return json(
       call,
-      reads.nodes().map((node) => ({
-        Name: node.name,
-        Addr: node.address,
-        Port: 8301,
-        Tags: { dc: node.datacenter, id: node.id, role: node.name === self.node ? "consul" : "node" },
-        Status: !node.fabric || reads.isLive(node.name) ? aliveStatus : failedStatus,
-        ProtocolMin: 1,
-        ProtocolMax: 5,
-        ProtocolCur: 2,
-        DelegateMin: 2,
-        DelegateMax: 5,
-        DelegateCur: 4,
-      })),
+      serversOf(registry, self).map(({ peerAddress }) => peerAddress),
     );
-    return marked(shown, reads);
+  };
+  const members = (call: Call) => {
+    refuseUnsupported(call.query, ["filter"]);
+    const reads = context.reads(call);
+    const all = serversOf(registry, self).map((server) => ({ ...server, isServer: true, isAlive: true }));
+    const servers = all.filter(({ name }) => call.rights().allows("node", name, "read"));
+    const agents = () =>
+      reads
+        .nodes()
+        .filter(({ name, fabric }) => fabric && !servers.some((server) => server.name === name))
+        .map((node) => ({ ...node, isServer: false, isAlive: reads.isLive(node.name) }));
+    const shown = call.query.flag("wan", "Invalid value for ?wan")
+      ? servers.map((server) => ({ ...server, name: `${server.name}.${server.datacenter}` }))
+      : [...servers, ...agents()];
+    const headers = servers.length < all.length ? { "X-Consul-Results-Filtered-By-ACLs": "true" } : {};
+    return marked(json(call, shown.map(memberJson).filter(filterOf(call.query)), headers), reads);
   };
   return [
     { path: "/v1/status/leader", methods: { GET: leader } },

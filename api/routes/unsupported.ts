@@ -15,8 +15,16 @@ const paths: Readonly<Record<string, string>> = {
   "/v1/config/*": "configuration entries",
   "/v1/agent/join/*": "joining by gossip: agents are told their servers",
   "/v1/agent/leave": "leaving by gossip: use `heddle down`",
-  "/v1/operator/*": "operator routes but raft/configuration and autopilot/health",
-  "/v1/peering/*": "cluster peering",
+  "/v1/agent/connect/*": "the service mesh",
+  "/v1/event/fire/_rexec":
+    "`consul exec`: agents run no remote commands; use ssh, or `heddle watch --type event`",
+  "/v1/operator/keyring": "gossip keys: agents and servers use mutual TLS",
+  "/v1/operator/raft/*":
+    "changes to Raft: the store has the consensus, and a stopped server leaves the list by itself",
+  "/v1/operator/*": "this operator route",
+  "/v1/internal/*": "the internal routes of Consul's web interface",
+  "/v1/peerings": "cluster peering: use `heddle link`",
+  "/v1/peering/*": "cluster peering: use `heddle link`",
 };
 
 /** ACL routes that are unsupported although ACLs are enabled. */

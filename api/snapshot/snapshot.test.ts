@@ -6,7 +6,7 @@ import { historyAgeDefaultMs } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
-import { packSnapshot, unpackSnapshot } from "./archive.ts";
+import { packForConsul, packSnapshot, unpackSnapshot } from "./archive.ts";
 
 type Api = Awaited<ReturnType<typeof startApi>>;
 
@@ -20,8 +20,8 @@ async function bytesOf(stream: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-async function save({ client }: Api): Promise<Buffer> {
-  const { status, body, headers } = await client.exchange("GET", "/v1/snapshot");
+async function save({ client }: Api, query = ""): Promise<Buffer> {
+  const { status, body, headers } = await client.exchange("GET", `/v1/snapshot${query}`);
   expect(status).toBe(200);
   expect(Number(headers["x-consul-index"])).toBeGreaterThan(0);
   return body;
@@ -67,12 +67,12 @@ describe("a snapshot", () => {
     ).rejects.toThrow();
   });
 
-  it("survives a restart, and can be restored into another store", async () => {
+  it.each(["", "?format=lines"])("survives a restart, and moves to another store %s", async (query) => {
     const api = await startApi();
     const value = Buffer.from(Uint8Array.from({ length: 256 }, (_, at) => at));
     for (const key of ["x", "ü/…", "empty"])
       await api.writer.kvPut(key, key === "empty" ? Buffer.alloc(0) : value);
-    const archive = await save(api);
+    const archive = await save(api, query);
     const store = new MemoryStore();
     const other = await startApi({ store });
     expect((await restore(other, archive)).status).toBe(200);
@@ -118,7 +118,7 @@ describe("a snapshot", () => {
     const archive = await save(api);
     await api.writer.kvPut("now", Buffer.from("1"));
     const { index } = api.registry;
-    const text = gunzipSync(archive).toString();
+    const text = gunzipSync(await save(api, "?format=lines")).toString();
     const damaged = [
       Buffer.from("not an archive"),
       Buffer.alloc(0),
@@ -154,14 +154,14 @@ describe("a snapshot", () => {
   });
 });
 
-describe("an archive", () => {
+describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
   const record = fc.record({ key: fc.string({ minLength: 1 }), value: fc.uint8Array() });
   const head = { datacenter: "dc1", revision: 5, at: new Date(0).toISOString() };
 
   it("unpacks to the packed records, however the data is split", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(record), fc.integer({ min: 1, max: 200 }), async (records, size) => {
-        const packed = await bytesOf(packSnapshot(head, records));
+        const packed = await bytesOf(pack(head, records));
         const unpacked = await unpackSnapshot(parts(packed, size));
         expect(unpacked.head).toEqual({ heddle: "snapshot", version: 1, ...head });
         expect(unpacked.records.map(({ key, value }) => [key, [...value]])).toEqual(
@@ -173,7 +173,7 @@ describe("an archive", () => {
 
   it("with any modified byte is rejected, or unpacks to the same records", async () => {
     const records = [{ key: "kv/a", value: Buffer.from("value") }];
-    const packed = await bytesOf(packSnapshot(head, records));
+    const packed = await bytesOf(pack(head, records));
     await fc.assert(
       fc.asyncProperty(fc.nat(packed.length - 1), fc.integer({ min: 1, max: 255 }), async (at, flip) => {
         const changed = Buffer.from(packed);

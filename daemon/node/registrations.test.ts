@@ -5,7 +5,7 @@ import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { Log } from "../process/log.ts";
 import { openRegistrations } from "./registrations.ts";
 
-const log = { error: () => undefined, warn: () => undefined } as unknown as Log;
+const log = { debug: () => undefined, error: () => undefined, warn: () => undefined } as unknown as Log;
 const ttlCheck = { id: "beat", probe: { kind: "ttl", ttlMs: 10_000 } } as const;
 
 async function agent(store: MemoryStore, clock: ManualClock) {

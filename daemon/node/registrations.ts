@@ -83,7 +83,10 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     }
   };
   for (const check of state.checks()) start(check, true);
-  const unsubscribe = state.onChange(({ started, stopped }) => {
+  const unsubscribe = state.onChange(({ started, stopped, sync }) => {
+    for (const { id } of sync.services) log.debug({ service: id }, "service registered");
+    for (const id of sync.removedServices ?? []) log.debug({ service: id }, "service deregistered");
+    for (const { id, status } of sync.checks) log.debug({ check: id, status }, "check updated");
     for (const id of stopped) runner.remove(id);
     for (const check of started) start(check);
   });

@@ -7,6 +7,7 @@ import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { styleText } from "node:util";
 import { type DestinationStream, destination, pino } from "pino";
+import type { LogEntry } from "../../api/index.ts";
 import { isFabricError } from "../../errors/index.ts";
 import { printable } from "../../files/index.ts";
 
@@ -15,18 +16,63 @@ export interface Log {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
   error(fields: object, message: string): void;
+  /** Passes each later entry of at least this level to the listener. Returns a function that unsubscribes. */
+  readonly follow?: (level: LogLevel, listener: (entry: LogEntry) => void) => () => void;
 }
 
-export type LogLevel = "debug" | "info" | "warn" | "error";
+const severities = ["debug", "info", "warn", "error"] as const;
+export type LogLevel = (typeof severities)[number];
 
 /** The log, with settings that may change while the process runs. */
 export interface ProcessLog extends Log {
   level: LogLevel;
 }
 
-export function openLog(level: LogLevel, role: string): ProcessLog {
-  const options = { level, base: { role }, formatters: { log: loggedFields } };
-  return pino(options, isatty(2) ? terminal : jsonLines()) as unknown as ProcessLog;
+/** A follower may ask for a lower level than that of the process; the output does not get those entries. */
+export function openLog(
+  level: LogLevel,
+  role: string,
+  output = isatty(2) ? terminal : jsonLines(),
+): ProcessLog {
+  const options = { level: "debug", base: { role }, formatters: { log: loggedFields } };
+  const followers = new Set<{ readonly level: LogLevel; readonly listener: (entry: LogEntry) => void }>();
+  let line = "";
+  const encoder = pino(options, {
+    write: (encoded: string) => {
+      line = encoded;
+    },
+  });
+  const writer = (level: LogLevel) => (fields: object, message: string) => {
+    const wants = (reader: { readonly level: LogLevel }) =>
+      severities.indexOf(level) >= severities.indexOf(reader.level);
+    const listening = [...followers].filter(wants);
+    if (!wants(log) && listening.length === 0) return;
+    encoder[level](fields, message);
+    if (wants(log)) output.write(line);
+    if (listening.length === 0) return;
+    const {
+      time,
+      level: _level,
+      role: _role,
+      msg: _message,
+      ...logged
+    } = JSON.parse(line) as Record<string, unknown>;
+    for (const { listener } of listening)
+      listener({ atMs: Number(time), level, role, message, fields: logged });
+  };
+  const log: ProcessLog = {
+    level,
+    debug: writer("debug"),
+    info: writer("info"),
+    warn: writer("warn"),
+    error: writer("error"),
+    follow: (level, listener) => {
+      const follower = { level, listener };
+      followers.add(follower);
+      return () => void followers.delete(follower);
+    },
+  };
+  return log;
 }
 
 function jsonLines(): DestinationStream {

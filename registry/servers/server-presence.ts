@@ -14,7 +14,7 @@ import { encodeServer, type ServerRecord } from "./server-record.ts";
 export const serverTtlMs = 10_000;
 const renewEveryMs = serverTtlMs / 4;
 /** Maximum time that a stopping server waits for the store to remove its record. */
-const leaveMaxMs = 1000;
+export const serverLeaveMaxMs = 1000;
 
 export interface ServerPresenceOptions {
   readonly store: Pick<Store, "txn" | "grantLease" | "keepAlive" | "revokeLease">;
@@ -50,7 +50,7 @@ export class ServerPresence {
     const left = new AbortController();
     const leaving = this.#running.then(() => (this.#lease ? store.revokeLease(this.#lease) : undefined));
     // The lease expires by itself if the store does not respond.
-    await Promise.race([leaving, clock.sleep(leaveMaxMs, left.signal)]).catch(() => undefined);
+    await Promise.race([leaving, clock.sleep(serverLeaveMaxMs, left.signal)]).catch(() => undefined);
     left.abort();
   }
 

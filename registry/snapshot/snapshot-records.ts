@@ -48,7 +48,7 @@ export interface SnapshotRecord {
   readonly value: Uint8Array;
 }
 
-/** Records are encoded while they are read, but reflect the state at the time of the call. */
+/** Records are encoded each time they are read, but reflect the state at the time of the call. */
 export function snapshotRecords(registry: RegistryReads): {
   readonly revision: number;
   readonly records: Iterable<SnapshotRecord>;
@@ -78,7 +78,7 @@ export function snapshotRecords(registry: RegistryReads): {
       for (const check of checks) yield { key: checkKey(check.node, check.id), value: encodeCheck(check) };
     }
   }
-  return { revision: registry.index, records: records() };
+  return { revision: registry.index, records: { [Symbol.iterator]: records } };
 }
 
 /** Whether a snapshot may contain this record, and the record is complete and valid. */

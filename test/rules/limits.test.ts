@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import {
+  agentStreamsMax,
   bodyDepthMax,
   clientTimeoutMs,
   defaultHttpLimits,
@@ -11,7 +12,9 @@ import {
   filterCharsMax,
   filterDepthMax,
   heartbeatMs,
+  logQueueBytesMax,
   needsMax,
+  profileSecondsMax,
   snapshotBytesMax,
   streamsMax,
   txnBytesMax,
@@ -85,6 +88,9 @@ const limits: Readonly<Record<string, object>> = {
     waitMaxMs,
     txnBytesMax,
     streamsMax,
+    agentStreamsMax,
+    logQueueBytesMax,
+    profileSecondsMax,
     heartbeatMs,
     snapshotBytesMax,
     needsMax,

@@ -13,12 +13,14 @@ import { type ApiResponse, changed } from "./request.ts";
 import type { Call, Route, RouteHandler } from "./route.ts";
 import { catalogRoutes } from "./routes/catalog.ts";
 import { healthRoutes } from "./routes/health.ts";
+import { instancesPath, readUnknownPeer } from "./unknown-peer.ts";
 
 const isExportedPath = /^\/v1\/(catalog|health)\//;
 
 /** Returns the routes with support for linked datacenters. @param contextOf creates the context for a copy */
 export function acrossDatacenters(
   routes: readonly Route[],
+  ownContext: ReadContext,
   datacenters: Datacenters | undefined,
   contextOf: (catalog: RegistryReads) => ReadContext,
 ): readonly Route[] {
@@ -32,6 +34,8 @@ export function acrossDatacenters(
     return copies.get(catalog)?.find((route) => route.path === path)?.methods["GET"];
   };
   const across = (path: string, method: string, local: RouteHandler) => (call: Call) => {
+    if (isUnknownPeer(call.query, datacenters) && instancesPath.test(path))
+      return readUnknownPeer(ownContext, call);
     const link = linkOf(call.query, datacenters);
     if (!link) return local(call);
     if (method !== "GET" || !isExportedPath.test(path)) throw notExported(link);
@@ -56,6 +60,11 @@ export function linkHeaders(link: LinkedDatacenter): Record<string, string> {
     "X-Consul-LastContact": String(link.ageMs()),
     "X-Consul-Translate-Addresses": "true",
   };
+}
+
+function isUnknownPeer(query: Query, datacenters: Datacenters): boolean {
+  const peer = query.get("peer");
+  return peer !== "" && peer !== "default" && !datacenters.find(peer);
 }
 
 /** Returns undefined for this datacenter, and for an unknown one, which the local handler refuses. */

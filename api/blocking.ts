@@ -134,7 +134,9 @@ function built({ context, call, topic, build, mode }: Read): ApiResponse {
 function responseOf({ context, mode }: Read, { status, headers, body, index }: ReadAnswer): ApiResponse {
   if (headers["X-Consul-KnownLeader"] === "true" && context.registry.contact().following)
     return { status, headers, body };
-  return { status, headers: { ...headers, ...readHeaders(context, index, mode) }, body };
+  // A route may have replaced the index of its topic.
+  const { "X-Consul-Index": _, ...contact } = readHeaders(context, index, mode);
+  return { status, headers: { ...headers, ...contact }, body };
 }
 
 /** Parameters that decide when a client is answered, but not with what. */

@@ -26,9 +26,8 @@ export class BlockingRead {
   async next(signal?: AbortSignal): Promise<string | undefined> {
     const since = this.#index === 0n ? "" : `&index=${this.#index}&wait=${wait}`;
     const response = await this.#client.exchange("GET", this.#path + since, undefined, signal);
-    const index = BigInt(String(response.headers["x-consul-index"] ?? 0));
-    // An index that went back belongs to another store; begin again.
-    this.#index = index < this.#index ? 0n : index;
+    // The index may go back: that of events is a hash, and a store may be replaced.
+    this.#index = BigInt(String(response.headers["x-consul-index"] ?? 0));
     return response.status === 404 ? undefined : assertDone(response).body.toString();
   }
 }

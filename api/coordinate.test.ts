@@ -66,7 +66,7 @@ describe("coordinates", () => {
     expect(await read(api, "/v1/coordinate/nodes?segment=")).toHaveLength(4);
     expect((await call(api, "GET /v1/coordinate/node/lost")).status).toBe(404);
     expect(await read(api, "/v1/coordinate/datacenters")).toEqual([
-      { Datacenter: "dc1", AreaID: "wan", Coordinates: [] },
+      { Datacenter: "dc1", AreaID: "wan", Coordinates: await read(api, "/v1/coordinate/node/n1?segment=") },
     ]);
   });
 

@@ -21,6 +21,7 @@ import { routeBackends } from "./access/route-backends.ts";
 import { acrossDatacenters } from "./across-datacenters.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
 import type { ReadContext } from "./blocking.ts";
+import { withCacheHeaders } from "./cache-headers.ts";
 import { httpStatusOf, isRefusal } from "./error-status.ts";
 import { forwardingLists } from "./fanout/forwarded-lists.ts";
 import { LockQueues } from "./fanout/lock-queues.ts";
@@ -128,9 +129,9 @@ export function routesOf(options: ApiOptions): readonly Route[] {
       make({ context, self, clock, backends: routeBackends(server) }),
     );
     routes.push(
-      ...acrossDatacenters(local, server.datacenters, (registry) =>
+      ...acrossDatacenters(local, context, server.datacenters, (registry) =>
         contextOf(options, { ...server, registry }),
-      ),
+      ).map(withCacheHeaders),
     );
   }
   // Heddle may serve one of Consul's paths for another purpose.

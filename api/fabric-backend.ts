@@ -34,6 +34,10 @@ export interface FabricNode {
 
 /** Certificate authorities of the fabric; present on servers. */
 export interface AuthorityBackend {
+  /** Returns the store revision of the last change. @throws STORE_UNAVAILABLE */
+  revision(): Promise<number>;
+  /** Notifies the listener after each change. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void;
   /** @throws STORE_UNAVAILABLE */
   authorities(): Promise<{
     readonly fabric: string;

@@ -1,4 +1,6 @@
 /** Filters of catalog and health queries: tags (all required, case-insensitive) and node metadata. */
+import type { NodeRecord } from "../registry/index.ts";
+import { consulNodeMeta } from "./json/node-meta.ts";
 import { badRequest, type Query } from "./query.ts";
 
 /** Returns the pairs of the repeatable parameter `node-meta=key:value`. */
@@ -11,10 +13,10 @@ export function nodeMetaOf(query: Query): readonly (readonly [string, string])[]
 }
 
 export function matchesMeta(
-  node: { readonly meta: Readonly<Record<string, string>> },
+  node: Pick<NodeRecord, "meta" | "fabric">,
   wanted: readonly (readonly [string, string])[],
 ): boolean {
-  return wanted.every(([key, value]) => Object.hasOwn(node.meta, key) && node.meta[key] === value);
+  return wanted.every(([key, value]) => consulNodeMeta(node)[key] === value);
 }
 
 export function hasTags(service: { readonly tags: readonly string[] }, wanted: readonly string[]): boolean {

@@ -243,7 +243,7 @@ describe("definitions", () => {
     const id = await create(api, {}, { Name: "a" });
     const first = await call(api, `GET /v1/query/${id}`);
     expect(JSON.parse(first.text)).toMatchObject([
-      { ID: id, Name: "a", Service: { Service: "web", Tags: [] } },
+      { ID: id, Name: "a", Service: { Service: "web", Tags: null } },
     ]);
     const poll = call(api, `GET /v1/query?index=${String(first.headers["x-consul-index"])}`);
     await until(() => api.registry.status().waiters === 1);

@@ -35,8 +35,7 @@ describe("sessions", () => {
       Behavior: "release",
       TTL: "",
       NodeChecks: ["serfHealth"],
-      ServiceChecks: [],
-      Checks: ["serfHealth"],
+      ServiceChecks: null,
       CreateIndex: expect.any(Number),
       ModifyIndex: expect.any(Number),
     });

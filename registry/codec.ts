@@ -80,6 +80,8 @@ export const serviceSchema = z.object({
     .refine((proxy) => !isNestedDeeper(proxy, defaultAgentLimits.proxyDepthMax))
     .exactOptional(),
   connectNative: z.literal(true).exactOptional(),
+  locality: z.object({ region: text, zone: text }).exactOptional(),
+  socketPath: z.string().exactOptional(),
 });
 
 export const checkSchema = z.object({
@@ -95,6 +97,9 @@ export const checkSchema = z.object({
   type: text,
   interval: text,
   timeout: text,
+  externalProbe: z
+    .record(z.string(), z.union([z.string(), z.number(), z.boolean(), texts, z.record(z.string(), texts)]))
+    .exactOptional(),
 });
 
 const sessionSchema = z.object({
@@ -106,6 +111,7 @@ const sessionSchema = z.object({
   ttl: text,
   nodeChecks: texts,
   serviceChecks: texts,
+  legacyChecks: z.array(z.string()).exactOptional(),
   lease: z.string().exactOptional(),
   ending: z.boolean().default(false),
 });
@@ -126,6 +132,7 @@ const querySchema = z.object({
   template: z
     .object({ kind: z.literal("name_prefix_match"), regexp: text, removeEmptyTags: z.boolean() })
     .exactOptional(),
+  inactiveTemplate: z.object({ regexp: text, removeEmptyTags: z.boolean() }).exactOptional(),
   service: z.string().min(1),
   connect: z.boolean().default(false),
   onlyPassing: z.boolean().default(false),
@@ -203,6 +210,8 @@ export function encodeService(service: ServiceRecord): Uint8Array {
     taggedAddresses: sorted(service.taggedAddresses),
     ...(service.proxy && { proxy: service.proxy }),
     ...(service.connectNative && { connectNative: true }),
+    ...(service.locality && { locality: { region: service.locality.region, zone: service.locality.zone } }),
+    ...(service.socketPath && { socketPath: service.socketPath }),
   });
 }
 
@@ -220,6 +229,7 @@ export function encodeCheck(check: CheckRecord): Uint8Array {
     type: check.type,
     interval: check.interval,
     timeout: check.timeout,
+    ...(check.externalProbe && { externalProbe: sorted(check.externalProbe) }),
   });
 }
 

@@ -75,6 +75,7 @@ export {
 export { expireKeys } from "./kv/expire-keys.ts";
 export { registryLimits } from "./limits.ts";
 export {
+  addressOfNode,
   type CheckEntry,
   type CheckRecord,
   type CheckStatus,
@@ -84,11 +85,13 @@ export {
   containerServiceName,
   type EventEntry,
   type EventRecord,
+  type ExternalProbe,
   type FabricIdentity,
   type Indexes,
   isMaintenanceCheck,
   type KvEntry,
   type KvRecord,
+  type Locality,
   livenessCheckId,
   type NamedPort,
   type NodeEntry,
@@ -107,6 +110,7 @@ export {
   type SessionRecord,
   serviceMaintenancePrefix,
   type TaggedAddress,
+  unknownAddress,
   type Weights,
   worstStatus,
 } from "./model.ts";
@@ -136,6 +140,7 @@ export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
+export { missingNode } from "./txn/txn-catalog.ts";
 export {
   type CatalogVerb,
   catalogVerbs,
@@ -145,6 +150,7 @@ export {
   type TxnOperation,
   type TxnOutcome,
 } from "./txn/txn-model.ts";
+export { canonicalUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";

@@ -41,6 +41,7 @@ import {
 } from "./session/plan-session.ts";
 import { sessionsMax } from "./session/session-writer.ts";
 import { txnOperationsMax } from "./txn/txn-model.ts";
+import { unusedPrefixesMax } from "./wait/unused-prefixes.ts";
 import { waitersMax } from "./wait/waiters.ts";
 import { writesQueuedMax } from "./write-queue.ts";
 
@@ -61,6 +62,7 @@ export const registryLimits = {
   historyCutsMax,
   historyTickMs,
   waitersMax,
+  unusedPrefixesMax,
   writesQueuedMax,
   writesPerTxnMax,
   writesBytesMax,

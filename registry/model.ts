@@ -28,13 +28,27 @@ export interface FabricIdentity {
 /** Stored under `catalog/nodes/<node>`. */
 export interface NodeRecord {
   readonly name: string;
-  /** UUID. Never empty, because some clients join on it. */
+  /** UUID; "" only for a node that a transaction created without one. */
   readonly id: string;
+  /** `unknownAddress` if the node was registered without one. */
   readonly address: Ip;
   readonly datacenter: string;
   readonly meta: Readonly<Record<string, string>>;
   readonly taggedAddresses: Readonly<Record<string, string>>;
   readonly fabric?: FabricIdentity;
+}
+
+/** Placeholder for a node without an address, because earlier releases only read records that have one. */
+export const unknownAddress = "0.0.0.0";
+
+/** Returns the node's address for clients; "" if it has none. */
+export function addressOfNode({ address }: Pick<NodeRecord, "address">): Ip | "" {
+  return address === unknownAddress ? "" : address;
+}
+
+export interface Locality {
+  readonly region: string;
+  readonly zone: string;
 }
 
 export interface Weights {
@@ -76,7 +90,16 @@ export interface ServiceRecord {
   readonly proxy?: Readonly<Record<string, unknown>>;
   /** The service speaks the mesh protocol itself (Consul's `Connect.Native`). Absent otherwise. */
   readonly connectNative?: true;
+  /** Stored for clients; Heddle itself orders instances by the zone of their node. */
+  readonly locality?: Locality;
+  /** Unix socket of the instance on its node, stored for clients. */
+  readonly socketPath?: string;
 }
+
+/** Fields by their names in Consul. May contain credentials, such as HTTP headers. */
+export type ExternalProbe = Readonly<
+  Record<string, string | number | boolean | readonly string[] | Readonly<Record<string, readonly string[]>>>
+>;
 
 /** Stored under `catalog/checks/<node>/<id>`. */
 export interface CheckRecord {
@@ -95,6 +118,8 @@ export interface CheckRecord {
   /** Go duration as shown to clients; "" if there is none. */
   readonly interval: string;
   readonly timeout: string;
+  /** Consul's `Definition`, for the external program that runs the check. Absent for checks of agents. */
+  readonly externalProbe?: ExternalProbe;
 }
 
 /** Stored under `kv/<key>` in a binary format (kv-codec.ts). */
@@ -126,6 +151,8 @@ export interface SessionRecord {
   readonly ttl: string;
   readonly nodeChecks: readonly string[];
   readonly serviceChecks: readonly string[];
+  /** Consul's older field `Checks`, returned to clients that used it. `nodeChecks` contains them too. */
+  readonly legacyChecks?: readonly string[];
   /** Lease of the store; when nobody renews it, the store deletes `session-ttl/<id>`. Absent without TTL. */
   readonly lease?: string;
   /** An ending session cannot lock further keys. It is deleted when its last key is released. */
@@ -169,6 +196,8 @@ export interface QueryRecord {
   /** The query is deleted with this session; "" for a permanent query. */
   readonly session: string;
   readonly template?: QueryTemplate;
+  /** Settings of a template without a type: returned to clients, without effect. */
+  readonly inactiveTemplate?: Omit<QueryTemplate, "kind">;
   readonly service: string;
   /** Selects instances that represent the service in a mesh. */
   readonly connect: boolean;

@@ -95,7 +95,7 @@ export class Registry implements RegistryReads {
     this.#clock = options.clock;
     this.#store = options.store;
     this.#lockDelays = new LockDelays(options.clock);
-    this.#waiters = new Waiters(options.waitersMax ?? waitersMax);
+    this.#waiters = new Waiters(options.waitersMax ?? waitersMax, (key) => this.#state.kv.scopeOf(key));
     this.#changes = new ChangeLog(options);
   }
 

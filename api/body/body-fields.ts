@@ -10,6 +10,9 @@ import { badRequest } from "../query.ts";
 /** Maximum nesting of objects and lists in a body. */
 export const bodyDepthMax = 128;
 
+/** Consul's bound for a LockDelay in seconds. A larger number may have been meant as milliseconds. */
+const bareSecondsBelow = 1000;
+
 export class BodyFields {
   readonly #fields = new Map<string, unknown>();
   /** Original spelling of the names. */
@@ -100,6 +103,24 @@ export class BodyFields {
     );
   }
 
+  /** Keys are unchanged. */
+  textsMap(...names: readonly string[]): Record<string, string[]> | undefined {
+    return this.#typed(names, "an object of lists of strings", (value) =>
+      isObject(value) && Object.values(value).every(isTexts)
+        ? (value as Record<string, string[]>)
+        : undefined,
+    );
+  }
+
+  /** Accepts line breaks, as `base64` prints them. Buffer alone would skip every invalid character. */
+  bytes(...names: readonly string[]): Uint8Array | undefined {
+    return this.#typed(names, "base64", (value) =>
+      typeof value === "string" && /^[\w+/\r\n-]*(=[\r\n]*){0,2}$/.test(value)
+        ? Buffer.from(value, "base64")
+        : undefined,
+    );
+  }
+
   object(...names: readonly string[]): BodyFields | undefined {
     const value = this.value(...names);
     return value === undefined ? undefined : BodyFields.of(value, this.#name(names));
@@ -129,6 +150,13 @@ export class BodyFields {
     if (ms === undefined)
       throw failed(`time: invalid duration ${JSON.stringify(value)} for ${name}, as in "10s"`, name);
     return ms;
+  }
+
+  /** Like `durationMs`, but reads a small number as seconds, for fields in which clients of Consul send one. */
+  secondsOrDurationMs(...names: readonly string[]): number | undefined {
+    const value = this.value(...names);
+    const isSeconds = typeof value === "number" && value >= 0 && value < bareSecondsBelow;
+    return isSeconds ? value * 1000 : this.durationMs(...names);
   }
 
   #typed<T>(

@@ -17,16 +17,21 @@ import type { ContentReads } from "../access/guarded-reads.ts";
 import { badRequest } from "../query.ts";
 import { assertDatacenterNamed } from "../read-mode.ts";
 import type { BodyFields } from "./body-fields.ts";
+import { externalProbeType, readExternalProbe } from "./external-probe-body.ts";
 import { readService, readStatus } from "./service-body.ts";
 
 /** Keeps the node's current id if the body has none. @throws API_BAD_REQUEST, REGISTRY_INVALID, ADDR_INVALID_IP */
-export function readNode(body: BodyFields, registry: ContentReads): NodeRecord {
+export function readNode(
+  body: BodyFields,
+  registry: ContentReads,
+  defaults = { id: "", address: "" },
+): NodeRecord {
   const name = body.name("node");
   assertDatacenterNamed(body.text("datacenter") ?? "", registry.datacenter);
   return planNode({
     name,
-    id: body.text("id") || registry.node(name)?.id || "",
-    address: cleanAddress(body.text("address") ?? ""),
+    id: body.text("id") || registry.node(name)?.id || defaults.id,
+    address: cleanAddress(body.text("address") || defaults.address),
     datacenter: registry.datacenter,
     meta: body.textMap("nodemeta", "meta") ?? {},
     taggedAddresses: body.textMap("taggedaddresses") ?? {},
@@ -37,7 +42,10 @@ export function readNode(body: BodyFields, registry: ContentReads): NodeRecord {
 export function readCatalogService(body: BodyFields, node: string): ServiceRecord {
   const name = body.name("service", "name");
   if (name === "") throw badRequest("Must provide service name");
-  return planService(node, { ...readService(body, name), checks: [] }, defaultAgentLimits).service;
+  const { service } = planService(node, { ...readService(body, name), checks: [] }, defaultAgentLimits);
+  // Go clients cannot omit the weights here, and send zeros instead.
+  const isUnset = service.weights.passing === 0 && service.weights.warning === 0;
+  return isUnset ? { ...service, weights: { passing: 1, warning: 1 } } : service;
 }
 
 /** Reads a check that an external program runs. @throws API_BAD_REQUEST, REGISTRY_INVALID */
@@ -53,12 +61,15 @@ export function readCatalogCheck(body: BodyFields, node: string): CheckRecord {
     probe: { kind: "none" },
   } as const;
   const { record } = planCheck(node, definition, undefined, defaultAgentLimits);
+  const externalProbe = readExternalProbe(body.object("definition"));
   return {
     ...record,
+    ...(externalProbe && { externalProbe }),
+    name: body.text("name") ?? "",
     serviceId: body.text("serviceid") ?? "",
     serviceName: body.text("servicename") ?? "",
     serviceTags: body.texts("servicetags") ?? [],
-    type: body.text("type") ?? "",
+    type: body.text("type") || externalProbeType(externalProbe),
     interval: body.text("interval") ?? "",
     timeout: body.text("timeout") ?? "",
   };

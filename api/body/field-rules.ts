@@ -11,7 +11,7 @@ export function refuse(body: BodyFields, names: readonly string[], what: string)
 }
 
 /** Also true for the empty values in responses, so that clients can send a response back. */
-function isEmpty(value: unknown): boolean {
+export function isEmpty(value: unknown): boolean {
   if (typeof value !== "object" || value === null)
     return [undefined, null, "", false, 0].includes(value as never);
   return Object.values(value).every(isEmpty);

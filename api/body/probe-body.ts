@@ -22,7 +22,7 @@ export function readProbe(body: BodyFields): CheckProbe {
       },
     );
   }
-  const intervalMs = body.durationMs("interval") ?? 0;
+  const intervalMs = body.secondsOrDurationMs("interval") ?? 0;
   const timeoutMs = body.durationMs("timeout") ?? 0;
   const ttlMs = body.durationMs("ttl") ?? 0;
   const alias = readAlias(body);

@@ -11,7 +11,7 @@ import {
 } from "../../registry/index.ts";
 import { badRequest } from "../query.ts";
 import type { BodyFields } from "./body-fields.ts";
-import { present, refuse } from "./field-rules.ts";
+import { present } from "./field-rules.ts";
 import { readMesh } from "./mesh-body.ts";
 import { readProbe } from "./probe-body.ts";
 
@@ -34,6 +34,7 @@ const serviceFields = new Set([
   ],
   ...["enabletagoverride", "kind", "proxy", "connect", "socketpath", "locality", "contenthash", ...echoed],
 ]);
+const localityFields = new Set(["region", "zone"]);
 const portFields = new Set(["name", "port", "default"]);
 const checkFields = new Set([
   ...["id", "checkid", "name", "status", "notes", "output", "serviceid", "node", "type", "definition"],
@@ -48,7 +49,6 @@ const checkFields = new Set([
 export function readService(body: BodyFields, name = body.name("name")): ServiceDefinition {
   if (name === "") throw badRequest("Missing service name");
   body.refuseUnknown(serviceFields);
-  refuse(body, ["socketpath", "locality"], "service");
   const mesh = readMesh(body, name);
   const id = body.text("id");
   const check = body.object("check");
@@ -58,6 +58,7 @@ export function readService(body: BodyFields, name = body.name("name")): Service
     ...(id !== undefined && id !== "" && { id }),
     name,
     ...mesh,
+    ...present({ socketPath: body.text("socketpath"), locality: readLocality(body.object("locality")) }),
     tags: body.texts("tags") ?? [],
     address: cleanAddress(body.text("address") ?? ""),
     port: body.number("port") ?? 0,
@@ -98,6 +99,12 @@ export function readCheck(body: BodyFields): CheckDefinition {
 export function readStatus(text: string): CheckStatus {
   if (text === "passing" || text === "warning" || text === "critical") return text;
   throw badRequest(`Invalid check status: '${text}'`);
+}
+
+function readLocality(fields: BodyFields | undefined): ServiceDefinition["locality"] {
+  fields?.refuseUnknown(localityFields);
+  const [region, zone] = [fields?.text("region") ?? "", fields?.text("zone") ?? ""];
+  return region === "" && zone === "" ? undefined : { region, zone };
 }
 
 function readPort(fields: BodyFields): NamedPort {

@@ -2,6 +2,7 @@
 
 import {
   type CatalogVerb,
+  canonicalUuid,
   catalogVerbs,
   type KvVerb,
   kvVerbs,
@@ -10,7 +11,7 @@ import {
   type TxnOutcome,
 } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
-import { checkJson, nodeJson, serviceJson } from "../json/consul-json.ts";
+import { checkJson, nodeJson, orNull, serviceJson } from "../json/consul-json.ts";
 import { kvEntryJson } from "../json/kv-json.ts";
 import { badRequest } from "../query.ts";
 import { BodyFields } from "./body-fields.ts";
@@ -42,7 +43,9 @@ function readOperation(operation: BodyFields, registry: ContentReads): TxnOperat
   if (node) {
     const body = node.object("node") ?? BodyFields.of({}, "node");
     const isWrite = isWriting(readCatalogVerb(node, "Node"));
-    const record = isWrite ? readNode(body, registry) : bareNode(body.text("node") ?? "", registry);
+    const record = isWrite
+      ? readNode(body, registry)
+      : bareNode(body.text("node") || body.text("id") || "", registry);
     return { kind: "node", verb: readCatalogVerb(node, "Node"), record, index: indexOf(body, node) };
   }
   if (service) {
@@ -67,10 +70,10 @@ function readKv(kv: BodyFields): TxnOperation {
     kind: "kv",
     verb,
     key: kv.text("key") ?? "",
-    value: Buffer.from(kv.text("value") ?? "", "base64"),
+    value: kv.bytes("value") ?? new Uint8Array(),
     flags: kv.uint("flags") ?? 0n,
     index: Number(kv.uint("index") ?? 0n),
-    session: kv.text("session") ?? "",
+    session: canonicalUuid(kv.text("session") ?? ""),
   };
 }
 
@@ -107,7 +110,9 @@ function outcomeJson(outcome: TxnOutcome): string {
     case "service":
       return JSON.stringify({ Service: serviceJson(outcome.entry) });
     case "check":
-      return JSON.stringify({ Check: checkJson(outcome.entry) });
+      return JSON.stringify({
+        Check: { ...checkJson(outcome.entry), ServiceTags: orNull(outcome.entry.serviceTags) },
+      });
     default:
       return outcome satisfies never;
   }

@@ -5,6 +5,7 @@
  */
 import { LinearRegex } from "../../registry/index.ts";
 import { type Expression, invalidFilter } from "./expression.ts";
+import { omittedValue } from "./omitted-fields.ts";
 import { parseFilter } from "./parser.ts";
 
 export type Filter = (item: object) => boolean;
@@ -19,11 +20,6 @@ const maps = new Set([
   "TaggedAddresses",
   "ServiceTaggedAddresses",
   "Services",
-]);
-/** Fields that responses omit when empty, with their empty values. */
-const leftOut: ReadonlyMap<string, unknown> = new Map<string, unknown>([
-  ...["Kind", "ServiceKind", "Session"].map((name) => [name, ""] as const),
-  ...["Ports", "ServicePorts"].map((name) => [name, []] as const),
 ]);
 
 /** @throws API_BAD_REQUEST; the returned filter throws the same for an unknown selector */
@@ -64,12 +60,13 @@ function some(
   const name = selector[depth];
   if (name === undefined) return leaf(value);
   if (Array.isArray(value)) return value.some((item) => some(item, selector, depth, leaf, expression));
-  const isMap = maps.has(selector[depth - 1] ?? "");
+  const parent = selector[depth - 1] ?? "";
   const isObject = typeof value === "object" && value !== null;
   if (isObject && Object.hasOwn(value, name))
     return some((value as Record<string, unknown>)[name], selector, depth + 1, leaf, expression);
-  if (isMap) return expression.isNegated !== (expression.comparison === "empty");
-  if (isObject && leftOut.has(name)) return some(leftOut.get(name), selector, depth + 1, leaf, expression);
+  if (maps.has(parent)) return expression.isNegated !== (expression.comparison === "empty");
+  const empty = isObject ? omittedValue(parent, name) : undefined;
+  if (empty !== undefined) return some(empty, selector, depth + 1, leaf, expression);
   throw invalidFilter(`Selector "${selector.join(".")}" is not valid`);
 }
 
@@ -115,9 +112,9 @@ function isEqual(held: unknown, value: string): boolean {
     return held === wanted;
   }
   if (typeof held === "boolean") {
-    if (value !== "true" && value !== "false")
-      throw invalidFilter(`${JSON.stringify(value)} is not true or false`);
-    return String(held) === value;
+    if (/^(1|t|true)$/i.test(value)) return held;
+    if (/^(0|f|false)$/i.test(value)) return !held;
+    throw invalidFilter(`${JSON.stringify(value)} is not true or false`);
   }
   throw invalidFilter(`"==" needs a text, a number or a truth value, not ${typeOf(held)}`);
 }

@@ -1,6 +1,7 @@
 /** Schemas of the responses of Heddle's own API, and functions that build the responses from registry entries. */
 import * as z from "zod";
 import {
+  addressOfNode,
   type CheckEntry,
   type KvEntry,
   type NodeEntry,
@@ -100,7 +101,7 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
   return {
     name,
     id,
-    address,
+    address: addressOfNode({ address }),
     alive,
     meta,
     underlay: fabric?.underlay ?? [],
@@ -119,7 +120,7 @@ export function instanceOf({ node, service, checks }: ServiceInstance): Instance
     node: node.name,
     id,
     name,
-    address: address || node.address,
+    address: address || addressOfNode(node),
     port,
     ...(ports && { ports: ports.map((each) => ({ ...each })) }),
     tags: [...tags],

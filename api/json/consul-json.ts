@@ -1,23 +1,32 @@
-/** Converts registry entries to the format of Consul's responses. Lists and maps are never null. */
-import type {
-  CheckEntry,
-  CheckRecord,
-  NamedPort,
-  NodeEntry,
-  ServiceEntry,
-  ServiceInstance,
-  ServiceRecord,
-  TaggedAddress,
+/** Converts registry entries to the format of Consul's responses. Lists and maps of the catalog are never null. */
+import {
+  addressOfNode,
+  type CheckEntry,
+  type CheckRecord,
+  isMaintenanceCheck,
+  type Locality,
+  type NamedPort,
+  type NodeEntry,
+  type ServiceEntry,
+  type ServiceInstance,
+  type ServiceRecord,
+  type TaggedAddress,
 } from "../../registry/index.ts";
+import { consulNodeMeta } from "./node-meta.ts";
+
+/** For the answers in which Consul leaves unset lists and maps null. Go clients compare them with what they sent. */
+export function orNull<T extends object>(collection: T): T | null {
+  return Object.keys(collection).length === 0 ? null : collection;
+}
 
 export function nodeJson(node: NodeEntry) {
   return {
     ID: node.id,
     Node: node.name,
-    Address: node.address,
+    Address: addressOfNode(node),
     Datacenter: node.datacenter,
     TaggedAddresses: node.taggedAddresses,
-    Meta: node.meta,
+    Meta: consulNodeMeta(node),
     CreateIndex: node.createIndex,
     ModifyIndex: node.modifyIndex,
   };
@@ -61,10 +70,10 @@ export function catalogServiceJson({ node, service }: ServiceInstance) {
   return {
     ID: node.id,
     Node: node.name,
-    Address: node.address,
+    Address: addressOfNode(node),
     Datacenter: node.datacenter,
     TaggedAddresses: node.taggedAddresses,
-    NodeMeta: node.meta,
+    NodeMeta: consulNodeMeta(node),
     ServiceKind: service.kind,
     ServiceID: service.id,
     ServiceName: service.name,
@@ -77,6 +86,8 @@ export function catalogServiceJson({ node, service }: ServiceInstance) {
     ServiceMeta: service.meta,
     ServicePort: service.port,
     ...(service.ports && { ServicePorts: service.ports.map(portJson) }),
+    ...(service.socketPath && { ServiceSocketPath: service.socketPath }),
+    ...(service.locality && { ServiceLocality: localityJson(service.locality) }),
     ServiceEnableTagOverride: service.enableTagOverride,
     ServiceProxy: proxyJson(service),
     ServiceConnect: connectJson(service),
@@ -100,7 +111,13 @@ function serviceFields(service: ServiceRecord) {
     }),
     Weights: { Passing: service.weights.passing, Warning: service.weights.warning },
     EnableTagOverride: service.enableTagOverride,
+    ...(service.socketPath && { SocketPath: service.socketPath }),
+    ...(service.locality && { Locality: localityJson(service.locality) }),
   };
+}
+
+function localityJson({ region, zone }: Locality) {
+  return { Region: region, Zone: zone };
 }
 
 function portJson({ name, port, isDefault }: NamedPort) {
@@ -126,11 +143,11 @@ function checkFields(check: CheckRecord) {
     ServiceID: check.serviceId,
     ServiceName: check.serviceName,
     ServiceTags: check.serviceTags,
-    Type: check.type,
+    Type: isMaintenanceCheck(check) ? "maintenance" : check.type,
     Interval: check.interval,
     Timeout: check.timeout,
     ExposedPort: 0,
-    Definition: {},
+    Definition: check.externalProbe ?? {},
   };
 }
 

@@ -1,14 +1,11 @@
 /** Converts prepared queries to and from Consul's format. */
-import {
-  formatGoDuration,
-  type QueryEntry,
-  type QueryRecord,
-  type QueryTemplate,
-} from "../../registry/index.ts";
+import { canonicalUuid, formatGoDuration, type QueryEntry, type QueryRecord } from "../../registry/index.ts";
 import type { BodyFields } from "../body/body-fields.ts";
 import { badRequest } from "../query.ts";
+import { orNull } from "./consul-json.ts";
 
 export function queryJson(query: QueryEntry) {
+  const settings = query.template ?? query.inactiveTemplate;
   return {
     ID: query.id,
     Name: query.name,
@@ -16,29 +13,31 @@ export function queryJson(query: QueryEntry) {
     Token: "",
     Template: {
       Type: query.template?.kind ?? "",
-      Regexp: query.template?.regexp ?? "",
-      RemoveEmptyTags: query.template?.removeEmptyTags ?? false,
+      Regexp: settings?.regexp ?? "",
+      RemoveEmptyTags: settings?.removeEmptyTags ?? false,
     },
     Service: {
       Service: query.service,
       Failover: {
         NearestN: query.failoverNearestN,
-        Datacenters: query.failoverDatacenters,
-        Targets: query.failoverTargets.map(({ peer, datacenter, service, tags }) => ({
-          Peer: peer,
-          Datacenter: datacenter,
-          Partition: "",
-          Namespace: "",
-          ...(service !== undefined && { Service: service }),
-          ...(tags && { Tags: tags }),
-        })),
+        Datacenters: orNull(query.failoverDatacenters),
+        Targets: orNull(
+          query.failoverTargets.map(({ peer, datacenter, service, tags }) => ({
+            Peer: peer,
+            Datacenter: datacenter,
+            Partition: "",
+            Namespace: "",
+            ...(service !== undefined && { Service: service }),
+            ...(tags && { Tags: tags }),
+          })),
+        ),
       },
       OnlyPassing: query.onlyPassing,
-      IgnoreCheckIDs: query.ignoreCheckIds,
+      IgnoreCheckIDs: orNull(query.ignoreCheckIds),
       Near: query.near,
-      Tags: query.tags,
-      NodeMeta: query.nodeMeta,
-      ServiceMeta: query.serviceMeta,
+      Tags: orNull(query.tags),
+      NodeMeta: orNull(query.nodeMeta),
+      ServiceMeta: orNull(query.serviceMeta),
       Connect: query.connect,
     },
     DNS: { TTL: query.dnsTtlMs === 0 ? "" : formatGoDuration(query.dnsTtlMs) },
@@ -52,11 +51,10 @@ export function readQuery(body: BodyFields): Omit<QueryRecord, "id"> {
   const service = body.object("service");
   const name = service?.text("service") ?? "";
   if (!service || name === "") throw badRequest("Must provide a Service name to query");
-  const template = readTemplate(body.object("template"));
   return {
     name: body.text("name") ?? "",
-    session: body.text("session") ?? "",
-    ...(template && { template }),
+    session: canonicalUuid(body.text("session") ?? ""),
+    ...readTemplate(body.object("template")),
     service: name,
     connect: service.boolean("connect") ?? false,
     onlyPassing: service.boolean("onlypassing") ?? false,
@@ -70,15 +68,13 @@ export function readQuery(body: BodyFields): Omit<QueryRecord, "id"> {
   };
 }
 
-function readTemplate(body: BodyFields | undefined): QueryTemplate | undefined {
+function readTemplate(body: BodyFields | undefined): Pick<QueryRecord, "template" | "inactiveTemplate"> {
   const kind = body?.text("type") ?? "";
-  if (!body || kind === "") return undefined;
-  if (kind !== "name_prefix_match") throw badRequest(`Bad template: unsupported Template.Type '${kind}'`);
-  return {
-    kind,
-    regexp: body.text("regexp") ?? "",
-    removeEmptyTags: body.boolean("removeemptytags") ?? false,
-  };
+  const regexp = body?.text("regexp") ?? "";
+  const removeEmptyTags = body?.boolean("removeemptytags") ?? false;
+  if (kind === "name_prefix_match") return { template: { kind, regexp, removeEmptyTags } };
+  if (kind !== "") throw badRequest(`Bad template: unsupported Template.Type '${kind}'`);
+  return regexp !== "" || removeEmptyTags ? { inactiveTemplate: { regexp, removeEmptyTags } } : {};
 }
 
 function readFailover(

@@ -9,10 +9,9 @@ import {
 } from "../../registry/index.ts";
 import type { BodyFields } from "../body/body-fields.ts";
 import { badRequest } from "../query.ts";
+import { orNull } from "./consul-json.ts";
 
 const lockDelayDefaultMs = 15_000;
-/** A LockDelay without unit is in seconds below this value, and in nanoseconds from it on. */
-const bareSecondsBelow = 1000;
 
 export function sessionJson(session: SessionEntry) {
   return {
@@ -23,8 +22,8 @@ export function sessionJson(session: SessionEntry) {
     Behavior: session.behavior,
     TTL: session.ttl,
     NodeChecks: session.nodeChecks,
-    ServiceChecks: session.serviceChecks.map((ID) => ({ ID, Namespace: "" })),
-    Checks: [...session.nodeChecks, ...session.serviceChecks],
+    ServiceChecks: orNull(session.serviceChecks.map((ID) => ({ ID, Namespace: "" }))),
+    ...(session.legacyChecks && { Checks: session.legacyChecks }),
     CreateIndex: session.createIndex,
     ModifyIndex: session.createIndex,
   };
@@ -39,6 +38,9 @@ export function readSession(
   defaultNode: string,
   defaultChecks: readonly string[],
 ): SessionSpec {
+  const given = body.value("ttl");
+  if (typeof given === "number")
+    throw badRequest(`Request decode failed: ttl has no unit; write "${given}s" for seconds`);
   const ttl = body.text("ttl") ?? "";
   const ttlMs = ttl === "" ? 0 : parseGoDuration(ttl);
   if (ttlMs === undefined)
@@ -55,6 +57,7 @@ export function readSession(
     ttlMs,
     nodeChecks:
       named === undefined ? defaultChecks : [...new Set([...(nodeChecks ?? []), ...(checks ?? [])])],
+    ...(checks && { legacyChecks: [...new Set(checks)] }),
     serviceChecks: body.list("servicechecks").map((check) => check.text("id") ?? ""),
   };
 }
@@ -66,9 +69,7 @@ function readBehavior(text: string): SessionBehavior {
 }
 
 function readLockDelay(body: BodyFields): number {
-  const value = body.value("lockdelay");
-  if (typeof value === "number" && value >= 0 && value < bareSecondsBelow) return value * 1000;
-  const ms = body.durationMs("lockdelay") ?? lockDelayDefaultMs;
+  const ms = body.secondsOrDurationMs("lockdelay") ?? lockDelayDefaultMs;
   if (ms < 0) throw badRequest("Request decode failed: LockDelay must not be negative");
   return ms;
 }

@@ -43,8 +43,7 @@ export function agentHealthRoutes(agentOf: (call: Call) => AgentView, self: Self
       return json(call, { AggregatedStatus: "critical", Service: null, Checks: [] }, {}, 404);
     }
     const state = stateOf(agent, service);
-    if (isText(call)) return plainText(statusCodes[state.status], state.status);
-    return json(call, shown(state), {}, statusCodes[state.status]);
+    return respond(call, state.status, shown(state));
   };
 
   /** The worst instance determines the status. */
@@ -60,14 +59,18 @@ export function agentHealthRoutes(agentOf: (call: Call) => AgentView, self: Self
     if (states.length === 0)
       return isText(call) ? plainText(404, `ServiceName ${name} Not Found`) : json(call, [], {}, 404);
     const worst = order.findLast((status) => states.some((state) => state.status === status)) ?? "passing";
-    if (isText(call)) return plainText(statusCodes[worst], worst);
-    return json(call, states.map(shown), {}, statusCodes[worst]);
+    return respond(call, worst, states.map(shown));
   };
 
   return [
     { path: "/v1/agent/health/service/id/*", methods: { GET: byId } },
     { path: "/v1/agent/health/service/name/*", methods: { GET: byName } },
   ];
+}
+
+function respond(call: Call, status: Aggregated, details: object) {
+  const [code, headers] = [statusCodes[status], { "X-Consul-Reason": status }];
+  return isText(call) ? plainText(code, status, headers) : json(call, details, headers, code);
 }
 
 function aggregated(checks: readonly Pick<CheckRecord, "id" | "status">[]): Aggregated {

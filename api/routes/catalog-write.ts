@@ -4,10 +4,17 @@
  * below such a node disappear with the agent's next full sync, as in Consul.
  */
 import { FabricError } from "../../errors/index.ts";
-import type { TxnOperation } from "../../registry/index.ts";
+import {
+  derivedNodeId,
+  missingNode,
+  type NodeRecord,
+  type TxnOperation,
+  unknownAddress,
+} from "../../registry/index.ts";
 import type { ReadContext } from "../blocking.ts";
 import { BodyFields } from "../body/body-fields.ts";
 import { readCatalogCheck, readCatalogService, readNode } from "../body/catalog-body.ts";
+import { consulNodeMeta } from "../json/node-meta.ts";
 import { badRequest } from "../query.ts";
 import { assertDatacenter, assertDatacenterNamed, refuseUnsupported } from "../read-mode.ts";
 import { type Call, json, type Route } from "../route.ts";
@@ -24,40 +31,41 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
     return { body, node };
   };
 
-  const run = async (
-    call: Call,
-    operations: readonly TxnOperation[],
-    headers: Readonly<Record<string, string>> = {},
-  ) => {
-    const { errors } = await context.writes(call).txn(operations);
-    const [refused] = errors;
-    if (refused) throw new FabricError("REGISTRY_INVALID", refused.what);
-    return json(call, true, headers);
+  /** Returns the reason if the transaction was refused. */
+  const attempt = async (call: Call, operations: readonly TxnOperation[]) =>
+    (await context.writes(call).txn(operations)).errors[0]?.what;
+
+  const run = async (call: Call, operations: readonly TxnOperation[]) => {
+    assertAccepted(await attempt(call, operations));
+    return json(call, true);
   };
 
-  const register = (call: Call) => {
+  const register = async (call: Call) => {
     const { body, node } = bodyOf(call);
     const reads = context.reads(call);
     const held = reads.node(node);
-    const isFixed = held && (body.boolean("skipnodeupdate") || held.fabric?.epoch !== undefined);
-    if (!isFixed && !body.text("address"))
-      throw badRequest("Must provide address if SkipNodeUpdate is not set");
-    if (held?.fabric && (body.text("address") || held.address) !== held.address)
-      throw badRequest(`node ${JSON.stringify(node)} is of the fabric: only its agent changes its address`);
-    const operations: TxnOperation[] = [];
-    if (!isFixed) operations.push({ kind: "node", verb: "set", index: 0, record: readNode(body, reads) });
-    const service = body.object("service");
-    if (service)
-      operations.push({ kind: "service", verb: "set", index: 0, record: readCatalogService(service, node) });
-    const check = body.object("check");
-    for (const one of [...(check ? [check] : []), ...body.list("checks")])
-      operations.push({
-        kind: "check",
-        verb: "set",
-        index: 0,
-        record: readCatalogCheck(one, one.name("node") || node),
-      });
-    return run(call, operations, context.warnings.onWrites(operations));
+    const entries = readEntries(body, node);
+    const withNode = (verb: "set" | "cas"): TxnOperation[] => {
+      const record = readNode(body, reads, { id: derivedNodeId(node), address: unknownAddress });
+      return [{ kind: "node", verb, index: 0, record }, ...entries];
+    };
+    if (body.boolean("skipnodeupdate")) {
+      // The node may exist although the token cannot read it.
+      let refusal = held || entries.length > 0 ? await attempt(call, entries) : missingNode;
+      if (refusal === missingNode) {
+        refusal = await attempt(call, withNode("cas"));
+        // Another client may have created the node meanwhile.
+        if (refusal && reads.node(node)) refusal = await attempt(call, entries);
+      }
+      assertAccepted(refusal);
+    } else if (held?.fabric) {
+      assertUnchanged(held, body);
+      assertAccepted(await attempt(call, entries));
+    } else {
+      if (!body.text("address")) throw badRequest("Must provide address if SkipNodeUpdate is not set");
+      assertAccepted(await attempt(call, withNode("set")));
+    }
+    return json(call, true, context.warnings.onWrites(entries));
   };
 
   /** Deletes a check, else a service, else the node with all its entries. Missing entries are not an error. */
@@ -82,4 +90,34 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
     { path: "/v1/catalog/register", methods: { PUT: register } },
     { path: "/v1/catalog/deregister", methods: { PUT: deregister } },
   ];
+}
+
+/** Returns the writes of a registration's service and checks. */
+function readEntries(body: BodyFields, node: string): TxnOperation[] {
+  const [service, check] = [body.object("service"), body.object("check")];
+  const set = { verb: "set", index: 0 } as const;
+  const entries: TxnOperation[] = [];
+  if (service) entries.push({ kind: "service", ...set, record: readCatalogService(service, node) });
+  for (const one of [...(check ? [check] : []), ...body.list("checks")])
+    entries.push({ kind: "check", ...set, record: readCatalogCheck(one, one.name("node") || node) });
+  return entries;
+}
+
+/** A registration may repeat the fields of a fabric node, or omit them. @throws API_BAD_REQUEST */
+function assertUnchanged(node: NodeRecord, body: BodyFields): void {
+  const refused = (what: string) =>
+    badRequest(`node ${JSON.stringify(node.name)} is of the fabric: only its agent changes its ${what}`);
+  const differs = (current: NodeRecord["meta"], given: NodeRecord["meta"] = {}) =>
+    Object.entries(given).some(([key, value]) => current[key] !== value);
+  if (
+    (body.text("address") || node.address) !== node.address ||
+    differs(node.taggedAddresses, body.textMap("taggedaddresses"))
+  )
+    throw refused("address; set SkipNodeUpdate");
+  if (differs(consulNodeMeta(node), body.textMap("nodemeta", "meta")))
+    throw refused("metadata; use --node-meta, or set SkipNodeUpdate");
+}
+
+function assertAccepted(refusal: string | undefined): void {
+  if (refusal !== undefined) throw new FabricError("REGISTRY_INVALID", refusal);
 }

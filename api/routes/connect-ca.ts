@@ -1,10 +1,15 @@
 /**
  * The fabric's certificate authorities in the format of Consul's `connect/ca/roots`, which HTTPS clients must trust.
  * The response contains only certificates, which are public. With `pem` it is a PEM file, as in Consul. Heddle has no
- * service mesh behind these routes.
+ * service mesh behind these routes. The index is the store revision of the authorities, so each step of a rotation ends
+ * a blocking query.
  */
 import { createHash, X509Certificate } from "node:crypto";
+import type { Clock } from "../../clock/index.ts";
+import { type ReadContext, readHeaders } from "../blocking.ts";
 import type { AuthorityBackend } from "../fabric-backend.ts";
+import { boundedWaitMs } from "../long-polls.ts";
+import { readMode } from "../read-mode.ts";
 import { type ApiHandler, type ApiResponse, changed } from "../request.ts";
 import { type Call, json, type Route } from "../route.ts";
 
@@ -23,17 +28,27 @@ export interface ConsulRoots {
   }[];
 }
 
-export function connectCaRoutes(backend: AuthorityBackend): readonly Route[] {
+export function connectCaRoutes(
+  context: ReadContext,
+  backend: AuthorityBackend,
+  clock: Clock,
+): readonly Route[] {
   const roots = async (call: Call): Promise<ApiResponse> => {
+    const mode = readMode(call.query, context.registry.datacenter);
+    const headers = readHeaders(context, await revisionAfterWait(backend, clock, call), mode);
     const { fabric, authorities } = await backend.authorities();
-    if (call.query.has("pem")) return pem(authorities.map(({ certificate }) => certificate));
+    if (call.query.has("pem"))
+      return pem(
+        authorities.map(({ certificate }) => certificate),
+        headers,
+      );
     const all = authorities.map(({ certificate, signs }) => rootOf(certificate, fabric, signs));
     const shown: ConsulRoots = {
       ActiveRootID: all.find(({ Active }) => Active)?.ID ?? "",
       TrustDomain: fabric,
       Roots: all,
     };
-    return json(call, shown);
+    return json(call, shown, headers);
   };
   return [path, agentPath].map((each) => ({ path: each, methods: { GET: roots } }));
 }
@@ -45,9 +60,35 @@ export function forwardedCaRoute(forward: ApiHandler): Route {
   return { path: agentPath, methods: { GET: roots } };
 }
 
-function pem(certificates: readonly string[]): ApiResponse {
+/** Returns the revision when it exceeds the request's index, or when the wait is over. */
+async function revisionAfterWait(
+  backend: AuthorityBackend,
+  clock: Clock,
+  { query, request }: Call,
+): Promise<number> {
+  const index = query.uint("index", "Invalid index");
+  const waitMs = boundedWaitMs(query.duration("wait", "Invalid wait time"));
+  if (!index) return backend.revision();
+  const { signal } = request;
+  signal?.throwIfAborted();
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const compare = () => void backend.revision().then((revision) => revision > index && resolve(), reject);
+  const unsubscribe = backend.onChange(compare);
+  const timer = clock.setTimer(waitMs, resolve);
+  signal?.addEventListener("abort", () => reject(signal.reason), { once: true });
+  compare();
+  try {
+    await promise;
+  } finally {
+    timer.cancel();
+    unsubscribe();
+  }
+  return backend.revision();
+}
+
+function pem(certificates: readonly string[], headers: Record<string, string>): ApiResponse {
   const body = certificates.map((certificate) => `${certificate.trim()}\n`).join("");
-  return { status: 200, headers: { "Content-Type": "application/pem-certificate-chain" }, body };
+  return { status: 200, headers: { "Content-Type": "application/pem-certificate-chain", ...headers }, body };
 }
 
 function rootOf(text: string, fabric: string, signs: boolean) {

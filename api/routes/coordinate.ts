@@ -2,9 +2,9 @@
  * `/v1/coordinate/…`: network coordinates that nodes or external measuring programs have written. Heddle's own agents
  * do not measure. Stored coordinates are returned and used for sorting with `near`.
  */
-import type { Coordinate, CoordinateEntry } from "../../registry/index.ts";
+import type { Coordinate, CoordinateRecord } from "../../registry/index.ts";
 import { coordinateDimensions } from "../../registry/index.ts";
-import { blockingRead, type ReadContext } from "../blocking.ts";
+import { blockingRead, marked, type ReadContext } from "../blocking.ts";
 import { BodyFields } from "../body/body-fields.ts";
 import { jsonList } from "../json/json-list.ts";
 import { badRequest, type Query } from "../query.ts";
@@ -12,13 +12,27 @@ import { assertDatacenter, readMode, refuseUnsupported } from "../read-mode.ts";
 import { empty } from "../request.ts";
 import { argument, type Call, json, type Route } from "../route.ts";
 
+/** Consul's coordinate before the first measurement: the origin, with the maximum error. */
+const unmeasured: Coordinate = {
+  vector: Array(coordinateDimensions).fill(0),
+  error: 1.5,
+  adjustment: 0,
+  height: 1e-5,
+};
+
 export function coordinateRoutes(context: ReadContext): readonly Route[] {
   const { registry } = context;
 
-  /** Coordinates of the servers per datacenter; Heddle's servers have none. */
+  /** Lists the server that answers, if it is a node of the catalog. */
   const datacenters = (call: Call) => {
     readMode(call.query, registry.datacenter);
-    return json(call, [{ Datacenter: registry.datacenter, AreaID: "wan", Coordinates: [] }]);
+    const reads = context.reads(call);
+    const node = reads.node(context.node)?.name;
+    const servers = node
+      ? [reads.coordinatesOfNode(node)[0] ?? { node, segment: "", coordinate: unmeasured }]
+      : [];
+    const own = { Datacenter: registry.datacenter, AreaID: "wan", Coordinates: servers.map(coordinateJson) };
+    return marked(json(call, [own]), reads);
   };
 
   const nodes = (call: Call) =>
@@ -57,12 +71,12 @@ export function coordinateRoutes(context: ReadContext): readonly Route[] {
   ];
 }
 
-function inSegment(query: Query): (entry: CoordinateEntry) => boolean {
+function inSegment(query: Query): (entry: CoordinateRecord) => boolean {
   const wanted = query.get("segment");
   return ({ segment }) => !query.has("segment") || segment === wanted;
 }
 
-function coordinateJson({ node, segment, coordinate }: CoordinateEntry) {
+function coordinateJson({ node, segment, coordinate }: CoordinateRecord) {
   const { vector, error, adjustment, height } = coordinate;
   return {
     Node: node,

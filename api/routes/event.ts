@@ -1,14 +1,24 @@
 /**
  * `/v1/event/…`: user events. The servers store them instead of using gossip, so every agent lists the same events.
  * Filters are returned to the clients that handle an event, and have no effect here.
+ *
+ * The index of a list is derived from its newest event, and does not grow. `consul watch` uses it to find the last event
+ * that it has handled. A query therefore blocks while its index is equal to that of the list.
  */
+
+import type { Clock } from "../../clock/index.ts";
 import { type EventEntry, LinearRegex } from "../../registry/index.ts";
-import { blockingList, type ReadContext } from "../blocking.ts";
-import { badRequest } from "../query.ts";
-import { assertDatacenter, refuseUnsupported } from "../read-mode.ts";
+import type { ContentReads } from "../access/guarded-reads.ts";
+import { blockingRead, filterOf, type ReadContext } from "../blocking.ts";
+import { jsonList } from "../json/json-list.ts";
+import { boundedWaitMs } from "../long-polls.ts";
+import { badRequest, Query } from "../query.ts";
+import { assertDatacenter, readMode, refuseUnsupported } from "../read-mode.ts";
 import { argument, type Call, json, type Route } from "../route.ts";
 
-export function eventRoutes(context: ReadContext): readonly Route[] {
+const topic = { kind: "events" } as const;
+
+export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[] {
   const { registry } = context;
 
   const fire = async (call: Call) => {
@@ -26,17 +36,42 @@ export function eventRoutes(context: ReadContext): readonly Route[] {
     return json(call, eventJson(event));
   };
 
-  const list = (call: Call) => {
-    const name = call.query.get("name");
-    return blockingList(context, call, { kind: "events" }, eventJson, (reads) =>
-      reads.events().filter((event) => name === "" || event.name === name),
-    );
+  const list = async (call: Call) => {
+    const { query, request } = call;
+    readMode(query, registry.datacenter, ["filter"]);
+    const [name, filter] = [query.get("name"), filterOf(query)];
+    const listed = (reads: ContentReads) =>
+      reads.events().filter((event) => (name === "" || event.name === name) && filter(eventJson(event)));
+
+    const index = query.uint("index", "Invalid index");
+    const untilMs = clock.monotonicMs() + boundedWaitMs(query.duration("wait", "Invalid wait time"));
+    while (index === indexOf(listed(context.reads(call)))) {
+      const leftMs = untilMs - clock.monotonicMs();
+      if (leftMs <= 0) break;
+      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request.signal);
+    }
+
+    const immediate = new URLSearchParams(query.text);
+    immediate.delete("index");
+    const build = (headers: Record<string, string>, reads: ContentReads) => {
+      const events = listed(reads);
+      return jsonList(call, events, eventJson, { ...headers, "X-Consul-Index": String(indexOf(events)) });
+    };
+    return blockingRead(context, { ...call, query: new Query(immediate.toString()) }, topic, build, [
+      "filter",
+    ]);
   };
 
   return [
     { path: "/v1/event/fire/*", methods: { PUT: fire } },
     { path: "/v1/event/list", methods: { GET: list } },
   ];
+}
+
+/** Returns the XOR of the halves of the newest event's id, as `IDToIndex` of Consul's Go client; 1 without events. */
+function indexOf(events: readonly EventEntry[]): bigint {
+  const id = Buffer.from(events.at(-1)?.id.replaceAll("-", "") ?? "", "hex");
+  return id.length === 16 ? id.readBigUInt64BE(0) ^ id.readBigUInt64BE(8) : 1n;
 }
 
 /** @throws API_BAD_REQUEST */

@@ -49,7 +49,7 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
   ({ context }) => [txnRoute(context)],
   ({ context, backends }) => queryRoutes(context, backends),
   ({ context }) => coordinateRoutes(context),
-  ({ context }) => eventRoutes(context),
+  ({ context, clock }) => eventRoutes(context, clock),
   ({ context, self }) => statusRoutes(context, self),
   ({ context, self }) => sessionRoutes(context, self),
   ({ context, self, backends }) => operatorRoutes(context, self, backends),
@@ -58,7 +58,8 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
     snapshotRoute({ ...context, unfiltered, wallMs: () => clock.wallMs() }),
   ],
   ({ context, backends: { acl } }) => (acl ? aclRoutes(context, acl) : []),
-  ({ backends: { authorities } }) => (authorities ? connectCaRoutes(authorities) : []),
+  ({ context, clock, backends: { authorities } }) =>
+    authorities ? connectCaRoutes(context, authorities, clock) : [],
   ({ backends: { mesos }, self }) => (mesos ? mesosRoutes(mesos, self) : []),
 ];
 

@@ -4,7 +4,7 @@
  */
 
 import { FabricError } from "../../errors/index.ts";
-import type { KvEntry } from "../../registry/index.ts";
+import { canonicalUuid, type KvEntry } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import { blockingRead, type ReadContext } from "../blocking.ts";
 import { jsonList, jsonTextList } from "../json/json-list.ts";
@@ -76,8 +76,8 @@ async function write(context: ReadContext, call: Call): Promise<ApiResponse> {
   const options = {
     ...(flags !== undefined && { flags }),
     ...(cas !== undefined && { cas }),
-    ...(query.has("acquire") && { acquire: query.get("acquire") }),
-    ...(query.has("release") && { release: query.get("release") }),
+    ...(query.has("acquire") && { acquire: canonicalUuid(query.get("acquire")) }),
+    ...(query.has("release") && { release: canonicalUuid(query.get("release")) }),
   };
   const { succeeded } = await context.writes(call).kvPut(key, request.body, options);
   return json(call, succeeded);
@@ -98,6 +98,8 @@ async function remove(context: ReadContext, call: Call): Promise<ApiResponse> {
 
 function casOf(query: Query): number | undefined {
   const cas = query.uint("cas", "Invalid cas index");
+  // An unset shell variable must not make the write unconditional.
+  if (cas === undefined && query.has("cas")) throw badRequest("Invalid cas index");
   return cas === undefined ? undefined : Number(cas);
 }
 

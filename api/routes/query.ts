@@ -2,7 +2,7 @@
  * `/v1/query…`: prepared queries, which store a query for a service under a name, so that it can be changed in one
  * place.
  */
-import { queryTopic, runQuery } from "../../registry/index.ts";
+import { canonicalUuid, queryTopic, runQuery } from "../../registry/index.ts";
 import { isNamed } from "../access/guarded-reads.ts";
 import type { RouteBackends } from "../access/route-backends.ts";
 import { blockingRead, marked, type ReadContext, readHeaders } from "../blocking.ts";
@@ -11,15 +11,20 @@ import { addressedInstance } from "../json/addressed.ts";
 import { instanceJson } from "../json/consul-json.ts";
 import { queryJson, readQuery } from "../json/query-json.ts";
 import { sourceOf } from "../near.ts";
-import { readMode, refuseUnsupported } from "../read-mode.ts";
+import { assertDatacenter, readMode, refuseUnsupported } from "../read-mode.ts";
 import { type ApiResponse, empty, plainText } from "../request.ts";
 import { type Call, json, type Route } from "../route.ts";
 
 export function queryRoutes(context: ReadContext, backends: RouteBackends): readonly Route[] {
   const { registry, random } = context;
 
+  const assertWrite = ({ query }: Call) => {
+    refuseUnsupported(query);
+    assertDatacenter(query, registry.datacenter);
+  };
+
   const create = async (call: Call) => {
-    refuseUnsupported(call.query);
+    assertWrite(call);
     return json(call, {
       ID: await context.writes(call).createQuery(readQuery(BodyFields.parse(call.request.body))),
     });
@@ -35,20 +40,22 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
     if (verb?.[2] === "execute") return execute(call, verb[1] ?? "");
     if (verb) return explain(call, verb[1] ?? "");
     return blockingRead(context, call, { kind: "queries" }, (headers, reads) => {
-      const found = reads.query(call.rest);
+      const found = reads.query(canonicalUuid(call.rest));
       return found ? json(call, [queryJson(found)], headers) : plainText(404, "Query not found", headers);
     });
   };
 
   const update = async (call: Call) => {
-    refuseUnsupported(call.query);
-    await context.writes(call).updateQuery(call.rest, readQuery(BodyFields.parse(call.request.body)));
+    assertWrite(call);
+    await context
+      .writes(call)
+      .updateQuery(canonicalUuid(call.rest), readQuery(BodyFields.parse(call.request.body)));
     return empty();
   };
 
   const remove = async (call: Call) => {
-    refuseUnsupported(call.query);
-    await context.writes(call).deleteQuery(call.rest);
+    assertWrite(call);
+    await context.writes(call).deleteQuery(canonicalUuid(call.rest));
     return empty();
   };
 
@@ -83,10 +90,11 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
   };
 
   const explain = (call: Call, nameOrId: string) => {
-    readMode(call.query, registry.datacenter);
+    const mode = readMode(call.query, registry.datacenter);
+    const headers = readHeaders(context, registry.indexOf({ kind: "queries" }), mode);
     const query = context.reads(call).resolveQuery(nameOrId);
     if (query && isNamed(query)) call.rights().assert("query", query.name, "read");
-    return query ? json(call, { Query: queryJson(query) }) : plainText(404, "Query not found");
+    return query ? json(call, { Query: queryJson(query) }, headers) : plainText(404, "Query not found");
   };
 
   return [

@@ -2,7 +2,7 @@
  * `/v1/session/…`: sessions, which lock keys. For an unknown session, reads return an empty list, and only `renew`
  * returns 404.
  */
-import { livenessCheckId, type SessionEntry, type Topic } from "../../registry/index.ts";
+import { canonicalUuid, livenessCheckId, type SessionEntry, type Topic } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
 import { blockingRead, type ReadContext } from "../blocking.ts";
@@ -24,15 +24,13 @@ export function sessionRoutes(context: ReadContext, self: SelfInfo): readonly Ro
 
   const destroy = async (call: Call) => {
     assertWrite(call);
-    await context.writes(call).endSession(argument(call, "Missing session"));
+    await context.writes(call).endSession(sessionIdOf(call));
     return json(call, true);
   };
 
   const renew = async (call: Call) => {
     assertWrite(call);
-    return json(call, [
-      sessionJson(await context.writes(call).renewSession(argument(call, "Missing session"))),
-    ]);
+    return json(call, [sessionJson(await context.writes(call).renewSession(sessionIdOf(call)))]);
   };
 
   const read = (
@@ -50,7 +48,7 @@ export function sessionRoutes(context: ReadContext, self: SelfInfo): readonly Ro
     );
 
   const info = (call: Call) => {
-    const id = argument(call, "Missing session");
+    const id = sessionIdOf(call);
     return read(call, { kind: "session", id }, (reads) => [reads.session(id)]);
   };
 
@@ -89,6 +87,10 @@ export function forwardedSessionRoute(forward: ApiHandler, self: SelfInfo): Rout
     return forward(changed(request, { body: Buffer.from(JSON.stringify(named)) }));
   };
   return { path: "/v1/session/create", methods: { PUT: create } };
+}
+
+function sessionIdOf(call: Call): string {
+  return canonicalUuid(argument(call, "Missing session"));
 }
 
 /** The body may be absent. */

@@ -67,6 +67,17 @@ test("a file brings a service, changes it, and takes it along when it goes", asy
   expect(checks()).toEqual([]);
 });
 
+test("a service that gets another ID in its file keeps the ID of its check", async () => {
+  const { start, write, noticed } = host();
+  const file = (id: string) =>
+    JSON.stringify({ service: { id, name: "web", check: { id: "up", ttl: "10s" } } });
+  write("web.json", file("old"));
+  const { state, ids } = await start();
+  write("web.json", file("renamed"));
+  await noticed(() => ids().join() === "renamed");
+  expect(state.check("up")?.record.serviceId).toBe("renamed");
+});
+
 test("a broken file is reported, and its services stay", async () => {
   const { start, write, remove, noticed, logged } = host();
   write("web.json", web());

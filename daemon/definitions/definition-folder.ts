@@ -14,7 +14,13 @@ import { KeyedQueue } from "../../queue/index.ts";
 import type { Store } from "../../store/index.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 import type { Log } from "../process/log.ts";
-import { type Origin, type Origins, planDefinitions, type Subject } from "./plan-definitions.ts";
+import {
+  type Origin,
+  type Origins,
+  type PlannedDefinition,
+  planDefinitions,
+  type Subject,
+} from "./plan-definitions.ts";
 import { type ReadFile, readFolder, signatureOf } from "./read-folder.ts";
 
 /** Interval at which the folder is checked for changes. */
@@ -168,6 +174,7 @@ export class DefinitionFolder {
       await this.#keep(new Map([...this.#origins, ...origins, ...begun]));
       for (const { definition, subjects } of plan.register) {
         try {
+          await this.#releaseChecks({ definition, subjects });
           if (definition.kind === "service")
             await registrations.registerService(definition.service, { replaceChecks: false });
           else await registrations.registerCheck(definition.check, definition.serviceId);
@@ -199,6 +206,17 @@ export class DefinitionFolder {
     if (text === this.#kept) return;
     await writeJson(this.#options.store, originsKey, [...origins]);
     this.#kept = text;
+  }
+
+  /** Removes checks that the files have moved from another service, because the agent refuses to take them over. */
+  async #releaseChecks({ definition, subjects }: Omit<PlannedDefinition, "origin">): Promise<void> {
+    const { registrations } = this.#options;
+    const owner =
+      definition.kind === "service"
+        ? (definition.service.id ?? definition.service.name)
+        : definition.serviceId;
+    for (const { id, serviceId } of registrations.checks())
+      if (serviceId !== owner && subjects.includes(`check ${id}`)) await registrations.deregisterCheck(id);
   }
 
   /** A service takes its checks with it. */

@@ -19,7 +19,7 @@ export interface MeasuredServer {
   readonly registry: Pick<Registry, "status" | "serviceNames" | "checksInState">;
   readonly control: Pick<ControlServer, "status">;
   readonly fabric: Pick<FabricBackend, "poolUse">;
-  readonly authorities: AuthorityBackend;
+  readonly authorities: Pick<AuthorityBackend, "authorities">;
   readonly singletons: { readonly working: boolean };
   readonly store: StoreTimes;
 }

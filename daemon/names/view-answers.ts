@@ -2,7 +2,7 @@
 import { type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { NodeViewItem, ServiceViewItem } from "../../control/index.ts";
 import type { NodeAnswer, ServiceInstance } from "../../dns/index.ts";
-import { isMaintenanceCheck, livenessCheckId, worstStatus } from "../../registry/index.ts";
+import { isMaintenanceCheck, livenessCheckId, unknownAddress, worstStatus } from "../../registry/index.ts";
 
 export type ViewItems = ReadonlyMap<string, unknown>;
 
@@ -57,5 +57,6 @@ function lanAddressesOf({ taggedAddresses }: ServiceViewItem["service"]): readon
 
 /** Returns the node's address, and the one of the other address family if the fabric has it. */
 function addressesOf({ address, fabric }: NodeViewItem["node"]): readonly Ip[] {
+  if (address === unknownAddress) return [];
   return [...new Set([parseIp(address), ...(fabric?.underlay ?? [])])];
 }

@@ -20,6 +20,8 @@ import { fabricNodeName, type RegistryReads } from "../../registry/index.ts";
 
 export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
   return {
+    revision: async () => (await issuer.authorities.now()).modRevision,
+    onChange: (listener) => issuer.authorities.onChange(listener),
     async authorities() {
       const state = await issuer.authorities.state();
       const authorities = believedOf(state).map((certificate, index) => ({

@@ -14,9 +14,16 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { familyOf, isIp, parseIp } from "../../addr/index.ts";
 import { type Clock, systemClock } from "../../clock/index.ts";
+import { FabricError } from "../../errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { mainPort } from "../catalog/plan-ports.ts";
-import { cutText, planCheck, planService, type RegisteredCheck } from "../catalog/plan-registration.ts";
+import {
+  checkConflict,
+  cutText,
+  planCheck,
+  planService,
+  type RegisteredCheck,
+} from "../catalog/plan-registration.ts";
 import { encodeCheck, encodeService } from "../codec.ts";
 import type { CheckStatus, ServiceRecord } from "../model.ts";
 import { writeQueue } from "../write-queue.ts";
@@ -245,6 +252,10 @@ export class AgentState {
   }
 
   async #commit(change: JournalChange, started: readonly RegisteredCheck[]): Promise<void> {
+    for (const { record } of started) {
+      const conflict = checkConflict(this.#checks.get(record.id)?.record, record);
+      if (conflict) throw new FabricError("REGISTRY_INVALID", conflict);
+    }
     const before = this.#before(change);
     this.#assertRoom(change, before);
     try {

@@ -3,7 +3,7 @@
  * Consul's JSON into these types. `health` defines checks and runs them.
  */
 import type { CheckDefinition, CheckProbe } from "../../health/index.ts";
-import type { NamedPort, TaggedAddress, Weights } from "../model.ts";
+import type { Locality, NamedPort, TaggedAddress, Weights } from "../model.ts";
 
 export type { CheckDefinition, CheckProbe };
 
@@ -23,6 +23,8 @@ export interface ServiceDefinition {
   readonly taggedAddresses?: Readonly<Record<string, TaggedAddress>>;
   readonly proxy?: Readonly<Record<string, unknown>>;
   readonly connectNative?: true;
+  readonly locality?: Locality;
+  readonly socketPath?: string;
   readonly checks?: readonly CheckDefinition[];
 }
 
@@ -41,7 +43,7 @@ export interface AgentLimits {
   readonly metaValueBytesMax: number;
   /** Maximum size of a check's notes and output. Output is truncated; longer notes are rejected. */
   readonly textBytesMax: number;
-  /** Maximum size of a service's `Proxy` as JSON. */
+  /** Maximum size of a service's `Proxy`, and of a check's `Definition`, as JSON. */
   readonly proxyBytesMax: number;
   /** Maximum nesting of objects and lists in it. */
   readonly proxyDepthMax: number;

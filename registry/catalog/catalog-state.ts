@@ -97,7 +97,7 @@ export class CatalogState {
     if (before) this.#unlinkNode(name, before);
     else this.#countServicesOf(name, 1);
     this.nodes.set(name, node);
-    this.nodeNamesById.set(fold(node.id), name);
+    if (node.id !== "") this.nodeNamesById.set(fold(node.id), name);
     group(this.nodesByAddress, node.address).set(name, node);
     this.#nodeMoved(name, before, node);
   }

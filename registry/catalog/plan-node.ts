@@ -7,7 +7,6 @@ import { assertMeta, assertText, assertTextMap } from "./plan-registration.ts";
 
 export interface NodeSpec {
   readonly name: string;
-  /** "": derive an id from the name. */
   readonly id: string;
   readonly address: string;
   readonly datacenter: string;
@@ -17,17 +16,16 @@ export interface NodeSpec {
 
 /** @throws REGISTRY_INVALID, ADDR_INVALID_IP */
 export function planNode(spec: NodeSpec, limits: AgentLimits = defaultAgentLimits): NodeRecord {
-  const { name, datacenter, meta, taggedAddresses } = spec;
+  const { name, id, datacenter, meta, taggedAddresses } = spec;
   const what = `register node "${name.slice(0, 64)}"`;
   assertText(what, "name", name, limits.nameBytesMax);
-  if (spec.id !== "") assertText(what, "ID", spec.id, limits.idBytesMax);
+  if (id !== "") assertText(what, "ID", id, limits.idBytesMax);
   assertMeta(what, meta, limits);
   assertTextMap(what, "tagged address", taggedAddresses, limits);
-  const id = spec.id || derivedNodeId(name);
   return { name, id, address: parseIp(spec.address), datacenter, meta, taggedAddresses };
 }
 
-/** Clients join on the id, so every node has one, and equal names produce equal ids. */
+/** Returns an id for a node without one, because some clients join on it. Equal names produce equal ids. */
 export function derivedNodeId(name: string): string {
   const hex = createHash("sha256").update(name.toLowerCase()).digest("hex");
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;

@@ -56,6 +56,10 @@ export function planService(
   if (isNestedDeeper(definition.proxy, limits.proxyDepthMax))
     throw invalid(what, `its Proxy is nested deeper than ${limits.proxyDepthMax} levels; flatten it`);
   assertBytes(what, "Proxy", JSON.stringify(definition.proxy ?? {}), limits.proxyBytesMax);
+  const { locality, socketPath = "" } = definition;
+  assertBytes(what, "region", locality?.region ?? "", limits.nameBytesMax);
+  assertBytes(what, "zone", locality?.zone ?? "", limits.nameBytesMax);
+  assertBytes(what, "socket path", socketPath, limits.nameBytesMax);
   const service: ServiceRecord = {
     node,
     id,
@@ -70,6 +74,8 @@ export function planService(
     taggedAddresses,
     ...(definition.proxy && { proxy: definition.proxy }),
     ...(definition.connectNative && { connectNative: true }),
+    ...(locality && { locality }),
+    ...(socketPath !== "" && { socketPath }),
   };
   assertBytes(what, "JSON form", JSON.stringify(service), limits.serviceBytesMax);
   const planned = checks.map((check, at) => {
@@ -112,6 +118,15 @@ export function planCheck(
     timeout,
   };
   return { record, definition: { ...definition, id } };
+}
+
+/**
+ * Returns why `check` cannot replace `held`, which has the same id; undefined if it can. An instance that lost its check
+ * to another one would count as healthy forever.
+ */
+export function checkConflict(held: CheckRecord | undefined, check: CheckRecord): string | undefined {
+  if (!held?.serviceId || check.serviceId === "" || held.serviceId === check.serviceId) return undefined;
+  return `register check ${JSON.stringify(check.id)}: it belongs to service ${JSON.stringify(held.serviceId)}; choose another ID, or deregister the check first`;
 }
 
 /** Returns Consul's name for the type. */

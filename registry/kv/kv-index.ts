@@ -3,7 +3,8 @@
  *
  * The index of a key is its ModifyIndex; the index of an absent key is its tombstone. The index of a prefix is the
  * largest index below it, including tombstones. It is cached for requested prefixes, because clients poll the same
- * few prefixes over 100,000 keys.
+ * few prefixes over 100,000 keys. An unused prefix has the index of a folder above it
+ * (docs/decisions/037-unused-prefixes.md).
  */
 import type { KvEntry } from "../model.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";
@@ -113,7 +114,22 @@ export class KvIndex {
     return this.#entries.get(key)?.modifyIndex ?? this.#tombstones.get(key) ?? this.#tombstones.floor;
   }
 
-  indexOfPrefix(prefix: string): number {
+  /**
+   * Returns the prefix whose changes count for `prefix`: itself if it has keys or tombstones, otherwise the deepest
+   * folder above it that has some. Never leaves the first segment.
+   */
+  scopeOf(prefix: string): string {
+    let end = prefix.indexOf("/") + 1;
+    if (end === 0 || this.#isUsed(prefix)) return prefix;
+    for (;;) {
+      const next = prefix.indexOf("/", end) + 1;
+      if (next === 0 || !this.#isUsed(prefix.slice(0, next))) return prefix.slice(0, end);
+      end = next;
+    }
+  }
+
+  indexOfPrefix(requested: string): number {
+    const prefix = this.scopeOf(requested);
     let index = this.#prefixIndexes.get(prefix);
     if (index === undefined) {
       index = this.#computeIndex(prefix);
@@ -123,6 +139,10 @@ export class KvIndex {
         this.#prefixIndexes.delete(oldest);
     }
     return Math.max(index, this.#tombstones.floor);
+  }
+
+  #isUsed(prefix: string): boolean {
+    return [this.#keys, this.#buriedKeys].some((keys) => keys.first(prefix)?.startsWith(prefix));
   }
 
   #hold(key: string, before: string | undefined, after: string | undefined): void {

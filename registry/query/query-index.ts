@@ -5,6 +5,7 @@
 import { FabricError } from "../../errors/index.ts";
 import { EntryList } from "../catalog/entry-list.ts";
 import type { QueryEntry } from "../model.ts";
+import { canonicalUuid } from "../uuid.ts";
 import { renderQuery } from "./query-template.ts";
 
 /** Maximum length of a name; no query matches a longer one. */
@@ -47,7 +48,7 @@ export class QueryIndex {
 
   /** Returns the query in executable form. @throws REGISTRY_INVALID for the id of a template */
   resolve(nameOrId: string): QueryEntry | undefined {
-    const byId = this.#entries.get(nameOrId);
+    const byId = this.#entries.get(canonicalUuid(nameOrId));
     if (byId?.template)
       throw new FabricError(
         "REGISTRY_INVALID",

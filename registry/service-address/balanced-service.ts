@@ -9,7 +9,7 @@
  * and has an IP address, as DNS answers them.
  */
 import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../addr/index.ts";
-import { type ServiceInstance, worstStatus } from "../model.ts";
+import { addressOfNode, type ServiceInstance, worstStatus } from "../model.ts";
 import { portMap } from "./port-map.ts";
 
 export interface BalancedInstance {
@@ -64,7 +64,7 @@ function has(key: string): (instance: ServiceInstance) => boolean {
 function addressesOf({ node, service }: ServiceInstance): readonly Ip[] {
   const tagged = ["lan_ipv4", "lan_ipv6"].map((tag) => service.taggedAddresses[tag]?.address ?? "");
   const stated =
-    service.address === "" ? [node.address, ...(node.fabric?.underlay ?? [])] : [service.address];
+    service.address === "" ? [addressOfNode(node), ...(node.fabric?.underlay ?? [])] : [service.address];
   const chosen = new Map<Family, Ip>();
   for (const text of [...tagged, ...stated]) {
     if (!isIp(text) || isLoopback(parseIp(text))) continue;

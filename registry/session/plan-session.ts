@@ -24,6 +24,7 @@ export interface SessionSpec {
   readonly ttlMs: number;
   readonly nodeChecks: readonly string[];
   readonly serviceChecks: readonly string[];
+  readonly legacyChecks?: readonly string[];
 }
 
 /** Lifetime of the session's lease without renewal; undefined: unlimited. @throws REGISTRY_SESSION_INVALID */
@@ -50,6 +51,7 @@ export function planSession(spec: SessionSpec, id: string, lease: string | undef
     ttl,
     nodeChecks,
     serviceChecks,
+    ...(spec.legacyChecks && { legacyChecks: spec.legacyChecks }),
     ...(lease !== undefined && { lease }),
     ending: false,
   };

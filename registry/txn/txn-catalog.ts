@@ -2,6 +2,7 @@
  * Node, service and check operations of a transaction. Deleting a node deletes its entries, and deleting a service
  * deletes its checks. Only agents write their own fabric nodes.
  */
+import { checkConflict } from "../catalog/plan-registration.ts";
 import { decodeCheck, decodeNode, decodeService, encodeCheck, encodeNode, encodeService } from "../codec.ts";
 import {
   checkKey,
@@ -17,6 +18,8 @@ import type { RegistryReads } from "../reads.ts";
 import type { TxnDraft } from "./txn-draft.ts";
 import type { Step } from "./txn-kv.ts";
 import type { CheckOperation, NodeOperation, ServiceOperation, TxnOutcome } from "./txn-model.ts";
+
+export const missingNode = "Missing node registration";
 
 export function stepNode(registry: RegistryReads, draft: TxnDraft, operation: NodeOperation): Step {
   const { record, verb } = operation;
@@ -52,7 +55,7 @@ export function stepService(registry: RegistryReads, draft: TxnDraft, operation:
   const key = serviceKey(name, record.id);
   const held = draft.see(key, registry.serviceOfNode(name, record.id));
   if (node === undefined && (operation.verb === "set" || operation.verb === "cas"))
-    return { refused: "Missing node registration" };
+    return { refused: missingNode };
   return step(
     operation,
     held,
@@ -85,10 +88,12 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   const writes = verb === "set" || verb === "cas";
   if (writes && isMade)
     return { refused: `check "${livenessCheckId}" of a node of the fabric follows its agent` };
-  if (writes && node === undefined) return { refused: "Missing node registration" };
+  if (writes && node === undefined) return { refused: missingNode };
   const service = registry.serviceOfNode(name, record.serviceId);
   const known = record.serviceId === "" ? undefined : draft.see(serviceKey(name, record.serviceId), service);
   if (writes && record.serviceId !== "" && !known) return { refused: "Missing service registration" };
+  const conflict = writes && checkConflict(held, record);
+  if (conflict) return { refused: conflict };
   const written = {
     ...record,
     node: name,

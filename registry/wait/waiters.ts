@@ -5,6 +5,7 @@
 import { FabricError } from "../../errors/index.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { type Topic, topicKey } from "./topic.ts";
+import { UnusedPrefixes } from "./unused-prefixes.ts";
 
 export const waitersMax = 100_000;
 
@@ -21,9 +22,13 @@ export class Waiters {
   readonly #max: number;
   readonly #byTopic = new Map<string, Set<Waiter>>();
   readonly #byPrefix = new PrefixTable<Set<Waiter>>();
+  readonly #unused = new UnusedPrefixes();
+  readonly #scopeOf: (prefix: string) => string;
   #size = 0;
 
-  constructor(max = waitersMax) {
+  /** @param scopeOf returns the prefix whose changes wake the readers of a prefix */
+  constructor(max: number, scopeOf: (prefix: string) => string) {
+    this.#scopeOf = scopeOf;
     this.#max = max;
   }
 
@@ -44,6 +49,7 @@ export class Waiters {
     const waiters = table.get(key);
     if (waiters) waiters.add(waiter);
     else table.set(key, new Set([waiter]));
+    if (waiter.topic.kind === "kvPrefix") this.#unused.set(key, this.#scopeOf(key));
     this.#size++;
   }
 
@@ -53,7 +59,9 @@ export class Waiters {
     const waiters = table.get(key);
     if (!waiters?.delete(waiter)) return;
     this.#size--;
-    if (waiters.size === 0) table.delete(key);
+    if (waiters.size > 0) return;
+    table.delete(key);
+    if (waiter.topic.kind === "kvPrefix") this.#unused.delete(key);
   }
 
   /** Ends all waits, because no further changes will arrive. */
@@ -71,10 +79,11 @@ export class Waiters {
     this.#wakeAll(this.#byTopic.get(key), revision);
   }
 
-  /** Wakes the readers of every prefix of a changed key. */
+  /** Wakes the readers of every prefix of a changed key, and of the unused prefixes beside it. */
   wakePrefixesOf(key: string, revision: number): void {
     if (this.#byPrefix.size === 0) return;
     for (const prefix of this.#byPrefix.prefixesOf(key)) this.#wakeAll(this.#byPrefix.get(prefix), revision);
+    for (const prefix of this.#unused.beside(key)) this.#wakeAll(this.#byPrefix.get(prefix), revision);
   }
 
   #wakeAll(waiters: Set<Waiter> | undefined, revision: number): void {

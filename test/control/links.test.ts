@@ -33,7 +33,7 @@ async function unlinked(spec?: Parameters<TestDatacenter["server"]>[0]) {
     "web",
     "10.2.0.1",
     {},
-    { Check: { Name: "disk", Status: "passing", Output: "secret" } },
+    { Check: { Name: "disk", Status: "passing", Output: "secret", Definition: { Body: "secret" } } },
   );
   await there.register("secret", "10.2.0.9", {}, { Node: "secret-node" });
   await there.book.addExports(["Web"]);

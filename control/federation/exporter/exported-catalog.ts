@@ -1,7 +1,7 @@
 /**
  * Everything that links may read, as one view for all of them: the instances of exported services with their nodes and
- * the states of their checks. Container names, a node's place in the fabric, and the output and notes of checks are
- * never included.
+ * the states of their checks. Container names, a node's place in the fabric, and the output, notes and definitions
+ * of checks are never included.
  *
  * Cost: a change encodes the instances of its service again, at the pace of other views.
  */
@@ -100,6 +100,10 @@ function exportOf({ node, service, checks }: ServiceInstance): ExportedInstance 
   return {
     node: { name, id, address, datacenter, meta, taggedAddresses },
     service: withoutIndexes(service),
-    checks: checks.map((check) => ({ ...withoutIndexes(check), output: "", notes: "" })),
+    checks: checks.map(({ externalProbe: _, ...check }) => ({
+      ...withoutIndexes(check),
+      output: "",
+      notes: "",
+    })),
   };
 }

@@ -118,15 +118,6 @@ describe("tokens", () => {
     expect((await call("GET", "/v1/health/service/web", secret)).json()).toHaveLength(1);
   });
 
-  test.each([
-    ["Roles", { Roles: [{ Name: "x" }] }],
-    ["ExpirationTTL", { ExpirationTTL: "1h" }],
-    ["an unknown policy", { Policies: [{ Name: "none" }] }],
-  ])("are rejected with %s", async (_what, body) => {
-    const { call, root } = await start();
-    expect((await call("PUT", "/v1/acl/token", root, body)).status).toBe(400);
-  });
-
   test("Consul's client writes with its token and is notified that a list is filtered", async () => {
     const { port, tokenFor, call, root } = await start();
     const { secret } = await tokenFor(

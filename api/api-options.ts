@@ -16,6 +16,7 @@ import type { PolicyBackend } from "./heddle/policy.ts";
 import type { MesosBackend } from "./mesos-backend.ts";
 import type { Meter } from "./metrics/metric.ts";
 import type { ApiHandler, ApiRequest } from "./request.ts";
+import type { AgentTokenBackend } from "./routes/acl/agent-token.ts";
 import type { FollowLog } from "./routes/monitor.ts";
 
 export interface ApiOptions {
@@ -30,6 +31,7 @@ export interface ApiOptions {
   readonly heartbeatEveryMs?: number;
   /** Set on agents. */
   readonly agent?: AgentBackend;
+  readonly agentTokens?: AgentTokenBackend;
   readonly local?: LocalBackend;
   /** Set on agents without a local server: sends a request to a server. */
   readonly forward?: ApiHandler;

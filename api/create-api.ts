@@ -6,7 +6,7 @@
  */
 import createRouter, { type HTTPVersion, type Instance } from "find-my-way";
 import { FabricError } from "../errors/index.ts";
-import { allRights, type Rights } from "../registry/index.ts";
+import { allRights, noRights, type Rights } from "../registry/index.ts";
 import {
   currentRights,
   everybody,
@@ -36,6 +36,7 @@ import { AgentStreams } from "./operator/agent-streams.ts";
 import { Query } from "./query.ts";
 import { type ApiHandler, type ApiRequest, type ApiResponse, empty, jsonText, plainText } from "./request.ts";
 import type { Call, PassedRoute, Route } from "./route.ts";
+import { agentTokenRoute } from "./routes/acl/agent-token.ts";
 import { selfRoutes } from "./routes/agent-self.ts";
 import { completedRoutes, forwardedRoutes } from "./routes/forwarded.ts";
 import * as consul from "./routes/index.ts";
@@ -69,6 +70,7 @@ export function createApi(options: ApiOptions): ApiHandler {
     const { node } = options.self;
     const rest = found.params["*"] ?? "";
     if (rightsOf === everybody) return handler({ request, query, rest, node, rights: everybody });
+    if (route.ignoresToken) return handler({ request, query, rest, node, rights: () => noRights });
     const secret = secretOf(request, query);
     const first = rightsOf(secret);
     const run = (rights: Rights) =>
@@ -123,6 +125,7 @@ export function routesOf(options: ApiOptions): readonly Route[] {
     routes.push(...consul.onAgent.flatMap((make) => make({ context, self })));
     if (forward && !server) routes.push(...completedRoutes(forward, self));
   }
+  if (options.agentTokens) routes.push(agentTokenRoute(options.agentTokens));
   const context = server && contextOf(options, server);
   if (server && context) {
     const local = consul.onServer.flatMap((make) =>

@@ -1,6 +1,7 @@
 /** Public API of this module: Consul-compatible routes, Heddle's own routes, the HTTP listener and a client. */
 
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
+export { loginLimits } from "./access/login/verifier.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions } from "./api-options.ts";
 export { BodyFields, bodyDepthMax } from "./body/body-fields.ts";
@@ -82,6 +83,7 @@ export {
   isByteStream,
   isStreamed,
 } from "./request.ts";
+export type { AgentTokenBackend } from "./routes/acl/agent-token.ts";
 export { type LogEntry, logQueueBytesMax } from "./routes/monitor.ts";
 export { profileSecondsMax } from "./routes/profile.ts";
 export { txnBytesMax } from "./routes/txn.ts";

@@ -21,6 +21,8 @@ export interface Route {
   /** Ends with `*` if the rest of the path is an argument, which may contain slashes. */
   readonly path: string;
   readonly methods: Readonly<Partial<Record<string, RouteHandler>>>;
+  /** Set if clients come here to get a token, so that an outdated one is no error. Handlers then have no rights. */
+  readonly ignoresToken?: true;
 }
 
 /** A route whose handler receives each request as it came, whatever its method and its token. */

@@ -40,6 +40,7 @@ export interface ListeningFlags extends ProcessFlags {
 
 export interface ServerFlags extends ListeningFlags, NamingFlags {
   readonly acl?: string;
+  readonly aclInitialTokenFile?: string;
   readonly defaultPool?: readonly string[];
   readonly serviceRange?: readonly string[];
   readonly store?: string;
@@ -114,9 +115,18 @@ export function nodeMetaOption({ nodeMeta }: Pick<AgentFlags, "nodeMeta">): Read
 }
 
 /** @throws CLI_USAGE */
-export function aclOption({ acl }: { readonly acl?: string }): { readonly acl?: "allow" | "deny" } {
-  if (acl === undefined) return {};
-  if (acl === "allow" || acl === "deny") return { acl };
+export function aclOption({
+  acl,
+  aclInitialTokenFile: file,
+}: Pick<ServerFlags, "acl" | "aclInitialTokenFile">): {
+  readonly acl?: "allow" | "deny";
+  readonly aclInitialToken?: string;
+} {
+  const option = "--acl-initial-token-file";
+  if (acl === undefined && file === undefined) return {};
+  if (acl === undefined) throw new FabricError("CLI_USAGE", `read ${option}: ACLs are off; add --acl deny`);
+  if (acl === "allow" || acl === "deny")
+    return { acl, ...(file !== undefined && { aclInitialToken: readValue(option, file) }) };
   throw new FabricError("CLI_USAGE", `read --acl ${JSON.stringify(acl)}: expected allow or deny`);
 }
 

@@ -2,10 +2,12 @@
 import { everybody, type RightsSource, type ServerAcl } from "../api/index.ts";
 import type { Clock } from "../clock/index.ts";
 import { isFabricError } from "../errors/index.ts";
-import { AclWriter, allRights, type Registry, Rights, TokenRights } from "../registry/index.ts";
+import { AclWriter, allRights, noRights, type Registry, TokenRights } from "../registry/index.ts";
 import type { Store } from "../store/index.ts";
+import type { AgentTokens } from "./agent-tokens.ts";
 import type { RightsNow } from "./names/guarded-catalog.ts";
 import type { LiveSetting } from "./process/live-setting.ts";
+import type { Log } from "./process/log.ts";
 
 /** Returns undefined when ACLs are disabled. */
 export function serverAcl(
@@ -16,7 +18,7 @@ export function serverAcl(
 ): ServerAcl | undefined {
   if (defaultPolicy === undefined) return undefined;
   return {
-    rights: new TokenRights(registry.acl, registry.datacenter, defaultPolicy),
+    rights: new TokenRights(registry.acl, registry.datacenter, defaultPolicy, clock),
     reads: registry.acl,
     writer: new AclWriter({ store, registry, clock }),
     defaultPolicy,
@@ -36,7 +38,7 @@ export function rightsBeside(
         return acl.rights.of(ownToken.current);
       } catch (error) {
         if (!isFabricError(error, "REGISTRY_TOKEN_UNKNOWN")) throw error;
-        return new Rights({ accessor: "", defaultAccess: "deny", rules: [] });
+        return noRights;
       }
     },
     onChange: (listener) => {
@@ -53,7 +55,21 @@ export function rightsBeside(
   };
 }
 
-/** Requests without a token use the agent's own token, as in Consul (`acl.tokens.default`). */
-export function rightsOfServer(acl: ServerAcl | undefined, ownToken: () => string): RightsSource {
-  return acl ? (secret) => acl.rights.of(secret === "" ? ownToken() : secret) : everybody;
+/** Returns the rights of HTTP requests in a process with an agent and a server. */
+export function rightsOfServer(acl: ServerAcl | undefined, tokens: AgentTokens): RightsSource {
+  return acl ? tokens.around((secret) => acl.rights.of(secret)) : everybody;
+}
+
+/** Runs before the listeners open, so that no client can bootstrap first. @throws REGISTRY_INVALID */
+export async function createInitialToken(
+  { writer, reads }: ServerAcl,
+  secret: string,
+  log: Log,
+): Promise<void> {
+  await writer.initialize(secret);
+  if (!reads.tokens.find(secret))
+    log.warn(
+      {},
+      "--acl-initial-token-file has no effect: the store is already bootstrapped; remove the option",
+    );
 }

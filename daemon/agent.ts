@@ -20,6 +20,7 @@ import {
 import { openKernel } from "../kernel/index.ts";
 import { EngineClient } from "../plugins/index.ts";
 import { rightsBeside, rightsOfServer } from "./access.ts";
+import { AgentTokens } from "./agent-tokens.ts";
 import { followContainers } from "./docker/containers.ts";
 import { openDockerNetwork } from "./docker/docker-network.ts";
 import { agentIssuer, followingAddress, serverIssuer, serverNames } from "./http/https-certificate.ts";
@@ -223,16 +224,17 @@ export async function wireAgent(
   const held = new ViewCatalog(client, clock, datacenter).withLinks();
   teardown.add("names", () => held.close());
   const { aclToken = new LiveSetting("") } = options;
+  const tokens = new AgentTokens(identity.name, aclToken);
   const asked = await NodeRights.open({
     ask: forwardTo(client),
     onConnected: (listener) => client.onState(({ connected }) => connected && listener()),
     clock,
     journal,
-    ownToken: aclToken,
+    ownToken: tokens.forDns,
     log: (error) => log.warn({ error }, "watch the permissions of the agent's token"),
   });
   teardown.add("rights", () => asked.close());
-  const rights = server ? rightsBeside(server.api.acl, server.registry, aclToken) : asked;
+  const rights = server ? rightsBeside(server.api.acl, server.registry, tokens.forDns) : asked;
   const names = await wireDns(
     options,
     { node, views: held, rights, client, dataplane, underlay, clock },
@@ -285,17 +287,18 @@ export async function wireAgent(
     },
     clock,
     agent: seenByServer(registrations.backend, client, clock),
+    agentTokens: tokens.backend(rights),
     meters: [
       () => nodeMetrics({ client, trust, clock, dataplane }),
       () => names.metrics(),
       ...(server ? [server.meter] : []),
     ],
     ...(server
-      ? { server: server.api, rightsOf: rightsOfServer(server.api.acl, () => aclToken.current) }
+      ? { server: server.api, rightsOf: rightsOfServer(server.api.acl, tokens) }
       : {
           forward: forwardTo(client, () => aclToken.current),
           ownToken: () => aclToken.current,
-          rightsOf: (secret: string) => asked.of(secret),
+          rightsOf: tokens.around((secret) => asked.of(secret)),
         }),
     local: {
       leases: async () => dataplane.ipam.leases(),
@@ -335,8 +338,8 @@ export async function wireAgent(
     ? serverIssuer(server.certificates, called)
     : agentIssuer(trust, options.servers, { ...files, client });
   const fabricIssuer = issuer && followingAddress(issuer, underlay, client);
-  const listenAs = { names: called().names, socket: apiSockets.agent, fabric: fabricIssuer };
-  await listenHttp(handlers, options, listenAs, teardown);
+  const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
+  await listenHttp(handlers, options, { names: called().names, sockets, fabric: fabricIssuer }, teardown);
 
   // All ports are bound. From here on the node contacts the servers and changes the kernel.
   underlay.onChange((addresses) => {

@@ -28,7 +28,7 @@ import {
   ServerPresence,
 } from "../registry/index.ts";
 import { isShared, openStore, type Store } from "../store/index.ts";
-import { serverAcl } from "./access.ts";
+import { createInitialToken, serverAcl } from "./access.ts";
 import { hostNetworks } from "./host/host-networks.ts";
 import { serverIssuer, serverNames } from "./http/https-certificate.ts";
 import { apiHandlers, listenHttp } from "./http/listen-http.ts";
@@ -115,6 +115,8 @@ export async function openServerCore(
   const mesos = mesosOf(options, registry);
   const recovery = recoveryBackend(new Recovery(store, clock), writer);
   const acl = serverAcl(store, registry, clock, options.acl);
+  if (acl && options.aclInitialToken !== undefined)
+    await createInitialToken(acl, options.aclInitialToken, log);
   const federation = await Federation.open({
     ...{ store, registry, issuer, clock, hostNetworks },
     pools: async () => (await pools.networks()).flatMap((network) => network.pools.map(({ cidr }) => cidr)),
@@ -254,7 +256,7 @@ export function startServer(options: ServerOptions, onRolledBack?: () => void): 
       options,
       {
         names: [self.node, ...called.names],
-        socket: apiSockets.server,
+        sockets: [apiSockets.server],
         fabric: serverIssuer(core.certificates, () => called),
       },
       teardown,

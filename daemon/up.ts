@@ -6,7 +6,10 @@ import { startWhole } from "./process/teardown.ts";
 import { openServerCore } from "./server.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
-  Pick<ServerOptions, "store" | "grpc" | "mesosDomain" | "acl" | "defaultPool" | "serviceRanges">;
+  Pick<
+    ServerOptions,
+    "store" | "grpc" | "mesosDomain" | "acl" | "aclInitialToken" | "defaultPool" | "serviceRanges"
+  >;
 
 export interface RunningUp extends RunningAgent {
   /** Pools of the default network. */

@@ -5,13 +5,25 @@
  */
 
 export {
+  type AclEntry,
+  type AclKind,
+  type AclRecords,
+  type AuthMethodEntry,
+  aclTitles,
+  anonymousSecret,
   anonymousTokenId,
+  type BindingRuleEntry,
+  bindTypes,
+  type Grants,
+  isAclId,
   type PolicyEntry,
+  type RoleEntry,
   type TokenEntry,
 } from "./acl/acl-model.ts";
 export type { AclReads } from "./acl/acl-state.ts";
-export { AclWriter, type PolicySpec, type TokenSpec } from "./acl/acl-writer.ts";
-export { allRights, Rights, type RightsSpec } from "./acl/rights.ts";
+export { AclSweeper } from "./acl/acl-sweeper.ts";
+export { AclWriter, type TokenSpec } from "./acl/acl-writer.ts";
+export { allRights, hasExpired, noRights, Rights, type RightsSpec } from "./acl/rights.ts";
 export type { Access, Resource } from "./acl/rule.ts";
 export {
   canonicalNodeName,
@@ -21,7 +33,9 @@ export {
   subjectsOfCheck,
   subjectsOfService,
 } from "./acl/subjects.ts";
-export { TokenRights } from "./acl/token-rights.ts";
+export type { TableWriter } from "./acl/table-writer.ts";
+export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
+export { expandToken, isValidToken, TokenRights, unknownSecret } from "./acl/token-rights.ts";
 export { type AgentDelta, AgentState, type AgentStateOptions } from "./agent/agent-state.ts";
 export {
   type AgentLimits,

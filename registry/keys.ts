@@ -2,6 +2,7 @@
  * Keys of the records in the store. Node names and ids are percent-encoded, so that each is exactly one segment of a
  * key. Keys of the key/value store are not encoded, so that a prefix remains a prefix.
  */
+import { aclPrefixes } from "./acl/acl-codec.ts";
 
 export const catalogPrefix = "catalog/";
 export const nodesPrefix = "catalog/nodes/";
@@ -22,13 +23,9 @@ export const queryNamesPrefix = "query-names/";
 /** The key of a policy contains its network and its name. */
 export const networkPoliciesPrefix = "network-policies/";
 export const sessionTtlPrefix = "session-ttl/";
-export const aclTokensPrefix = "acl/tokens/";
-export const aclPoliciesPrefix = "acl/policies/";
 export const serviceAddressPrefix = "service-addresses/";
 export const serviceRangesKey = `${serviceAddressPrefix}ranges`;
 const assignedPrefix = `${serviceAddressPrefix}names/`;
-/** Exists once the first token was created. */
-export const aclBootstrapKey = "acl/bootstrap";
 
 export function nodeKey(node: string): string {
   return nodesPrefix + encodeSegment(node);
@@ -123,30 +120,12 @@ export function queryNameKey(name: string): string {
   return queryNamesPrefix + encodeSegment(name.toLowerCase());
 }
 
-export function aclTokenKey(accessor: string): string {
-  return aclTokensPrefix + encodeSegment(accessor);
-}
-
-/** Contains the accessor of the token with this secret. */
-export function aclSecretKey(secret: string): string {
-  return `acl/secrets/${encodeSegment(secret)}`;
-}
-
-export function aclPolicyKey(id: string): string {
-  return aclPoliciesPrefix + encodeSegment(id);
-}
-
-/** Contains the id of the policy with this name; names are case-insensitive. */
-export function aclPolicyNameKey(name: string): string {
-  return `acl/policy-names/${encodeSegment(name.toLowerCase())}`;
-}
-
-type IdKind = "session" | "sessionTtl" | "kvTtl" | "event" | "query" | "aclToken" | "aclPolicy";
+type IdKind = "session" | "sessionTtl" | "kvTtl" | "event" | "query";
 
 export type KeyParts =
   | { readonly kind: "node" | "live"; readonly node: string }
   | { readonly kind: "server"; readonly id: string }
-  | { readonly kind: "networkPolicy"; readonly key: string }
+  | { readonly kind: "networkPolicy" | "acl"; readonly key: string }
   | { readonly kind: "service" | "check"; readonly node: string; readonly id: string }
   | { readonly kind: "coordinate"; readonly node: string; readonly segment: string }
   | { readonly kind: IdKind; readonly id: string }
@@ -180,9 +159,7 @@ export function parseKey(storeKey: string): KeyParts | undefined {
     return withId("sessionTtl", storeKey.slice(sessionTtlPrefix.length));
   if (storeKey.startsWith(eventsPrefix)) return withId("event", storeKey.slice(eventsPrefix.length));
   if (storeKey.startsWith(queriesPrefix)) return withId("query", storeKey.slice(queriesPrefix.length));
-  if (storeKey.startsWith(aclTokensPrefix)) return withId("aclToken", storeKey.slice(aclTokensPrefix.length));
-  if (storeKey.startsWith(aclPoliciesPrefix))
-    return withId("aclPolicy", storeKey.slice(aclPoliciesPrefix.length));
+  if (aclPrefixes.some((prefix) => storeKey.startsWith(prefix))) return { kind: "acl", key: storeKey };
   if (storeKey === serviceRangesKey) return { kind: "serviceRanges" };
   if (storeKey.startsWith(assignedPrefix)) {
     const service = decodeSegment(storeKey.slice(assignedPrefix.length));

@@ -1,8 +1,8 @@
 /**
  * Limits and times of a server's registry, collected for display and documentation. Each is defined where it is used.
  */
-
-import { aclTextBytesMax, grantsPerTokenMax, policiesMax, tokensMax } from "./acl/acl-writer.ts";
+import { aclLimits } from "./acl/acl-checks.ts";
+import { aclSweepMs } from "./acl/acl-sweeper.ts";
 import { rulesDepthMax } from "./acl/hcl.ts";
 import { rulesBytesMax, rulesPerPolicyMax } from "./acl/parse-rules.ts";
 import { rightsCachedMax } from "./acl/token-rights.ts";
@@ -96,10 +96,8 @@ export const registryLimits = {
   virtualPortsMax,
   lockDelayMaxMs,
   lockDelaysMax,
-  tokensMax,
-  policiesMax,
-  grantsPerTokenMax,
-  aclTextBytesMax,
+  ...aclLimits,
+  aclSweepMs,
   rulesBytesMax,
   rulesPerPolicyMax,
   rulesDepthMax,

@@ -6,7 +6,6 @@
  * revision is above that of the current entry. A record that cannot be decoded is counted and treated as absent.
  */
 import type { StoreEvent, StoreItem } from "../store/index.ts";
-import { decodePolicy, decodeToken } from "./acl/acl-model.ts";
 import { AclState } from "./acl/acl-state.ts";
 import { CatalogState, fold } from "./catalog/catalog-state.ts";
 import { EntryList } from "./catalog/entry-list.ts";
@@ -24,8 +23,6 @@ import { CoordinateState } from "./coordinate/coordinate-state.ts";
 import { HistoryIndex } from "./history/history-index.ts";
 import { decodeCut, decodeRule, decodeVersion } from "./history/history-model.ts";
 import {
-  aclPolicyKey,
-  aclTokenKey,
   coordinateKey,
   eventKey,
   historyCutKey,
@@ -155,8 +152,7 @@ export class RegistryState {
       for (const name of this.history.names(key)) yield historyKey(key, name);
     for (const { id } of this.events.list()) yield eventKey(id);
     for (const { id } of this.queries.list()) yield queryKey(id);
-    for (const { id, modifyIndex } of this.acl.tokens()) if (modifyIndex > 0) yield aclTokenKey(id);
-    for (const { id, modifyIndex } of this.acl.policies()) if (modifyIndex > 0) yield aclPolicyKey(id);
+    yield* this.acl.keys();
     yield* this.networkPolicies.keys();
     for (const { node, segment } of this.coordinates.list()) yield coordinateKey(node, segment);
     yield* this.addresses.keys();
@@ -242,16 +238,8 @@ export class RegistryState {
         if (query) this.queries.put({ ...query, id: parts.id, ...indexes });
         return query !== undefined;
       }
-      case "aclToken": {
-        const token = decodeToken(item.value);
-        if (token) this.acl.putToken({ ...token, id: parts.id, ...indexes });
-        return token !== undefined;
-      }
-      case "aclPolicy": {
-        const policy = decodePolicy(item.value);
-        if (policy) this.acl.putPolicy({ ...policy, id: parts.id, ...indexes });
-        return policy !== undefined;
-      }
+      case "acl":
+        return this.acl.put(item);
       case "networkPolicy": {
         const policy = decodeNetworkPolicy(item.value);
         if (policy) this.networkPolicies.set(parts.key, { policy, modifyIndex: item.modRevision });
@@ -316,11 +304,8 @@ export class RegistryState {
       case "query":
         this.queries.delete(parts.id);
         break;
-      case "aclToken":
-        this.acl.deleteToken(parts.id);
-        break;
-      case "aclPolicy":
-        this.acl.deletePolicy(parts.id);
+      case "acl":
+        this.acl.delete(parts.key);
         break;
       case "networkPolicy":
         this.networkPolicies.delete(parts.key);
@@ -381,10 +366,8 @@ export class RegistryState {
       case "serviceRanges":
       case "serviceAddress":
         return this.addresses.revisionOf(parts);
-      case "aclToken":
-        return this.acl.token(parts.id)?.modifyIndex ?? 0;
-      case "aclPolicy":
-        return this.acl.policy(parts.id)?.modifyIndex ?? 0;
+      case "acl":
+        return this.acl.revisionOf(parts.key);
       case "networkPolicy":
         return this.networkPolicies.get(parts.key)?.modifyIndex ?? 0;
       default:

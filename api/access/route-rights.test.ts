@@ -42,6 +42,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/acl/policy": { body: { Name: "new" } },
     "/v1/acl/policy/*": { rest: policy, body: { Name: name } },
     "/v1/acl/token/*": { rest: accessor },
+    "/v1/agent/token/*": { rest: "default" },
     "/v1/agent/check/register": { body: { Name: "new", ServiceID: name, TTL: "1h" } },
     "/v1/agent/check/update/*": { body: { Status: "warning" } },
     "/v1/agent/check/pass/*": { query: "?note=new" },
@@ -109,7 +110,7 @@ async function resultsOf(method: string, path: string): Promise<string[]> {
   };
   const secretOf = async (rules: string) => (rules === "" ? "" : (await api.tokenFor(rules)).secret);
   const whole = await sendWith(api.root);
-  if (path !== "/v1/acl/bootstrap")
+  if (path !== "/v1/acl/bootstrap" && path !== "/v1/acl/logout")
     expect(whole.isRefused, "the token with all rights is refused").toBe(false);
   const results: string[] = [];
   for (const rules of ["", narrowRules, operatorRules]) {

@@ -23,6 +23,7 @@ export const rightsShape = z
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),
     defaultAccess: z.enum(["deny", "write"]).describe("Access where no rule applies."),
     rules: z.array(rule),
+    expiresAtMs: z.number().exactOptional().describe("Unix time in milliseconds at which the token expires."),
   })
   .register(models, { id: "Rights" });
 
@@ -39,13 +40,8 @@ export function rightsOperation(context: ReadContext, acl: ServerAcl | undefined
     answers: { 200: { description: "The rules of all its policies.", schema: rightsShape } },
     handle: (call) =>
       blockingRead(context, call, { kind: "acl" }, (headers) => {
-        const { accessor, defaultAccess, rules } = call.rights().spec;
-        const shown: RightsAnswer = {
-          enabled: acl !== undefined,
-          accessor,
-          defaultAccess,
-          rules: [...rules],
-        };
+        const { spec } = call.rights();
+        const shown: RightsAnswer = { enabled: acl !== undefined, ...spec, rules: [...spec.rules] };
         return json(call, shown, headers);
       }),
   });

@@ -8,7 +8,7 @@ import type { SelfInfo } from "../agent/agent-backend.ts";
 import type { AgentWaitContext } from "../agent/agent-wait.ts";
 import type { ReadContext } from "../blocking.ts";
 import type { Route } from "../route.ts";
-import { aclRoutes } from "./acl.ts";
+import { aclRoutes } from "./acl/index.ts";
 import { agentRoutes } from "./agent.ts";
 import { agentHealthRoutes } from "./agent-health.ts";
 import { autopilotRoute } from "./autopilot.ts";
@@ -57,7 +57,7 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
   ({ context, backends: { unfiltered }, clock }) => [
     snapshotRoute({ ...context, unfiltered, wallMs: () => clock.wallMs() }),
   ],
-  ({ context, backends: { acl } }) => (acl ? aclRoutes(context, acl) : []),
+  ({ context, backends: { acl }, clock }) => (acl ? aclRoutes({ ...context, acl, clock }) : []),
   ({ context, clock, backends: { authorities } }) =>
     authorities ? connectCaRoutes(context, authorities, clock) : [],
   ({ backends: { mesos }, self }) => (mesos ? mesosRoutes(mesos, self) : []),

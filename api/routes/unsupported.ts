@@ -27,32 +27,13 @@ const paths: Readonly<Record<string, string>> = {
   "/v1/peering/*": "cluster peering: use `heddle link`",
 };
 
-/** ACL routes that are unsupported although ACLs are enabled. */
-const withoutAcl: Readonly<Record<string, string>> = {
-  "/v1/acl/role": "roles: give tokens policies",
-  "/v1/acl/role/*": "roles: give tokens policies",
-  "/v1/acl/roles": "roles: give tokens policies",
-  "/v1/acl/auth-method": "auth methods",
-  "/v1/acl/auth-method/*": "auth methods",
-  "/v1/acl/auth-methods": "auth methods",
-  "/v1/acl/binding-rule": "auth methods",
-  "/v1/acl/binding-rule/*": "auth methods",
-  "/v1/acl/binding-rules": "auth methods",
-  "/v1/acl/login": "auth methods",
-  "/v1/acl/logout": "auth methods",
-  "/v1/acl/templated-policies": "templated policies",
-  "/v1/acl/templated-policy/*": "templated policies",
-  "/v1/acl/replication": "replication: every server has the same tokens",
-};
-
 const methods = ["GET", "PUT", "POST", "DELETE"];
 
 /** An agent that forwards leaves unsupported routes to its server, which may be newer, and lists only its own. */
 export function unsupportedRoutes(forwards: boolean, hasTokens: boolean): readonly Route[] {
   const known = Object.entries(paths).filter(([path]) => !forwards || path.startsWith("/v1/agent/"));
   const routes = known.map(([path, what]) => refused(path, what));
-  if (forwards) return routes;
-  if (hasTokens) return [...routes, ...Object.entries(withoutAcl).map(([path, what]) => refused(path, what))];
+  if (forwards || hasTokens) return routes;
   // Clients test for exactly this response to find out whether they need tokens.
   return [...routes, route("/v1/acl/*", () => plainText(401, "ACL support disabled"))];
 }

@@ -1,12 +1,11 @@
 /** `heddle acl policy create | update | ls | show | rm`. */
-import type { ApiClient } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import { printable } from "../../files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 import { table } from "../table.ts";
+import { fieldLines, findNamed } from "./acl-fields.ts";
 
 interface PolicyOptions extends RemoteOptions {
   readonly name?: string;
@@ -30,7 +29,7 @@ export async function create(options: PolicyOptions): Promise<void> {
 
 export async function update(name: string, options: PolicyOptions): Promise<void> {
   const client = connect(options);
-  const { ID, Name, Description, Rules, Datacenters } = await policyOf(client, name);
+  const { ID, Name, Description, Rules, Datacenters } = await findNamed<Policy>(client, "policy", name);
   const body = { ID, Name, Description, Rules, Datacenters, ...(await contentOf(options)) };
   const policy = await client.json<Policy>("PUT", `/v1/acl/policy/${ID}`, body);
   print(options, policy, () => shown(policy));
@@ -47,13 +46,13 @@ export async function list(options: RemoteOptions): Promise<void> {
 }
 
 export async function show(name: string, options: RemoteOptions): Promise<void> {
-  const policy = await policyOf(connect(options), name);
+  const policy = await findNamed<Policy>(connect(options), "policy", name);
   print(options, policy, () => shown(policy));
 }
 
 export async function remove(name: string, options: RemoteOptions): Promise<void> {
   const client = connect(options);
-  const { ID, Name } = await policyOf(client, name);
+  const { ID, Name } = await findNamed<Policy>(client, "policy", name);
   await client.send("DELETE", `/v1/acl/policy/${ID}`);
   print(options, { removed: ID }, () => `deleted policy ${printable(Name)}`);
 }
@@ -67,28 +66,8 @@ async function contentOf({ name, description, rules, validDatacenter }: PolicyOp
   };
 }
 
-/** Finds a policy by name, else by ID. @throws CLI_NOT_FOUND */
-async function policyOf(client: ApiClient, name: string): Promise<Policy> {
-  const found = await client.find("GET", `/v1/acl/policy/name/${encodeURIComponent(name)}`);
-  if (found) return JSON.parse(found.body.toString()) as Policy;
-  const policies = await client.json<readonly Policy[]>("GET", "/v1/acl/policies");
-  const known = policies.find(({ ID }) => ID === name.toLowerCase());
-  if (known) return client.json<Policy>("GET", `/v1/acl/policy/${known.ID}`);
-  throw new FabricError(
-    "CLI_NOT_FOUND",
-    `find policy ${JSON.stringify(name)}: no such name or ID; \`heddle acl policy ls\` lists them`,
-  );
-}
-
 function shown({ Name, ID, Description, Datacenters = [], Rules = "" }: Policy): string {
-  const rows = [
-    ["name", Name],
-    ["ID", ID],
-    ["description", Description],
-    ["datacenters", Datacenters.join(", ") || "all"],
-  ];
-  const head = rows
-    .map(([field = "", value = ""]) => `${field.padEnd(12)} ${printable(value) || "-"}`)
-    .join("\n");
+  const datacenters = Datacenters.join(", ") || "all";
+  const head = fieldLines({ name: Name, ID, description: Description, datacenters });
   return `${head}\n\n${Rules.trimEnd() || "no rules"}`;
 }

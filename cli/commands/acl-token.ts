@@ -3,32 +3,27 @@ import type { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { oneValue, printable } from "../../files/index.ts";
 import { connect } from "../connection.ts";
-import type { RemoteOptions } from "../options.ts";
+import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { textFrom } from "../standard-input.ts";
 import { table } from "../table.ts";
+import { fieldLines, findNamed, type GrantOptions, type Grants, grantsOf, rightsOf } from "./acl-fields.ts";
 
-interface TokenOptions extends RemoteOptions {
+interface TokenOptions extends GrantOptions {
   readonly accessor?: string;
   readonly secret?: string;
   readonly local?: boolean;
-  readonly description?: string;
-  readonly policy?: readonly string[];
-  readonly serviceIdentity?: readonly string[];
-  readonly nodeIdentity?: readonly string[];
+  readonly ttl?: string;
 }
 
-interface Token {
+type ListOptions = RemoteOptions &
+  Partial<Record<"policy" | "role" | "serviceIdentity" | "authMethod", string>>;
+
+interface Token extends Grants {
   readonly AccessorID: string;
   readonly SecretID: string;
-  readonly Description: string;
-  readonly Local: boolean;
-  readonly Policies: readonly { readonly ID: string; readonly Name: string }[];
-  readonly ServiceIdentities?: readonly {
-    readonly ServiceName: string;
-    readonly Datacenters?: readonly string[];
-  }[];
-  readonly NodeIdentities?: readonly { readonly NodeName: string; readonly Datacenter: string }[];
+  readonly ExpirationTime?: string;
+  readonly AuthMethod?: string;
 }
 
 export async function bootstrap(secret: string | undefined, options: RemoteOptions): Promise<void> {
@@ -38,12 +33,13 @@ export async function bootstrap(secret: string | undefined, options: RemoteOptio
 }
 
 export async function create(options: TokenOptions): Promise<void> {
-  const { accessor, secret, local = false } = options;
+  const { accessor, secret, ttl, local = false } = options;
   const token = await connect(options).json<Token>("PUT", "/v1/acl/token", {
     AccessorID: accessor,
     SecretID: secret,
     Local: local,
-    ...contentOf(options),
+    ...(ttl !== undefined && { ExpirationTTL: `${duration("--ttl", ttl)}ms` }),
+    ...grantsOf(options),
   });
   print(options, token, () => shown(token));
 }
@@ -52,16 +48,29 @@ export async function update(accessor: string, options: TokenOptions): Promise<v
   const client = connect(options);
   const { SecretID: _, ...held } = await tokenOf(client, accessor);
   const path = `/v1/acl/token/${encodeURIComponent(accessor)}`;
-  const token = await client.json<Token>("PUT", path, { ...held, ...contentOf(options) });
+  const token = await client.json<Token>("PUT", path, { ...held, ...grantsOf(options) });
   print(options, token, () => shown(token));
 }
 
-export async function list(options: RemoteOptions): Promise<void> {
-  const tokens = await connect(options).json<readonly Token[]>("GET", "/v1/acl/tokens");
+export async function list(options: ListOptions): Promise<void> {
+  const { policy, role, serviceIdentity, authMethod } = options;
+  const client = connect(options);
+  const filter = new URLSearchParams({
+    ...(policy !== undefined && { policy: (await findNamed(client, "policy", policy)).ID }),
+    ...(role !== undefined && { role: (await findNamed(client, "role", role)).ID }),
+    ...(serviceIdentity !== undefined && { servicename: serviceIdentity }),
+    ...(authMethod !== undefined && { authmethod: authMethod }),
+  });
+  const tokens = await client.json<readonly Token[]>("GET", `/v1/acl/tokens?${filter.toString()}`);
   print(options, tokens, () =>
     table(
-      ["ACCESSOR", "DESCRIPTION", "RIGHTS"],
-      tokens.map((token) => [token.AccessorID, token.Description, rightsOf(token)]),
+      ["ACCESSOR", "DESCRIPTION", "RIGHTS", "EXPIRES"],
+      tokens.map((token) => [
+        token.AccessorID,
+        token.Description,
+        rightsOf(token),
+        token.ExpirationTime ?? "",
+      ]),
     ),
   );
 }
@@ -82,7 +91,7 @@ export async function remove(accessor: string, options: RemoteOptions): Promise<
 async function tokenOf(client: ApiClient, accessor: string): Promise<Token> {
   if (accessor === "self") return client.json("GET", "/v1/acl/token/self");
   const tokens = await client.json<readonly Token[]>("GET", "/v1/acl/tokens");
-  const found = tokens.find(({ AccessorID }) => AccessorID === accessor.toLowerCase());
+  const found = tokens.find(({ AccessorID }) => AccessorID.toLowerCase() === accessor.toLowerCase());
   if (found) return found;
   throw new FabricError(
     "CLI_NOT_FOUND",
@@ -90,44 +99,13 @@ async function tokenOf(client: ApiClient, accessor: string): Promise<Token> {
   );
 }
 
-/** @throws CLI_USAGE */
-function contentOf({ description, policy, serviceIdentity, nodeIdentity }: TokenOptions): object {
-  return {
-    ...(description !== undefined && { Description: description }),
-    ...(policy && { Policies: policy.map((Name) => ({ Name })) }),
-    ...(serviceIdentity && {
-      ServiceIdentities: serviceIdentity.map((text) => {
-        const [ServiceName, datacenter] = text.split(":");
-        return { ServiceName, ...(datacenter && { Datacenters: [datacenter] }) };
-      }),
-    }),
-    ...(nodeIdentity && {
-      NodeIdentities: nodeIdentity.map((text) => {
-        const [NodeName, Datacenter] = text.split(":");
-        if (Datacenter) return { NodeName, Datacenter };
-        throw new FabricError(
-          "CLI_USAGE",
-          `read --node-identity ${JSON.stringify(text)}: expected NAME:DATACENTER, for example web-1:dc1`,
-        );
-      }),
-    }),
-  };
-}
-
-function rightsOf({ Policies, ServiceIdentities = [], NodeIdentities = [] }: Token): string {
-  return [
-    ...Policies.map(({ Name }) => Name),
-    ...ServiceIdentities.map(({ ServiceName }) => `service ${ServiceName}`),
-    ...NodeIdentities.map(({ NodeName }) => `node ${NodeName}`),
-  ].join(", ");
-}
-
 function shown(token: Token): string {
-  const rows = [
-    ["accessor", token.AccessorID],
-    ["secret", token.SecretID],
-    ["description", token.Description],
-    ["rights", rightsOf(token)],
-  ];
-  return rows.map(([field = "", value = ""]) => `${field.padEnd(12)} ${printable(value) || "-"}`).join("\n");
+  return fieldLines({
+    accessor: token.AccessorID,
+    secret: token.SecretID,
+    description: token.Description,
+    rights: rightsOf(token),
+    expires: token.ExpirationTime,
+    "auth method": token.AuthMethod,
+  });
 }

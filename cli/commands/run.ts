@@ -38,7 +38,9 @@ import { wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
 type UpFlags = AgentFlags &
-  Pick<ServerFlags, "acl" | "defaultPool" | "serviceRange"> & { readonly grpc?: string };
+  Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange"> & {
+    readonly grpc?: string;
+  };
 type JoiningFlags = AgentFlags & { readonly server?: readonly string[] };
 
 export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void> {

@@ -2,11 +2,17 @@
 import type { Command } from "commander";
 import { define, remote } from "./options.ts";
 
+/** An option of `heddle server` and `heddle up`. */
+export const aclInitialToken = [
+  "--acl-initial-token-file <file>",
+  "file with the secret of the first ACL token, instead of `heddle acl bootstrap`",
+] as const;
+
 export function defineAcl(program: Command): void {
   const acl = define(
     program,
     "acl",
-    "manage ACL tokens and policies (`heddle token` manages join tokens)",
+    "manage ACL tokens, policies and roles (`heddle token` manages join tokens)",
     "heddle acl bootstrap",
     "heddle acl policy create --name web --rules @web.hcl",
     "heddle acl token create --policy web",
@@ -23,25 +29,29 @@ export function defineAcl(program: Command): void {
     .action(async (secret, options) => (await import("../commands/acl-token.ts")).bootstrap(secret, options));
   defineTokens(acl);
   definePolicies(acl);
+  defineRoles(acl);
 }
 
 function defineTokens(acl: Command): void {
   const token = define(acl, "token", "manage ACL tokens", "heddle acl token create --policy web");
   const load = () => import("../commands/acl-token.ts");
-  tokenContent(
+  grants(
     define(
       token,
       "create",
       "create a token",
       "heddle acl token create --policy web",
+      "heddle acl token create --role deploy --ttl 8h",
       "heddle acl token create --service-identity web --description 'web servers'",
     ),
   )
     .option("--accessor <uuid>", "accessor ID (default: a new one)")
     .option("--secret <uuid>", "secret ID (default: a new one)")
+    .option("--role <name...>", "names of roles")
+    .option("--ttl <duration>", "time until the token expires, for example 8h (default: never)")
     .option("--local", "mark the token as local to this datacenter")
     .action(async (options) => (await load()).create(options));
-  tokenContent(
+  changedGrants(
     define(
       token,
       "update",
@@ -49,9 +59,15 @@ function defineTokens(acl: Command): void {
       "heddle acl token update ID --policy web --policy db",
     ),
   )
+    .option("--role <name...>", "names of roles")
+    .option("--no-role", "remove all roles")
     .argument("<accessor>", "accessor ID")
     .action(async (id, options) => (await load()).update(id, options));
-  remote(define(token, "ls", "list tokens", "heddle acl token ls"))
+  remote(define(token, "ls", "list tokens", "heddle acl token ls", "heddle acl token ls --role deploy"))
+    .option("--policy <name>", "only tokens that have this policy directly")
+    .option("--role <name>", "only tokens with this role")
+    .option("--service-identity <name>", "only tokens with this service identity")
+    .option("--auth-method <name>", "only tokens from logins with this auth method")
     .alias("list")
     .action(async (options) => (await load()).list(options));
   remote(
@@ -72,12 +88,52 @@ function defineTokens(acl: Command): void {
     .action(async (id, options) => (await load()).remove(id, options));
 }
 
-function tokenContent(command: Command): Command {
+function grants(command: Command): Command {
   return remote(command)
     .option("--description <text>", "description")
     .option("--policy <name...>", "names of policies")
-    .option("--service-identity <name...>", "services that the token may register, NAME or NAME:DATACENTER")
-    .option("--node-identity <name...>", "nodes that the token may register, NAME:DATACENTER");
+    .option("--service-identity <name...>", "services that tokens may register, NAME or NAME:DATACENTER")
+    .option("--node-identity <name...>", "nodes that tokens may register, NAME:DATACENTER")
+    .option("--templated-policy <template...>", "built-in rules, such as builtin/dns or builtin/service:web");
+}
+
+function changedGrants(command: Command): Command {
+  return grants(command)
+    .option("--no-policy", "remove all policies")
+    .option("--no-service-identity", "remove all service identities")
+    .option("--no-node-identity", "remove all node identities")
+    .option("--no-templated-policy", "remove all templated policies");
+}
+
+function defineRoles(acl: Command): void {
+  const example = "heddle acl role create --name deploy --policy web --policy db";
+  const role = define(acl, "role", "manage ACL roles, which are named sets of policies", example);
+  const load = () => import("../commands/acl-role.ts");
+  grants(define(role, "create", "create a role", example))
+    .requiredOption("--name <name>", "name of the role")
+    .action(async (options) => (await load()).create(options));
+  changedGrants(
+    define(
+      role,
+      "update",
+      "change a role; options that are not given keep their value",
+      "heddle acl role update deploy --policy web",
+    ),
+  )
+    .argument("<role>", "name or ID")
+    .option("--name <name>", "new name")
+    .action(async (name, options) => (await load()).update(name, options));
+  remote(define(role, "ls", "list roles", "heddle acl role ls"))
+    .alias("list")
+    .action(async (options) => (await load()).list(options));
+  remote(define(role, "show", "show a role", "heddle acl role show deploy"))
+    .alias("read")
+    .argument("<role>", "name or ID")
+    .action(async (name, options) => (await load()).show(name, options));
+  remote(define(role, "rm", "delete a role; its tokens lose its rights", "heddle acl role rm deploy"))
+    .alias("delete")
+    .argument("<role>", "name or ID")
+    .action(async (name, options) => (await load()).remove(name, options));
 }
 
 function definePolicies(acl: Command): void {

@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ServerFlags } from "../options.ts";
+import { aclInitialToken } from "./acl.ts";
 import { agentOptions, configurable, define, listening, running, stored } from "./options.ts";
 
 const serviceRange = [
@@ -27,6 +28,7 @@ export function defineProcesses(program: Command): void {
       "--acl <policy>",
       "enable ACLs; allow or deny is the policy for requests without a matching rule (default: no ACLs)",
     )
+    .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
     .option(...serviceRange)
@@ -50,6 +52,7 @@ export function defineProcesses(program: Command): void {
       "--acl <policy>",
       "enable ACLs; allow or deny is the policy for requests without a matching rule (default: no ACLs)",
     )
+    .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
     .option(...serviceRange)

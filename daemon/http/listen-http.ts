@@ -46,8 +46,8 @@ type ListenOptions = Pick<ServerOptions, "http" | "https" | "httpHosts" | "runDi
 export interface ListenAs {
   /** Accepted host names, in addition to the host's own and those of `httpHosts`. */
   readonly names: readonly string[];
-  /** File name in `runDir`. */
-  readonly socket: string;
+  /** File names in `runDir`. */
+  readonly sockets: readonly string[];
   readonly fabric: FabricIssuer | undefined;
 }
 
@@ -58,18 +58,20 @@ export interface ListenAs {
 export async function listenHttp(
   { tcp: handle, socket: own, times }: ApiHandlers,
   options: ListenOptions,
-  { names, socket, fabric }: ListenAs,
+  { names, sockets, fabric }: ListenAs,
   teardown: Teardown,
 ): Promise<void> {
   const { http, https, httpHosts, runDir, insecure, log } = options;
   requireLoopback("--http", http, insecure);
   const certificate = https && (await openHttpsCertificate(https, fabric, options, teardown));
-  const local = await HttpServer.listen({
-    handle: own,
-    times,
-    listen: { kind: "unix", path: join(runDir, socket) },
-  });
-  teardown.add("HTTP socket", () => local.close());
+  for (const socket of sockets) {
+    const local = await HttpServer.listen({
+      handle: own,
+      times,
+      listen: { kind: "unix", path: join(runDir, socket) },
+    });
+    teardown.add("HTTP socket", () => local.close());
+  }
   const guarded = guardHost(handle, [hostname(), ...names, ...(httpHosts ?? [])]);
   const handlerAt = ({ ip }: HostPort) => {
     const isOpen = httpHosts === undefined ? !isLoopback(ip) : httpHosts.includes("any");

@@ -123,7 +123,8 @@ test("a replacement for an unknown token is requested without a delay", async ()
   const { rights, asked, ownToken } = await agent({ t: reading });
   expect(await reads(rights, "")).toBe(false);
   ownToken.set("t");
-  while (!(await reads(rights, ""))) await new Promise((resolve) => setImmediate(resolve));
+  await expect.poll(async () => (await rights.own).spec.accessor).toBe("a");
+  expect(await reads(rights, "")).toBe(true);
   expect(asked).toEqual(["", "t"]);
 });
 
@@ -143,4 +144,28 @@ test("an answer that was under way during a change of rights is not reused", asy
   await slow;
   await reads(rights, "t");
   expect(asked).toEqual(["", "t", "own", "t"]);
+});
+
+test("without a server, tokens still expire, including the agent's own", async () => {
+  const expiring = { ...reading, expiresAtMs: new ManualClock().wallMs() + 100_000 };
+  const { rights, says, clock } = await agent({ "": expiring, t: expiring });
+  expect([await reads(rights, ""), await reads(rights, "t")]).toEqual([true, true]);
+  says["t"] = "gone";
+  await clock.advance(99_999);
+  expect([await reads(rights, ""), await reads(rights, "t")]).toEqual([true, true]);
+  await clock.advance(1);
+  await expect(reads(rights, "t")).rejects.toMatchObject({ code: "REGISTRY_TOKEN_UNKNOWN" });
+  expect((await rights.own).spec.rules).toEqual([]);
+});
+
+test("without a server, requests do not inherit the rights of the agent's previous token", async () => {
+  const { rights, says, ownToken, journal } = await agent({ "": denying, t: reading });
+  await rights.own;
+  ownToken.set("t");
+  await expect.poll(async () => (await rights.own).spec.accessor).toBe("a");
+  says[""] = "gone";
+  ownToken.set("");
+  const restarted = await agent(says, journal);
+  for (const each of [rights, restarted.rights])
+    await expect(reads(each, "")).rejects.toMatchObject({ code: "API_NO_SERVER" });
 });

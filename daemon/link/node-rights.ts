@@ -4,13 +4,14 @@
  * up to date.
  *
  * Always holds: while no server responds, the last known rights apply, even after a restart (Consul's down policy
- * `extend-cache`); an unknown token is refused then. An agent that never reached a server does not know whether ACLs
- * are enabled, and returns no data.
+ * `extend-cache`); an unknown or expired token is refused then. An agent that never reached a server does not know
+ * whether ACLs are enabled, and returns no data.
  */
+import { hash } from "node:crypto";
 import type { ApiHandler, ApiResponse, RightsAnswer } from "../../api/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
-import { allRights, Rights } from "../../registry/index.ts";
+import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 import type { LiveSetting } from "../process/live-setting.ts";
@@ -54,11 +55,17 @@ export class NodeRights {
   readonly #listeners = new Set<() => void>();
   readonly #known = Promise.withResolvers<void>();
   #own: Rights | undefined;
+  /** The token to which `#own` belongs. It differs from the current one until a server has responded. */
+  #ownSecret: string | undefined;
+  #expiry: Timer | undefined;
 
   static async open(options: NodeRightsOptions): Promise<NodeRights> {
     const rights = new NodeRights(options);
-    const answer = await readJson<RightsAnswer>(options.journal, journalKey);
-    if (answer) rights.#set(answer);
+    const stored = await readJson<RightsAnswer & { digest?: string }>(options.journal, journalKey);
+    if (!stored) return rights;
+    const { digest, ...answer } = stored;
+    const secret = options.ownToken.current;
+    rights.#set(answer, digest === undefined || digest === hash("sha256", secret) ? secret : undefined);
     return rights;
   }
 
@@ -77,11 +84,20 @@ export class NodeRights {
   }
 
   /** @throws REGISTRY_TOKEN_UNKNOWN, API_NO_SERVER when no server can be asked */
-  of(secret: string): Rights | Promise<Rights> {
+  of(given: string): Rights | Promise<Rights> {
     if (this.#own === allRights) return allRights;
     const { ownToken, clock } = this.#options;
-    if (secret === "" || secret === ownToken.current) return this.#own ?? this.#first(secret);
+    const secret = given || ownToken.current;
+    if (secret === ownToken.current) {
+      if (!this.#own) return this.#first(secret);
+      if (secret === this.#ownSecret) return hasExpired(this.#own.spec, clock) ? noRights : this.#own;
+    }
     const held = this.#held.get(secret);
+    if (held && hasExpired(held.rights.spec, clock)) {
+      // The servers refuse it too, unless the secret now belongs to a new token.
+      this.#held.delete(secret);
+      throw unknownSecret();
+    }
     if (held && clock.monotonicMs() - held.atMs < tokenTtlMs) return held.rights;
     const asking =
       this.#asking.get(secret) ?? this.#ask(secret, held).finally(() => this.#asking.delete(secret));
@@ -100,12 +116,13 @@ export class NodeRights {
       const until = AbortSignal.any([signal, renewal.signal]);
       try {
         const query = index === 0 ? "" : `?index=${index}&wait=5m`;
-        const response = await this.#request(ownToken.current, query, until);
+        const secret = ownToken.current;
+        const response = await this.#request(secret, query, until);
         if (response.status !== 200 && response.status !== 403) throw unexpected(response);
         const answer = response.status === 200 ? parse(response) : refusing;
         index = response.status === 200 ? Number(response.headers["x-consul-index"] ?? 0) : 0;
-        this.#set(answer);
-        await writeJson(this.#options.journal, journalKey, answer);
+        this.#set(answer, secret);
+        await writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
         if (index > 0) retryMs = retryMinMs;
       } catch (error) {
         index = 0;
@@ -135,6 +152,7 @@ export class NodeRights {
 
   close(): void {
     this.#ending.abort();
+    this.#expiry?.cancel();
   }
 
   async #first(secret: string): Promise<Rights> {
@@ -152,12 +170,11 @@ export class NodeRights {
       response = await this.#request(secret, "", AbortSignal.timeout(firstAnswerMs));
       if (response.status !== 200 && response.status !== 403) throw unexpected(response);
     } catch {
-      if (held) return held.rights;
+      if (held && !hasExpired(held.rights.spec, this.#options.clock)) return held.rights;
       throw unknownYet();
     }
     this.#held.delete(secret);
-    if (response.status === 403)
-      throw new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found: no token has this secret");
+    if (response.status === 403) throw unknownSecret();
     const rights = rightsOf(parse(response));
     if (this.#held.size >= agentTokensMax) {
       const [oldest = ""] = this.#held.keys();
@@ -180,8 +197,10 @@ export class NodeRights {
   }
 
   /** Stores the own rights and expires the cached ones, because the change may affect other tokens. */
-  #set(answer: RightsAnswer): void {
+  #set(answer: RightsAnswer, secret: string | undefined): void {
     this.#own = rightsOf(answer);
+    this.#ownSecret = secret;
+    this.#expireOwn(answer);
     this.#known.resolve();
     this.#changes += 1;
     this.#asking.clear();
@@ -189,13 +208,23 @@ export class NodeRights {
       this.#held.set(secret, { ...held, atMs: Number.NEGATIVE_INFINITY });
     for (const listener of this.#listeners) listener();
   }
+
+  /** Ends the own rights without a server. Reads the time at least every `tokenTtlMs`, because it may jump. */
+  #expireOwn(answer: RightsAnswer): void {
+    const { clock } = this.#options;
+    this.#expiry?.cancel();
+    if (answer.expiresAtMs === undefined) return;
+    const leftMs = answer.expiresAtMs - clock.wallMs();
+    if (leftMs <= 0) this.#set(refusing, this.#ownSecret);
+    else this.#expiry = clock.setTimer(Math.min(leftMs, tokenTtlMs), () => this.#expireOwn(answer));
+  }
 }
 
 /** Rights of an own token that does not exist. */
 const refusing: RightsAnswer = { enabled: true, accessor: "", defaultAccess: "deny", rules: [] };
 
-function rightsOf({ enabled, accessor, defaultAccess, rules }: RightsAnswer): Rights {
-  return enabled ? new Rights({ accessor, defaultAccess, rules }) : allRights;
+function rightsOf({ enabled, ...spec }: RightsAnswer): Rights {
+  return enabled ? new Rights(spec) : allRights;
 }
 
 function parse({ body }: ApiResponse): RightsAnswer {

@@ -8,6 +8,8 @@ import type { Clock, Timer } from "../../clock/index.ts";
 import { AuthorityRotation, CertificateIssuer } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import {
+  AclSweeper,
+  AclWriter,
   AddressAssigner,
   expireKeys,
   expireSessions,
@@ -81,6 +83,11 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const keepers = [
     expireSessions({ ...keeping, onFailure: failed("expire a session") }),
     expireKeys({ ...keeping, onFailure: failed("expire a key") }),
+    new AclSweeper({
+      ...keeping,
+      writer: new AclWriter({ store, registry, clock }),
+      onFailure: failed("delete an expired token"),
+    }),
     new HistoryPruner({
       store,
       history: registry.history,

@@ -19,5 +19,6 @@ export const registryCodes = {
   REGISTRY_PERMISSION_DENIED: "The token of a request does not allow what it asks for.",
   REGISTRY_TOKEN_UNKNOWN: "A token is not, or no longer, known.",
   REGISTRY_POLICY_NOT_FOUND: "There is no such policy of access.",
+  REGISTRY_ACL_NOT_FOUND: "There is no such role, auth method or binding rule.",
   REGISTRY_QUERY_NOT_FOUND: "There is no such prepared query.",
 } as const;

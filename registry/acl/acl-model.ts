@@ -1,55 +1,97 @@
 /**
- * Tokens and policies as stored. Secrets are stored in plain text. As in Consul, clients with write access to tokens
- * may read them, and anyone who can read the store's file has all other data as well.
+ * ACL records, and the built-in ones. Records link to each other by id, and ids of policies, roles and auth methods are
+ * never used twice. A new record with the name of a deleted one therefore does not inherit its links.
  */
-import * as z from "zod";
 import type { Indexes } from "../model.ts";
 
-const policySchema = z.object({
-  id: z.string().min(1),
-  name: z.string().min(1),
-  description: z.string(),
-  rules: z.string(),
-  datacenters: z.array(z.string()),
-});
-
-const tokenSchema = z.object({
-  /** The accessor: identifies the token without revealing its secret. */
-  id: z.string().min(1),
-  secret: z.string().min(1),
-  description: z.string(),
-  /** Ids of policies. */
-  policies: z.array(z.string()),
-  serviceIdentities: z.array(z.object({ serviceName: z.string(), datacenters: z.array(z.string()) })),
-  nodeIdentities: z.array(z.object({ nodeName: z.string(), datacenter: z.string() })),
-  local: z.boolean(),
-  createdAtMs: z.number(),
-});
-
-export type PolicyRecord = z.infer<typeof policySchema>;
-export type PolicyEntry = PolicyRecord & Indexes;
-export type TokenRecord = z.infer<typeof tokenSchema>;
-export type TokenEntry = TokenRecord & Indexes;
-
-export function encodeAcl(record: PolicyRecord | TokenRecord): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(record));
+interface Described {
+  readonly id: string;
+  readonly description: string;
 }
 
-export function decodePolicy(bytes: Uint8Array): PolicyRecord | undefined {
-  return decode(policySchema, bytes);
+interface Scoped {
+  /** Datacenters in which the rules apply; empty for all. */
+  readonly datacenters: readonly string[];
 }
 
-export function decodeToken(bytes: Uint8Array): TokenRecord | undefined {
-  return decode(tokenSchema, bytes);
+export interface TemplateUse extends Scoped {
+  readonly template: string;
+  /** Value of the template's variable; "" if it has none. */
+  readonly name: string;
 }
 
-function decode<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | undefined {
-  try {
-    return schema.safeParse(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes))).data;
-  } catch {
-    return undefined;
-  }
+/** The sources of rules that tokens and roles have in common. */
+export interface Grants {
+  readonly policies: readonly string[];
+  readonly serviceIdentities: readonly (Scoped & { readonly serviceName: string })[];
+  readonly nodeIdentities: readonly { readonly nodeName: string; readonly datacenter: string }[];
+  readonly templates: readonly TemplateUse[];
 }
+
+/** The id is the accessor, which identifies the token without revealing its secret. */
+export interface TokenRecord extends Described, Grants {
+  readonly secret: string;
+  readonly roles: readonly string[];
+  readonly local: boolean;
+  readonly createdAtMs: number;
+  readonly expiresAtMs?: number;
+  /** Set if a login created the token. */
+  readonly authMethod?: string;
+}
+
+interface AuthMethodRecord extends Described {
+  readonly name: string;
+  readonly type: string;
+  readonly displayName: string;
+  /** 0 if its tokens do not expire. */
+  readonly tokenTtlMs: number;
+  readonly tokenLocality: string;
+  /** Kept as the client sent it. The fields depend on the type. */
+  readonly config: Readonly<Record<string, unknown>>;
+}
+
+export const bindTypes = ["service", "node", "role", "policy", "templated-policy"] as const;
+
+interface BindingRuleRecord extends Described {
+  readonly authMethod: string;
+  /** A filter expression; "" selects every identity. */
+  readonly selector: string;
+  readonly bindType: (typeof bindTypes)[number];
+  readonly bindName: string;
+  /** Value for the variable of a templated policy. */
+  readonly bindVariable: string;
+}
+
+export interface AclRecords {
+  readonly tokens: TokenRecord;
+  readonly policies: Described & Scoped & { readonly name: string; readonly rules: string };
+  readonly roles: Described & Grants & { readonly name: string };
+  readonly authMethods: AuthMethodRecord;
+  readonly bindingRules: BindingRuleRecord;
+}
+
+export type AclKind = keyof AclRecords;
+export type AclEntry<Kind extends AclKind> = AclRecords[Kind] & Indexes;
+export type TokenEntry = AclEntry<"tokens">;
+export type PolicyEntry = AclEntry<"policies">;
+export type RoleEntry = AclEntry<"roles">;
+export type AuthMethodEntry = AclEntry<"authMethods">;
+export type BindingRuleEntry = AclEntry<"bindingRules">;
+
+/** Names of the kinds in Consul's error messages. */
+export const aclTitles: Readonly<Record<AclKind, string>> = {
+  tokens: "Token",
+  policies: "Policy",
+  roles: "Role",
+  authMethods: "Auth Method",
+  bindingRules: "Binding Rule",
+};
+
+export function isAclId(text: string): boolean {
+  return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text);
+}
+
+export const noGrants: Grants = { policies: [], serviceIdentities: [], nodeIdentities: [], templates: [] };
 
 export const managementPolicyId = "00000000-0000-0000-0000-000000000001";
 export const readOnlyPolicyId = "00000000-0000-0000-0000-000000000002";
@@ -84,9 +126,8 @@ export const anonymousToken: TokenEntry = {
   id: anonymousTokenId,
   secret: anonymousSecret,
   description: "Anonymous Token",
-  policies: [],
-  serviceIdentities: [],
-  nodeIdentities: [],
+  ...noGrants,
+  roles: [],
   local: false,
   createdAtMs: 0,
   createIndex: 0,

@@ -1,96 +1,133 @@
-/** Stored and built-in tokens by accessor and secret, and policies by id and name. */
-import { EntryList } from "../catalog/entry-list.ts";
-import { anonymousToken, builtinPolicies, type PolicyEntry, type TokenEntry } from "./acl-model.ts";
+/** Stored and built-in ACL records in memory, by id and by name or secret. */
+import type { StoreItem } from "../../store/index.ts";
+import { bootstrapKey, decodeAcl, layouts, recordKey } from "./acl-codec.ts";
+import { type AclEntry, type AclKind, anonymousToken, builtinPolicies } from "./acl-model.ts";
 
-export interface AclReads {
-  /** Increases with each change of a token or a policy. */
+export interface AclTableReads<Entry> {
+  readonly size: number;
+  get(id: string): Entry | undefined;
+  /** Finds a token by its secret, and any other entry by its name in any case. */
+  find(nameOrSecret: string): Entry | undefined;
+  /** Returns built-in entries first, then the others by age, oldest first. */
+  list(): readonly Entry[];
+}
+
+export type AclTables = { readonly [Kind in AclKind]: AclTableReads<AclEntry<Kind>> };
+
+export interface AclReads extends AclTables {
+  /** Increases with each change. */
   readonly version: number;
-  /** Built-in tokens first, then by age, oldest first. */
-  tokens(): readonly TokenEntry[];
-  token(accessor: string): TokenEntry | undefined;
-  tokenOfSecret(secret: string): TokenEntry | undefined;
-  policies(): readonly PolicyEntry[];
-  policy(id: string): PolicyEntry | undefined;
-  policyNamed(name: string): PolicyEntry | undefined;
+  readonly isBootstrapped: boolean;
 }
 
 export class AclState implements AclReads {
-  readonly #tokens: EntryList<TokenEntry>;
-  readonly #policies: EntryList<PolicyEntry>;
-  readonly #bySecret = new Map<string, string>();
-  /** Names in lower case. */
-  readonly #byName = new Map<string, string>();
+  readonly tokens = new AclTable("tokens", [anonymousToken]);
+  readonly policies = new AclTable("policies", builtinPolicies);
+  readonly roles = new AclTable("roles");
+  readonly authMethods = new AclTable("authMethods");
+  readonly bindingRules = new AclTable("bindingRules");
+  /** Revisions by store key. */
+  readonly #stored = new Map<string, number>();
+  readonly #mark: () => void;
   #version = 0;
 
   constructor(mark: () => void) {
-    const changed = () => {
-      this.#version++;
-      mark();
-    };
-    this.#tokens = new EntryList(changed);
-    this.#policies = new EntryList(changed);
-    for (const policy of builtinPolicies) this.putPolicy(policy);
-    this.putToken(anonymousToken);
+    this.#mark = mark;
   }
 
   get version(): number {
     return this.#version;
   }
 
-  putToken(token: TokenEntry): void {
-    this.#forgetSecret(token.id);
-    this.#bySecret.set(token.secret, token.id);
-    this.#tokens.put(token);
+  get isBootstrapped(): boolean {
+    return this.#stored.has(bootstrapKey);
   }
 
-  deleteToken(id: string): void {
-    this.#forgetSecret(id);
-    this.#tokens.delete(id);
-    if (id === anonymousToken.id) this.putToken(anonymousToken);
+  /** Returns false for a damaged record. */
+  put(item: StoreItem): boolean {
+    if (this.#tableOf(item.key)?.put(item) === false) return false;
+    this.#stored.set(item.key, item.modRevision);
+    this.#changed();
+    return true;
   }
 
-  putPolicy(policy: PolicyEntry): void {
-    this.#forgetName(policy.id);
-    this.#byName.set(policy.name.toLowerCase(), policy.id);
-    this.#policies.put(policy);
+  delete(key: string): void {
+    if (!this.#stored.delete(key)) return;
+    this.#tableOf(key)?.delete(key);
+    this.#changed();
   }
 
-  deletePolicy(id: string): void {
-    this.#forgetName(id);
-    this.#policies.delete(id);
+  keys(): Iterable<string> {
+    return this.#stored.keys();
   }
 
-  tokens(): readonly TokenEntry[] {
-    return this.#tokens.list();
+  revisionOf(key: string): number {
+    return this.#stored.get(key) ?? 0;
   }
 
-  token(accessor: string): TokenEntry | undefined {
-    return this.#tokens.get(accessor);
+  #tableOf(key: string) {
+    const tables = [this.tokens, this.policies, this.roles, this.authMethods, this.bindingRules];
+    return tables.find(({ kind }) => key.startsWith(layouts[kind].prefix));
   }
 
-  tokenOfSecret(secret: string): TokenEntry | undefined {
-    return this.#tokens.get(this.#bySecret.get(secret) ?? "");
+  #changed(): void {
+    this.#version++;
+    this.#mark();
+  }
+}
+
+class AclTable<Kind extends AclKind> implements AclTableReads<AclEntry<Kind>> {
+  readonly kind: Kind;
+  readonly #builtins: readonly AclEntry<Kind>[];
+  readonly #byKey = new Map<string, AclEntry<Kind>>();
+  readonly #byUnique = new Map<string, AclEntry<Kind>>();
+  #sorted: readonly AclEntry<Kind>[] | undefined;
+
+  constructor(kind: Kind, builtins: readonly AclEntry<NoInfer<Kind>>[] = []) {
+    this.kind = kind;
+    this.#builtins = builtins;
+    for (const entry of builtins) this.#replace(recordKey(kind, entry.id), entry);
   }
 
-  policies(): readonly PolicyEntry[] {
-    return this.#policies.list();
+  get size(): number {
+    return this.#byKey.size;
   }
 
-  policy(id: string): PolicyEntry | undefined {
-    return this.#policies.get(id);
+  get(id: string): AclEntry<Kind> | undefined {
+    return this.#byKey.get(recordKey(this.kind, id));
   }
 
-  policyNamed(name: string): PolicyEntry | undefined {
-    return this.#policies.get(this.#byName.get(name.toLowerCase()) ?? "");
+  find(nameOrSecret: string): AclEntry<Kind> | undefined {
+    return this.#byUnique.get(this.kind === "tokens" ? nameOrSecret : nameOrSecret.toLowerCase());
   }
 
-  #forgetSecret(id: string): void {
-    const held = this.#tokens.get(id);
-    if (held && this.#bySecret.get(held.secret) === id) this.#bySecret.delete(held.secret);
+  list(): readonly AclEntry<Kind>[] {
+    this.#sorted ??= [...this.#byKey.values()].sort((a, b) => a.createIndex - b.createIndex);
+    return this.#sorted;
   }
 
-  #forgetName(id: string): void {
-    const name = this.#policies.get(id)?.name.toLowerCase();
-    if (name !== undefined && this.#byName.get(name) === id) this.#byName.delete(name);
+  put({ key, value, createRevision, modRevision }: StoreItem): boolean {
+    const record = decodeAcl(this.kind, value);
+    if (!record || recordKey(this.kind, record.id) !== key) return false;
+    this.#replace(key, { ...record, createIndex: createRevision, modifyIndex: modRevision });
+    return true;
+  }
+
+  /** A built-in entry returns to its default. */
+  delete(key: string): void {
+    const builtin = this.#builtins.find(({ id }) => recordKey(this.kind, id) === key);
+    this.#replace(key, builtin);
+  }
+
+  #replace(key: string, entry: AclEntry<Kind> | undefined): void {
+    const { unique } = layouts[this.kind];
+    const previous = this.#byKey.get(key);
+    // During a load, another entry may already have taken the name.
+    if (unique && previous && this.#byUnique.get(unique.of(previous)) === previous)
+      this.#byUnique.delete(unique.of(previous));
+    if (unique && entry) this.#byUnique.set(unique.of(entry), entry);
+    if (entry) this.#byKey.set(key, entry);
+    else this.#byKey.delete(key);
+    this.#sorted = undefined;
   }
 }

@@ -7,6 +7,7 @@
  *
  * Cost: one look-up, plus one per distinct prefix length among the rules of the resource.
  */
+import type { Clock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
@@ -23,6 +24,11 @@ export interface RightsSpec {
   readonly accessor: string;
   readonly defaultAccess: "deny" | "write";
   readonly rules: readonly Rule[];
+  readonly expiresAtMs?: number;
+}
+
+export function hasExpired({ expiresAtMs }: Pick<RightsSpec, "expiresAtMs">, clock: Clock): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= clock.wallMs();
 }
 
 export class Rights {
@@ -122,3 +128,5 @@ export const allRights = new Rights({
   defaultAccess: "write",
   rules: [{ resource: "acl", match: "exact", name: "", access: "write" }],
 });
+
+export const noRights = new Rights({ accessor: "", defaultAccess: "deny", rules: [] });

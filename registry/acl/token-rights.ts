@@ -1,16 +1,23 @@
 /**
  * Maps secrets to rights, in processes that hold the registry. Rights are compiled once per token and cached until
- * any token or policy changes, so that a revoked token fails on the next request.
+ * any ACL record changes, so that a revoked token or role fails on the next request.
  *
  * Always holds: unreadable rules deny access. If a policy's rules do not parse, all tokens with that policy lose
- * every right.
+ * every right. A token ends at its expiry and with its auth method, whether or not its record is deleted yet.
  */
+import type { Clock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { anonymousSecret, anonymousTokenId, type PolicyEntry, type TokenEntry } from "./acl-model.ts";
+import {
+  anonymousSecret,
+  anonymousTokenId,
+  type PolicyEntry,
+  type RoleEntry,
+  type TokenEntry,
+} from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";
-import { Rights } from "./rights.ts";
-import type { Rule } from "./rule.ts";
+import { hasExpired, Rights } from "./rights.ts";
+import { syntheticPolicies } from "./templates.ts";
 
 /** Maximum number of tokens with cached rights; beyond it, the oldest cache entry is dropped. */
 export const rightsCachedMax = 4096;
@@ -19,13 +26,15 @@ export class TokenRights {
   readonly #acl: AclReads;
   readonly #datacenter: string;
   readonly #defaultAccess: "deny" | "write";
+  readonly #clock: Clock;
   readonly #cached = new Map<string, Rights>();
   #version = -1;
 
-  constructor(acl: AclReads, datacenter: string, defaultPolicy: "allow" | "deny") {
+  constructor(acl: AclReads, datacenter: string, defaultPolicy: "allow" | "deny", clock: Clock) {
     this.#acl = acl;
     this.#datacenter = datacenter;
     this.#defaultAccess = defaultPolicy === "allow" ? "write" : "deny";
+    this.#clock = clock;
   }
 
   /** "" stands for the anonymous token. @throws REGISTRY_TOKEN_UNKNOWN */
@@ -33,11 +42,9 @@ export class TokenRights {
     const { version } = this.#acl;
     if (this.#version !== version) this.#cached.clear();
     this.#version = version;
-    const held = this.#cached.get(secret);
-    if (held) return held;
-    const token = this.#acl.tokenOfSecret(secret === "" ? anonymousSecret : secret);
-    if (!token) throw new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found: no token has this secret");
-    const rights = this.#compile(token);
+    const cached = this.#cached.get(secret);
+    if (cached && !hasExpired(cached.spec, this.#clock)) return cached;
+    const rights = this.#compile(this.tokenOf(secret));
     if (this.#cached.size >= rightsCachedMax) {
       const [oldest = ""] = this.#cached.keys();
       this.#cached.delete(oldest);
@@ -46,44 +53,53 @@ export class TokenRights {
     return rights;
   }
 
+  /** "" stands for the anonymous token. @throws REGISTRY_TOKEN_UNKNOWN */
+  tokenOf(secret: string): TokenEntry {
+    const token = this.#acl.tokens.find(secret || anonymousSecret);
+    if (token && isValidToken(token, this.#acl, this.#clock)) return token;
+    if (this.#acl.isBootstrapped) throw unknownSecret();
+    throw new FabricError(
+      "REGISTRY_TOKEN_UNKNOWN",
+      "ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
+    );
+  }
+
   #compile(token: TokenEntry): Rights {
-    const accessor = token.id === anonymousTokenId ? "" : token.id;
-    const policies = token.policies
-      .flatMap((id) => this.#acl.policy(id) ?? [])
-      .filter(isFor(this.#datacenter));
+    const { id, expiresAtMs } = token;
+    const holder = {
+      accessor: id === anonymousTokenId ? "" : id,
+      ...(expiresAtMs !== undefined && { expiresAtMs }),
+    };
     try {
-      const rules = policies.flatMap(({ rules: text }) => parseRules(text));
-      rules.push(...identityRules(token, this.#datacenter));
-      return new Rights({ accessor, defaultAccess: this.#defaultAccess, rules });
+      const rules = expandToken(token, this.#acl)
+        .policies.filter(
+          ({ datacenters }) => datacenters.length === 0 || datacenters.includes(this.#datacenter),
+        )
+        .flatMap((policy) => parseRules(policy.rules));
+      return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules });
     } catch {
-      return new Rights({ accessor, defaultAccess: "deny", rules: [] });
+      return new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     }
   }
 }
 
-function isFor(datacenter: string): (policy: PolicyEntry) => boolean {
-  return ({ datacenters }) => datacenters.length === 0 || datacenters.includes(datacenter);
+export function isValidToken(token: TokenEntry, { authMethods }: AclReads, clock: Clock): boolean {
+  if (hasExpired(token, clock)) return false;
+  return token.authMethod === undefined || authMethods.get(token.authMethod) !== undefined;
 }
 
-/**
- * As Consul's templates: a service may register itself and discover others, a node may register itself and discover
- * services.
- */
-function identityRules({ serviceIdentities, nodeIdentities }: TokenEntry, datacenter: string): Rule[] {
-  const services = serviceIdentities.filter(
-    ({ datacenters }) => datacenters.length === 0 || datacenters.includes(datacenter),
-  );
-  const nodes = nodeIdentities.filter((node) => node.datacenter === datacenter);
-  return [
-    ...services.flatMap(({ serviceName: name }): Rule[] => [
-      { resource: "service", match: "exact", name, access: "write" },
-      { resource: "service", match: "exact", name: `${name}-sidecar-proxy`, access: "write" },
-      { resource: "service", match: "prefix", name: "", access: "read" },
-      { resource: "node", match: "prefix", name: "", access: "read" },
-    ]),
-    ...nodes.flatMap(({ nodeName: name }): Rule[] => [
-      { resource: "node", match: "exact", name, access: "write" },
-      { resource: "service", match: "prefix", name: "", access: "read" },
-    ]),
-  ];
+/** Returns the roles of a token, and the policies that it has directly or through them. @throws REGISTRY_INVALID */
+export function expandToken(
+  token: TokenEntry,
+  acl: AclReads,
+): { roles: RoleEntry[]; policies: PolicyEntry[] } {
+  const roles = token.roles.flatMap((id) => acl.roles.get(id) ?? []);
+  const holders = [token, ...roles];
+  const stored = holders.flatMap(({ policies }) => policies).flatMap((id) => acl.policies.get(id) ?? []);
+  return { roles, policies: [...new Set(stored), ...holders.flatMap(syntheticPolicies)] };
+}
+
+/** Clients compare the whole text to decide whether to log in again. */
+export function unknownSecret(): FabricError {
+  return new FabricError("REGISTRY_TOKEN_UNKNOWN", "ACL not found");
 }

@@ -73,8 +73,7 @@ export class ChangeRecorder {
       case "event":
       case "query":
       case "coordinate":
-      case "aclToken":
-      case "aclPolicy":
+      case "acl":
       case "serviceRanges":
       case "serviceAddress":
       case "networkPolicy":

@@ -116,8 +116,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
     case "serviceRanges":
     case "serviceAddress":
     // Snapshots are passed around; access rights must not be.
-    case "aclToken":
-    case "aclPolicy":
+    case "acl":
       return false;
     default:
       return parts satisfies never;

@@ -9,9 +9,8 @@
 import type { Clock } from "../../clock/index.ts";
 import { isFabricError } from "../../errors/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../../store/index.ts";
+import { aclPrefixes } from "../acl/acl-codec.ts";
 import {
-  aclPoliciesPrefix,
-  aclTokensPrefix,
   catalogPrefix,
   eventsPrefix,
   historyCutsPrefix,
@@ -41,8 +40,7 @@ const loadedPrefixes = [
   sessionTtlPrefix,
   eventsPrefix,
   queriesPrefix,
-  aclTokensPrefix,
-  aclPoliciesPrefix,
+  ...aclPrefixes,
   serviceAddressPrefix,
   networkPoliciesPrefix,
 ];

@@ -69,8 +69,8 @@ it.each([
 it("ACL policies", { timeout }, async () => {
   const { store, registry } = await startApi();
   const acl = new AclWriter({ store, registry, clock });
-  await expectRoomFor(registryLimits.policiesMax - registry.acl.policies().length, (at) =>
-    acl.createPolicy({ name: `p${at}`, description: "", rules: "", datacenters: [] }),
+  await expectRoomFor(registryLimits.policiesMax - registry.acl.policies.size, (at) =>
+    acl.policies.create({ id: `${at}`, name: `p${at}`, description: "", rules: "", datacenters: [] }),
   );
 });
 

@@ -90,6 +90,40 @@ describe("two hosts that deny by default", () => {
     await waitFor("h2 to refuse it", async () => (await register("web", secret)) === 403 || undefined);
   });
 
+  it("apply a changed role and an expiry at an agent", async () => {
+    const put = async (path: string, body: object) =>
+      JSON.parse((await stage.http(h1, "PUT", bearing(`/v1/acl/${path}`, root), body)).body);
+    const status = ({ SecretID }: { SecretID: string }) =>
+      statusOf(h2, "GET", "/v1/agent/service/web", SecretID);
+    const { ID } = await put("role", { Name: "deploy", Policies: [{ Name: "web" }] });
+    const lasting = await put("token", { Roles: [{ ID }] });
+    const brief = await put("token", { Roles: [{ ID }], ExpirationTTL: "1s" });
+    await waitFor("the expiry", async () => (await status(brief)) === 403 || undefined);
+    expect(await status(lasting)).toBe(200);
+    await put(`role/${ID}`, { Name: "deploy" });
+    await waitFor("h2 to apply the role", async () => (await status(lasting)) === 403 || undefined);
+  });
+
+  it("keep the DNS token, the default token and the recovery token of an agent apart", async () => {
+    const set = async (kind: string, Token: string) => {
+      for (const host of [h1, h2])
+        expect(await statusOf(host, "PUT", `/v1/agent/token/${kind}`, root, { Token })).toBe(200);
+    };
+    const statuses = (secret: string) =>
+      Promise.all(["agent/self", "acl/tokens"].map((path) => statusOf(h2, "GET", `/v1/${path}`, secret)));
+    await set("dns", root);
+    await stage.resolves("web.service.consul", ["10.1.1.1"]);
+    expect(await statuses("")).toEqual([403, 403]);
+    await set("default", root);
+    await set("dns", "anonymous");
+    await stage.resolves("web.service.consul", []);
+    expect(await statuses("")).toEqual([200, 200]);
+    await set("agent_recovery", "rescue");
+    expect(await statuses("rescue")).toEqual([200, 403]);
+    for (const kind of ["default", "dns", "agent_recovery"]) await set(kind, "");
+    for (const secret of ["", "rescue"]) expect(await statuses(secret)).toEqual([403, 403]);
+  });
+
   it("immediately serve in DNS the names that the anonymous token may read", async () => {
     await policy("names", 'service "web" { policy = "read" } node_prefix "" { policy = "read" }');
     const path = bearing(`/v1/acl/token/${anonymous}`, root);

@@ -194,6 +194,16 @@ it("ACL tokens get their rights from policies", () => {
   expect(heddle("acl", "token", "update", token.AccessorID, "--service-identity", "web").status).toBe(0);
   expect(heddle("acl", "token", "ls").stdout).toMatch(/app, service web/);
   expect(asToken("kv", "get", "app/mode").stdout).toBe("dark");
+  const serverSocket = `unix:${host.runDir}/server.sock`;
+  expect(
+    heddle("acl", "role", "create", "--name", "ops", "--policy", "app", "--http", serverSocket).status,
+  ).toBe(0);
+  expect(heddle("acl", "token", "update", token.AccessorID, "--no-policy", "--role", "ops").status).toBe(0);
+  expect(json("acl", "token", "ls", "--role", "ops")).toMatchObject([{ Policies: [] }]);
+  expect(heddle("acl", "role", "update", "ops", "--name", "dev").stdout).toMatch(/^rights +app$/m);
+  expect(asToken("kv", "get", "config/color").status).toBe(1);
+  expect(heddle("acl", "role", "rm", "dev").status).toBe(0);
+  expect(asToken("kv", "get", "config/color").status).toBe(0);
   expect(heddle("acl", "token", "rm", token.AccessorID).status).toBe(0);
   expect(heddle("acl", "policy", "delete", "app").status).toBe(0);
   for (const kind of ["token", "policy"])

@@ -1,4 +1,6 @@
 /** Rights in real processes: `heddle up --acl deny` on one host, and an agent on a second one. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -18,14 +20,15 @@ async function start(host: Host, ...args: readonly string[]): Promise<Background
 
 function http(host: Host, path: string, body?: unknown): string {
   const put = body === undefined ? [] : ["-f", "-X", "PUT", "-d", JSON.stringify(body)];
-  const token = path === "/v1/acl/bootstrap" ? "" : `?token=${root}`;
-  return host.run(["curl", "-sS", ...put, `http://127.0.0.1:8500${path}${token}`]);
+  return host.run(["curl", "-sS", ...put, `http://127.0.0.1:8500${path}?token=${root}`]);
 }
 
 beforeAll(async () => {
   const server = `${h1.address}:8502`;
-  up = await start(h1, "up", "--acl", "deny", "--grpc", server);
-  http(h1, "/v1/acl/bootstrap", { BootstrapSecret: root });
+  const rootFile = join(h1.dataDir, "initial-token");
+  mkdirSync(h1.dataDir, { recursive: true });
+  writeFileSync(rootFile, `${root}\n`);
+  up = await start(h1, "up", "--acl", "deny", "--acl-initial-token-file", rootFile, "--grpc", server);
   const { token } = JSON.parse(h1.run(h1.heddle("token", "create", "--json"))) as { token: string };
   agent = await start(h2, "agent", "--server", server, "--join-token", token);
 });

@@ -1,0 +1,86 @@
+/**
+ * Applies binding rules to a verified identity. Pure.
+ *
+ * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute.
+ */
+import { type AclReads, type AclRecords, type Grants, syntheticPolicy } from "../../../registry/index.ts";
+import { compileFilter } from "../../filter/evaluate.ts";
+import { badRequest } from "../../query.ts";
+import { type Identity, loginDenied } from "./verifier.ts";
+
+type BindingRule = AclRecords["bindingRules"];
+
+const variablePattern = /\$\{([^}]*)\}/g;
+
+/** @throws REGISTRY_PERMISSION_DENIED if no rule grants anything */
+export function boundGrants(
+  acl: AclReads,
+  method: AclRecords["authMethods"],
+  identity: Identity,
+  datacenter: string,
+): Grants & { readonly roles: readonly string[] } {
+  const rules = acl.bindingRules
+    .list()
+    .filter((rule) => rule.authMethod === method.id && selects(rule, identity));
+  const variables = variablesOf(identity);
+  const rulesOf = (type: BindingRule["bindType"]) => rules.filter(({ bindType }) => bindType === type);
+  const namesOf = (type: BindingRule["bindType"]) => [
+    ...new Set(rulesOf(type).flatMap(({ bindName }) => interpolate(bindName, variables) ?? [])),
+  ];
+  const grants = {
+    roles: namesOf("role").flatMap((name) => acl.roles.find(name)?.id ?? []),
+    policies: namesOf("policy").flatMap((name) => acl.policies.find(name)?.id ?? []),
+    serviceIdentities: namesOf("service").map((serviceName) => ({ serviceName, datacenters: [] })),
+    nodeIdentities: namesOf("node").map((nodeName) => ({ nodeName, datacenter })),
+    templates: rulesOf("templated-policy").flatMap(({ bindName: template, bindVariable }) => {
+      const name = interpolate(bindVariable, variables);
+      return name === undefined ? [] : { template, name, datacenters: [] };
+    }),
+  };
+  if (Object.values(grants).some(({ length }) => length > 0)) return grants;
+  throw loginDenied("no binding rule of the auth method grants this identity any right");
+}
+
+/** Tries the rule with a sample value for each variable. @throws API_BAD_REQUEST, REGISTRY_INVALID */
+export function assertBindingRule(
+  { selector, bindType, bindName, bindVariable }: BindingRule,
+  variables: readonly string[],
+): void {
+  const invalid = (reason: string) => badRequest(`Invalid Binding Rule: ${reason}`);
+  if (selector !== "") compileFilter(selector);
+  const isTemplate = bindType === "templated-policy";
+  if (!isTemplate && bindVariable !== "") throw invalid("BindVars require the BindType templated-policy");
+  const name = interpolate(
+    isTemplate ? bindVariable : bindName,
+    new Map(variables.map((each) => [each, "x"])),
+  );
+  if (name === undefined)
+    throw invalid(`unknown variable; the auth method has ${variables.join(", ") || "none"}`);
+  if (bindType !== "role" && bindType !== "policy")
+    syntheticPolicy({ template: isTemplate ? bindName : `builtin/${bindType}`, name, datacenters: [] });
+  else if (!/^[\w/-]+$/.test(name)) throw invalid(`BindName must be the name of a ${bindType}`);
+}
+
+function selects({ selector }: BindingRule, identity: Identity): boolean {
+  try {
+    return selector === "" || compileFilter(selector)(identity);
+  } catch {
+    return false;
+  }
+}
+
+function variablesOf(identity: Identity): ReadonlyMap<string, string> {
+  const variables = new Map<string, string>();
+  // Lower-casing maps some other characters to ASCII (U+212A to k), which would produce another user's name.
+  for (const [group, attributes] of Object.entries(identity))
+    for (const [name, value] of Object.entries(attributes))
+      if (typeof value === "string" && /^[ -~]+$/.test(value))
+        variables.set(`${group}.${name}`, value.toLowerCase());
+  return variables;
+}
+
+/** Returns undefined if a variable has no value. */
+function interpolate(text: string, variables: ReadonlyMap<string, string>): string | undefined {
+  if (text.matchAll(variablePattern).some(([, name = ""]) => !variables.has(name.trim()))) return undefined;
+  return text.replace(variablePattern, (_, name: string) => variables.get(name.trim()) ?? "");
+}

@@ -1,0 +1,91 @@
+/**
+ * Requests to an identity provider, limited in time and size. Redirects are not followed. Uses node:https, because
+ * `fetch` cannot take a certificate authority per request.
+ */
+import { X509Certificate } from "node:crypto";
+import { type IncomingMessage, request as requestHttp } from "node:http";
+import { request as requestHttps } from "node:https";
+import type * as z from "zod";
+import { FabricError } from "../../../errors/index.ts";
+import type { BodyFields } from "../../body/body-fields.ts";
+import { invalidMethod, loginLimits } from "./verifier.ts";
+
+export interface Provider {
+  readonly url: string;
+  /** PEM. Default: the authorities that Node.js trusts. */
+  readonly ca?: string;
+  readonly bearerToken?: string;
+}
+
+/** Returns undefined if the configuration has no such URL. @throws API_BAD_REQUEST */
+export function readProvider(config: BodyFields, urlField: string, caField: string): Provider | undefined {
+  const [url, ca] = [config.text(urlField.toLowerCase()), config.text(caField.toLowerCase())];
+  if (!url) return undefined;
+  if (!/^https?:\/\//.test(url) || !URL.canParse(url))
+    throw invalidMethod(`${urlField} must be an HTTP or HTTPS URL`);
+  if (!ca) return { url };
+  if (!url.startsWith("https:")) throw invalidMethod(`${urlField} must be an HTTPS URL if ${caField} is set`);
+  try {
+    void new X509Certificate(ca);
+  } catch {
+    throw invalidMethod(`${caField} must be a certificate in PEM format`);
+  }
+  return { url, ca };
+}
+
+export function below(provider: Provider, path: string): Provider {
+  return { ...provider, url: provider.url.replace(/\/$/, "") + path };
+}
+
+/** Sends GET, or POST if there is a body. @throws API_PROVIDER_FAILED */
+export async function askProvider<Answer>(
+  provider: Provider,
+  schema: z.ZodType<Answer>,
+  body?: object,
+): Promise<Answer> {
+  const text = await exchange(provider, body).catch((error: NodeJS.ErrnoException) => {
+    if (error instanceof FabricError) throw error;
+    throw providerFailed(
+      error.name === "AbortError" ? "did not respond in time" : `is unreachable (${error.code})`,
+    );
+  });
+  try {
+    return schema.parse(JSON.parse(text));
+  } catch {
+    throw providerFailed("sent an unexpected document");
+  }
+}
+
+async function exchange({ url, ca, bearerToken }: Provider, body: object | undefined): Promise<string> {
+  const options = {
+    method: body ? "POST" : "GET",
+    headers: {
+      ...(body && { "Content-Type": "application/json" }),
+      ...(bearerToken && { Authorization: `Bearer ${bearerToken}` }),
+    },
+    signal: AbortSignal.timeout(loginLimits.providerTimeoutMs),
+    ca,
+  };
+  const request = url.startsWith("https:") ? requestHttps : requestHttp;
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, options, resolve).on("error", reject).end(JSON.stringify(body));
+  });
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of response as AsyncIterable<Buffer>) {
+    bytes += part.length;
+    if (bytes > loginLimits.providerBytesMax) throw providerFailed("sent too much data");
+    parts.push(part);
+  }
+  const { statusCode } = response;
+  if (statusCode !== 200 && statusCode !== 201) throw providerFailed(`responded with status ${statusCode}`);
+  return Buffer.concat(parts).toString();
+}
+
+/** Unauthenticated clients get this text, so it contains neither the provider's address nor its response. */
+export function providerFailed(what: string): FabricError {
+  return new FabricError(
+    "API_PROVIDER_FAILED",
+    `log in: the identity provider ${what}; check the auth method's Config`,
+  );
+}

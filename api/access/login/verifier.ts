@@ -1,0 +1,32 @@
+/** The contract of a type of auth method: it turns a bearer token into an identity, or refuses it. */
+import { FabricError } from "../../../errors/index.ts";
+import { badRequest } from "../../query.ts";
+
+export const loginLimits = {
+  bearerBytesMax: 64 * 1024,
+  /** Per auth method. */
+  loginsInFlightMax: 256,
+  providerTimeoutMs: 5000,
+  providerBytesMax: 1024 * 1024,
+  signingKeysTtlMs: 600_000,
+  /** Minimum age of a key set before an unknown key id causes another request. */
+  signingKeysRetryMs: 30_000,
+} as const;
+
+/** Verified attributes by group, such as `{ value: { team: "shop" }, list: { groups: ["dev"] } }`. */
+export type Identity = Readonly<Record<string, Readonly<Record<string, string | readonly string[]>>>>;
+
+export interface Verifier {
+  /** Attributes that binding rules may use in names, such as `value.team`. */
+  readonly variables: readonly string[];
+  /** @throws REGISTRY_PERMISSION_DENIED, API_PROVIDER_FAILED */
+  verify(bearerToken: string, nowMs: number): Promise<Identity>;
+}
+
+export function loginDenied(reason: string): FabricError {
+  return new FabricError("REGISTRY_PERMISSION_DENIED", `Permission denied: ${reason}`);
+}
+
+export function invalidMethod(reason: string): FabricError {
+  return badRequest(`Invalid Auth Method: ${reason}`);
+}

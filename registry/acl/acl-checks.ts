@@ -1,0 +1,86 @@
+/** Limits of ACL records, and the checks that each record passes before it is written. Pure. */
+import { FabricError } from "../../errors/index.ts";
+import type { AclKind, AclRecords, Grants } from "./acl-model.ts";
+import type { AclReads } from "./acl-state.ts";
+import { parseRules } from "./parse-rules.ts";
+import { syntheticPolicies } from "./templates.ts";
+
+export const aclLimits = {
+  tokensMax: 65_536,
+  policiesMax: 4096,
+  rolesMax: 4096,
+  authMethodsMax: 256,
+  bindingRulesMax: 4096,
+  /** Maximum number of policies, roles, templates, and identities of each kind, per token or role. */
+  grantsPerTokenMax: 128,
+  aclTextBytesMax: 1024,
+  authConfigBytesMax: 64 * 1024,
+  tokenLifetimeMaxMs: 3650 * 86_400_000,
+} as const;
+
+/** Each check throws REGISTRY_INVALID or REGISTRY_LIMIT. */
+export const aclChecks: { readonly [Kind in AclKind]: (record: AclRecords[Kind], acl: AclReads) => void } = {
+  tokens(token, acl) {
+    assertGrants(token, acl, token.roles);
+    if (token.expiresAtMs !== undefined) assertLifetime("expiration", token.expiresAtMs - token.createdAtMs);
+  },
+  policies({ name, rules }) {
+    assertName("Policy", name, 128);
+    parseRules(rules);
+  },
+  roles(role, acl) {
+    assertName("Role", role.name, 256);
+    assertGrants(role, acl, []);
+  },
+  authMethods({ name, displayName, tokenTtlMs, tokenLocality, config }) {
+    assertName("Auth Method", name, 128);
+    assertText("DisplayName", displayName);
+    assertText("Config", JSON.stringify(config), aclLimits.authConfigBytesMax);
+    if (tokenTtlMs !== 0) assertLifetime("MaxTokenTTL", tokenTtlMs);
+    if (!["", "local", "global"].includes(tokenLocality))
+      throw invalid("Invalid Auth Method: TokenLocality should be one of 'local' or 'global'");
+  },
+  bindingRules({ bindName, bindVariable }) {
+    assertText("BindName", bindName);
+    assertText("BindVars", bindVariable);
+  },
+};
+
+function assertGrants(grants: Grants, acl: AclReads, roles: readonly string[]): void {
+  const { policies, serviceIdentities, nodeIdentities, templates } = grants;
+  for (const { length } of [policies, roles, serviceIdentities, nodeIdentities, templates])
+    if (length > aclLimits.grantsPerTokenMax) throw full("grants of one token or role", "grantsPerTokenMax");
+  for (const id of policies)
+    if (!acl.policies.get(id)) throw invalid(`No such ACL policy with ID ${JSON.stringify(id)}`);
+  for (const id of roles)
+    if (!acl.roles.get(id)) throw invalid(`No such ACL role with ID ${JSON.stringify(id)}`);
+  if (nodeIdentities.some(({ datacenter }) => datacenter === ""))
+    throw invalid("Node identity is missing the Datacenter field");
+  syntheticPolicies(grants);
+}
+
+function assertName(title: string, name: string, lengthMax: number): void {
+  if (/^[\w-]+$/.test(name) && name.length <= lengthMax) return;
+  throw invalid(
+    `Invalid ${title}: invalid Name. Only alphanumeric characters, '-' and '_' are allowed, ${lengthMax} at most`,
+  );
+}
+
+function assertLifetime(field: string, lifetimeMs: number): void {
+  if (lifetimeMs > 0 && lifetimeMs <= aclLimits.tokenLifetimeMaxMs) return;
+  throw invalid(`Invalid ${field}: a token must expire in the future, and within ten years`);
+}
+
+export function assertText(field: string, text: string, bytesMax: number = aclLimits.aclTextBytesMax): void {
+  if (Buffer.byteLength(text) > bytesMax) throw invalid(`${field} has more than ${bytesMax} bytes`);
+}
+
+export function invalid(message: string): FabricError {
+  return new FabricError("REGISTRY_INVALID", message);
+}
+
+export function full(what: string, limit: keyof typeof aclLimits): FabricError {
+  const max = aclLimits[limit];
+  const message = `write ${what}: the maximum of ${max} is reached; delete unused ones`;
+  return new FabricError("REGISTRY_LIMIT", message, { details: { limit, max } });
+}

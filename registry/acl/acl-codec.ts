@@ -1,0 +1,115 @@
+/**
+ * Keys and values of ACL records in the store. Secrets are stored in plain text. As in Consul, clients with write access
+ * to tokens may read them, and anyone who can read the store's file has all other data as well.
+ *
+ * Always holds: a server that knows neither roles nor expiry cannot decode a token that has them, and so refuses it
+ * (docs/decisions/035-roles-and-logins.md).
+ */
+import * as z from "zod";
+import { type AclKind, type AclRecords, anonymousTokenId, bindTypes, type TokenRecord } from "./acl-model.ts";
+
+/** Exists once the first token was created. */
+export const bootstrapKey = "acl/bootstrap";
+
+interface Layout<Content> {
+  /** Prefix of the records, by id. */
+  readonly prefix: string;
+  /** A second unique field. Each of its values has a key below `prefix` that contains the record's id. */
+  readonly unique?: { readonly prefix: string; of(record: Content): string };
+}
+
+const byName = (prefix: string) => ({
+  prefix,
+  of: ({ name }: { readonly name: string }) => name.toLowerCase(),
+});
+
+export const layouts: { readonly [Kind in AclKind]: Layout<AclRecords[Kind]> } = {
+  tokens: { prefix: "acl/tokens/", unique: { prefix: "acl/secrets/", of: ({ secret }) => secret } },
+  roles: { prefix: "acl/roles/", unique: byName("acl/role-names/") },
+  policies: { prefix: "acl/policies/", unique: byName("acl/policy-names/") },
+  bindingRules: { prefix: "acl/binding-rules/" },
+  // Loaded last, so that no token or rule seems to have lost a method that was created during the load.
+  authMethods: { prefix: "acl/auth-methods/", unique: byName("acl/auth-method-names/") },
+};
+
+/** Prefixes of the keys that the registry keeps in memory. */
+export const aclPrefixes = [bootstrapKey, ...Object.values(layouts).map(({ prefix }) => prefix)];
+
+/** Ids are UUIDs, so their case does not matter. */
+export function recordKey(kind: AclKind, id: string): string {
+  return layouts[kind].prefix + id.toLowerCase();
+}
+
+export function uniqueKey<Kind extends AclKind>(kind: Kind, record: AclRecords[Kind]): string | undefined {
+  const { unique } = layouts[kind];
+  return unique && unique.prefix + encodeURIComponent(unique.of(record));
+}
+
+export function encodeAcl(record: AclRecords[AclKind]): Uint8Array {
+  const stored = "secret" in record && needsEnvelope(record) ? { format: 2, token: record } : record;
+  return new TextEncoder().encode(JSON.stringify(stored));
+}
+
+/** The anonymous token is exempt: a server that cannot decode it would lose the `deny` rules of its policies too. */
+function needsEnvelope({ id, roles, templates, expiresAtMs, authMethod }: TokenRecord): boolean {
+  if (id === anonymousTokenId) return false;
+  return roles.length > 0 || templates.length > 0 || expiresAtMs !== undefined || authMethod !== undefined;
+}
+
+type Schemas = { readonly [Kind in AclKind]: z.ZodType<AclRecords[Kind]> };
+
+/** Created with the first record, because most fabrics have none. */
+let schemas: Schemas | undefined;
+
+/** Returns undefined for a damaged record. */
+export function decodeAcl<Kind extends AclKind>(kind: Kind, bytes: Uint8Array): AclRecords[Kind] | undefined {
+  schemas ??= createSchemas();
+  try {
+    return schemas[kind].parse(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes)));
+  } catch {
+    return undefined;
+  }
+}
+
+function createSchemas(): Schemas {
+  const [text, name, texts] = [z.string(), z.string().min(1), z.array(z.string())];
+  const described = { id: name, description: text };
+  const grants = {
+    policies: texts,
+    serviceIdentities: z.array(z.object({ serviceName: text, datacenters: texts })),
+    nodeIdentities: z.array(z.object({ nodeName: text, datacenter: text })),
+    templates: z.array(z.object({ template: name, name: text, datacenters: texts })).default([]),
+  };
+  const token = z.object({
+    ...described,
+    ...grants,
+    secret: name,
+    roles: texts.default([]),
+    local: z.boolean(),
+    createdAtMs: z.number(),
+    expiresAtMs: z.number().exactOptional(),
+    authMethod: name.exactOptional(),
+  });
+  return {
+    tokens: token.or(z.object({ format: z.literal(2), token }).transform((stored) => stored.token)),
+    policies: z.object({ ...described, name, rules: text, datacenters: texts }),
+    roles: z.object({ ...described, ...grants, name }),
+    authMethods: z.object({
+      ...described,
+      name,
+      type: name,
+      displayName: text,
+      tokenTtlMs: z.number(),
+      tokenLocality: text,
+      config: z.record(text, z.unknown()),
+    }),
+    bindingRules: z.object({
+      ...described,
+      authMethod: name,
+      selector: text,
+      bindType: z.enum(bindTypes),
+      bindName: name,
+      bindVariable: text,
+    }),
+  };
+}

@@ -15,7 +15,6 @@ export {
   type BindingRuleEntry,
   bindTypes,
   type Grants,
-  isAclId,
   type PolicyEntry,
   type RoleEntry,
   type TokenEntry,
@@ -164,7 +163,7 @@ export {
   type TxnOperation,
   type TxnOutcome,
 } from "./txn/txn-model.ts";
-export { canonicalUuid } from "./uuid.ts";
+export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";

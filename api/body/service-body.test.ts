@@ -52,3 +52,8 @@ test("several ports are read in any case, and an unknown field of a port is reje
 test("an empty check counts as absent", () => {
   expect(service({ Name: "web", Check: {}, Checks: [{}, { TTL: "1s" }] }).checks).toHaveLength(1);
 });
+
+test("a token in the body is neither refused nor kept", () => {
+  const read = service({ Name: "web", Token: "secret", Check: { TTL: "1s", Token: "secret" } });
+  expect(read).toEqual(service({ Name: "web", Check: { TTL: "1s" } }));
+});

@@ -17,7 +17,10 @@ import { readProbe } from "./probe-body.ts";
 
 /** Fields of Consul's responses that are accepted, so that clients can send a response back. */
 const echoed = ["namespace", "partition", "peername", "datacenter", "createindex", "modifyindex"];
+/** Definition files contain it, and people send them as they are. The token of the request applies, as in Consul. */
+const ignored = ["token"];
 const serviceFields = new Set([
+  ...ignored,
   ...[
     "id",
     "name",
@@ -37,6 +40,7 @@ const serviceFields = new Set([
 const localityFields = new Set(["region", "zone"]);
 const portFields = new Set(["name", "port", "default"]);
 const checkFields = new Set([
+  ...ignored,
   ...["id", "checkid", "name", "status", "notes", "output", "serviceid", "node", "type", "definition"],
   ...["interval", "timeout", "ttl", "aliasnode", "aliasservice"],
   ...["successbeforepassing", "failuresbeforewarning", "failuresbeforecritical"],

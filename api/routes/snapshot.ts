@@ -1,6 +1,5 @@
 /**
- * `/v1/snapshot`: everything that people wrote, as one archive of a single revision. `?format=lines` selects the
- * format that releases up to 0.2 can restore.
+ * `/v1/snapshot`: everything that people wrote, as one archive of a single revision.
  */
 import { FabricError } from "../../errors/index.ts";
 import { snapshotRecords } from "../../registry/index.ts";
@@ -25,10 +24,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const { query, request } = call;
     const everything = context.unfiltered(call);
     const mode = readMode(query, registry.datacenter);
-    const format = query.get("format");
-    if (format !== "" && format !== "lines")
-      throw badRequest(`Invalid format ${JSON.stringify(format)}: "lines" or nothing`);
-    const pack = format === "lines" ? packSnapshot : packForConsul;
+    const pack = packerOf(call);
     // A snapshot contains all writes that were confirmed before the request, unless the client accepts stale data.
     if (mode !== "stale") await registry.barrier(request.signal);
     const headers = { ...readHeaders(context, registry.index, mode), "Content-Type": "application/x-gzip" };
@@ -64,4 +60,12 @@ function isWhole(): FabricError {
 
 async function* whole(body: Uint8Array) {
   yield body;
+}
+
+/** `heddle snapshot save` up to release 0.2 verifies only JSON lines. Unlike Consul's command, it sends no User-Agent. */
+function packerOf({ query, request }: Call): typeof packSnapshot {
+  const format = query.get("format") || (request.headers["user-agent"] === undefined ? "lines" : "consul");
+  if (format === "lines") return packSnapshot;
+  if (format === "consul") return packForConsul;
+  throw badRequest(`Invalid format ${JSON.stringify(format)}: expected "consul" or "lines"`);
 }

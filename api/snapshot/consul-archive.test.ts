@@ -1,7 +1,9 @@
 /** Consul's container, checked with GNU tar and sha256sum. */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -85,4 +87,20 @@ it("encodes only as fast as the client reads, and stops when it leaves", async (
   }
   await expect.poll(() => open).toBe(0);
   expect(encoded).toBeLessThan(total / 4);
+});
+
+it.each([
+  ["Consul's command", { "user-agent": "Go-http-client/1.1" }, "meta.json"],
+  ["the command of release 0.2", {}, '{"heddle"'],
+])("serves %s the format that it verifies", async (_client, headers, start) => {
+  const { http } = await startApi();
+  const [response] = await once(get(`http://127.0.0.1:${http.port}/v1/snapshot`, { headers }), "response");
+  expect(gunzipSync(await buffer(response)).toString("latin1", 0, start.length)).toBe(start);
+});
+
+it("restores a file that release 0.2 saved", async () => {
+  const { client } = await startApi();
+  const archive = readFileSync(join(import.meta.dirname, "../../test/fixtures/release-0.2.snap.gz"));
+  await client.send("PUT", "/v1/snapshot", archive);
+  expect(String(await client.kvGet("shop/colour"))).toBe("green");
 });

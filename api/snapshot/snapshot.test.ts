@@ -20,7 +20,7 @@ async function bytesOf(stream: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-async function save({ client }: Api, query = ""): Promise<Buffer> {
+async function save({ client }: Api, query = "?format=consul"): Promise<Buffer> {
   const { status, body, headers } = await client.exchange("GET", `/v1/snapshot${query}`);
   expect(status).toBe(200);
   expect(Number(headers["x-consul-index"])).toBeGreaterThan(0);
@@ -67,21 +67,24 @@ describe("a snapshot", () => {
     ).rejects.toThrow();
   });
 
-  it.each(["", "?format=lines"])("survives a restart, and moves to another store %s", async (query) => {
-    const api = await startApi();
-    const value = Buffer.from(Uint8Array.from({ length: 256 }, (_, at) => at));
-    for (const key of ["x", "ü/…", "empty"])
-      await api.writer.kvPut(key, key === "empty" ? Buffer.alloc(0) : value);
-    const archive = await save(api, query);
-    const store = new MemoryStore();
-    const other = await startApi({ store });
-    expect((await restore(other, archive)).status).toBe(200);
-    const again = await startApi({ store });
-    for (const { registry } of [other, again])
-      expect(registry.kvList("").map((entry) => [entry.key, Buffer.from(entry.value)])).toEqual(
-        api.registry.kvList("").map((entry) => [entry.key, Buffer.from(entry.value)]),
-      );
-  });
+  it.each(["?format=consul", "?format=lines"])(
+    "survives a restart, and moves to another store %s",
+    async (query) => {
+      const api = await startApi();
+      const value = Buffer.from(Uint8Array.from({ length: 256 }, (_, at) => at));
+      for (const key of ["x", "ü/…", "empty"])
+        await api.writer.kvPut(key, key === "empty" ? Buffer.alloc(0) : value);
+      const archive = await save(api, query);
+      const store = new MemoryStore();
+      const other = await startApi({ store });
+      expect((await restore(other, archive)).status).toBe(200);
+      const again = await startApi({ store });
+      for (const { registry } of [other, again])
+        expect(registry.kvList("").map((entry) => [entry.key, Buffer.from(entry.value)])).toEqual(
+          api.registry.kvList("").map((entry) => [entry.key, Buffer.from(entry.value)]),
+        );
+    },
+  );
 
   it("is restored in one revision, and wakes only readers of changed entries", async () => {
     const api = await startApi();

@@ -2,7 +2,7 @@
 import type { ApiClient } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { printable } from "../../files/index.ts";
-import { isAclId } from "../../registry/index.ts";
+import { isUuid } from "../../registry/index.ts";
 import type { RemoteOptions } from "../options.ts";
 
 export interface GrantOptions extends RemoteOptions {
@@ -93,7 +93,7 @@ export async function findNamed<Entry extends Named>(
 ): Promise<Entry> {
   const found =
     (await client.find("GET", `/v1/acl/${kind}/name/${encodeURIComponent(name)}`)) ??
-    (isAclId(name) && (await client.find("GET", `/v1/acl/${kind}/${name}`)));
+    (isUuid(name) && (await client.find("GET", `/v1/acl/${kind}/${name}`)));
   if (found) return JSON.parse(found.body.toString()) as Entry;
   throw new FabricError(
     "CLI_NOT_FOUND",

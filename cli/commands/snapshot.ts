@@ -34,7 +34,7 @@ export async function save(file: string, options: SaveOptions): Promise<void> {
         pipeline(progress.counted(archive), createWriteStream(partial, { mode: 0o600, flags: "wx" }));
       if (store !== undefined) await withStore(store, options, (open) => saveStore(open, datacenter, write));
       else if (all) await connectServer(options).download("/v1/heddle/backup", write);
-      else await connect(options).download("/v1/snapshot", write);
+      else await connect(options).download("/v1/snapshot?format=consul", write);
       progress.step("checking the file");
       return unpackSnapshot(createReadStream(partial));
     });

@@ -87,10 +87,6 @@ export const aclTitles: Readonly<Record<AclKind, string>> = {
   bindingRules: "Binding Rule",
 };
 
-export function isAclId(text: string): boolean {
-  return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text);
-}
-
 export const noGrants: Grants = { policies: [], serviceIdentities: [], nodeIdentities: [], templates: [] };
 
 export const managementPolicyId = "00000000-0000-0000-0000-000000000001";

@@ -1,9 +1,11 @@
 /** Writes ACL records. Tokens have methods of their own, because several of their fields are fixed at creation. */
+
 import { randomUUID } from "node:crypto";
 import { FabricError } from "../../errors/index.ts";
+import { isUuid } from "../uuid.ts";
 import { invalid } from "./acl-checks.ts";
 import { bootstrapKey } from "./acl-codec.ts";
-import { isAclId, managementPolicyId, noGrants, type TokenEntry, type TokenRecord } from "./acl-model.ts";
+import { managementPolicyId, noGrants, type TokenEntry, type TokenRecord } from "./acl-model.ts";
 import { type AclWriterOptions, TableWriter } from "./table-writer.ts";
 
 export interface TokenSpec extends Omit<TokenRecord, "id" | "secret" | "createdAtMs"> {
@@ -111,5 +113,5 @@ export class AclWriter {
 }
 
 function assertUuid(field: string, text: string): void {
-  if (!isAclId(text)) throw invalid(`create a token: the ${field} is not a UUID; omit it or use \`uuidgen\``);
+  if (!isUuid(text)) throw invalid(`create a token: the ${field} is not a UUID; omit it or use \`uuidgen\``);
 }

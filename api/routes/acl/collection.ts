@@ -6,7 +6,7 @@ import {
   type AclKind,
   type AclRecords,
   aclTitles,
-  isAclId,
+  isUuid,
   type TableWriter,
 } from "../../../registry/index.ts";
 import type { BodyFields } from "../../body/body-fields.ts";
@@ -79,6 +79,6 @@ export function collectionRoutes<Kind extends AclKind>(
 
 /** Refuses a name in place of an id, so that its deletion is not reported as done. @throws API_BAD_REQUEST */
 export function asId(text: string): string {
-  if (isAclId(text)) return text;
+  if (isUuid(text)) return text;
   throw badRequest(`Invalid ID ${JSON.stringify(text.slice(0, 64))}: expected a UUID`);
 }

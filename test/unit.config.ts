@@ -17,7 +17,7 @@ export default defineConfig({
     isolate: false,
     // One more than the cores, because tests of protocols also wait for timers.
     maxWorkers: availableParallelism() + 1,
-    setupFiles: ["test/patience.ts"],
+    setupFiles: ["test/patience.ts", "test/property-seed.ts"],
     testTimeout: 60_000,
     expect: { poll: { timeout: 30_000 } },
   },

@@ -4,7 +4,7 @@
  */
 import { seeded } from "../../fuzz/mutate.ts";
 import { waitFor } from "../../lab/command.ts";
-import { ageVerdicts, aliveMs, freshAgainMs, isNew, slackMs } from "./age/age-verdicts.ts";
+import { ageVerdicts, aliveMs, freshAgainMs, isNameHeld, slackMs } from "./age/age-verdicts.ts";
 import { History, isFresh } from "./age/ages.ts";
 import { Askers } from "./age/askers.ts";
 import { Beacon } from "./age/beacon.ts";
@@ -195,8 +195,8 @@ async function freshAgain(
     );
     return old.length === 0 || undefined;
   };
-  const isSomeNew = rig.hosts.some(({ name }) => isNew(name, injected, overMs));
-  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + (isSomeNew ? aliveMs : 0);
+  const isSomeHeld = rig.hosts.some(({ name }) => isNameHeld(name, injected, overMs));
+  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + (isSomeHeld ? aliveMs : 0);
   const holds = `every agent's answers are fresh ${seconds(boundMs)} after the last fault`;
   await waitFor(holds, look, boundMs).catch(() => undefined);
   return { tookMs: Math.round(nowMs() - overMs), verdict: { holds, against: old } };

@@ -6,6 +6,7 @@ import { controlClientLimits } from "../../../../control/index.ts";
 import { etcdLimits } from "../../../../store/index.ts";
 import type { Inflicted, InjectedFault } from "../faults/inflict.ts";
 import { seconds } from "../faults/plan.ts";
+import { groupOf } from "../faults/target-list.ts";
 import type { Verdict } from "../verdicts.ts";
 import { type AgeBounds, falseClaims, History, isFresh, type Observation } from "./ages.ts";
 import type { Writing } from "./beacon.ts";
@@ -54,7 +55,7 @@ export function ageVerdicts(
   const late = calms.flatMap(({ fromMs, untilMs }, index) => {
     const moreMs = slackAtMs(untilMs);
     return hosts
-      .filter((host) => !isNew(host, injected, fromMs))
+      .filter((host) => !isNameHeld(host, injected, fromMs))
       .flatMap((host) =>
         (["DNS", "HTTP"] as const).flatMap((by) => {
           const some = observed.filter(
@@ -87,11 +88,18 @@ export function ageVerdicts(
   ];
 }
 
-/** Whether the host lost its disk shortly before. */
-export function isNew(host: string, injected: readonly InjectedFault[], atMs: number): boolean {
-  return injected.some(
-    ({ fault, overMs }) => fault.kind === "wipe" && fault.target === host && overMs > atMs - aliveMs,
-  );
+/**
+ * Whether the host lost its disk and its previous identity may still be alive. That identity lasts for one lease. A new
+ * etcd leader restarts all leases, so each fault of etcd within that time may extend it.
+ */
+export function isNameHeld(host: string, injected: readonly InjectedFault[], atMs: number): boolean {
+  const begun = injected.filter(({ beginMs }) => beginMs <= atMs);
+  const wipe = begun.findLast(({ fault }) => fault.kind === "wipe" && fault.target === host);
+  if (!wipe) return false;
+  let untilMs = wipe.overMs + aliveMs;
+  for (const { fault, beginMs, overMs } of begun)
+    if (groupOf(fault.target) === "etcd" && beginMs < untilMs) untilMs = Math.max(untilMs, overMs + aliveMs);
+  return atMs < untilMs;
 }
 
 function isUnder({ host, askedMs }: Observation, { fault, beginMs, overMs }: InjectedFault): boolean {

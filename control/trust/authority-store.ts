@@ -11,6 +11,7 @@ import { FabricError } from "../../errors/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
 import { type AuthorityState, believedOf, moved, nextStep, stepOf } from "./authority-state.ts";
+import { contended, triesMax } from "./contention.ts";
 import { followPrefix } from "./follow-prefix.ts";
 import type { IssuedRecord } from "./issued.ts";
 import { fingerprintOf } from "./join-token.ts";
@@ -99,12 +100,14 @@ export class AuthorityStore {
 
   /** Replaces the authority unconditionally, which invalidates every earlier certificate. */
   async reset(): Promise<AuthorityState> {
-    const item = await this.#read();
-    const before = item && readable(() => this.#open(item))?.state;
-    const made = await createAuthority(before?.fabric ?? randomUUID(), this.#clock.wallMs());
-    const after: AuthorityState = { ...made, resets: (before?.resets ?? 0) + 1 };
-    if (!(await this.#replace(item?.modRevision ?? 0, after))) throw underWay();
-    return after;
+    for (let tries = 0; tries < triesMax; tries++) {
+      const item = await this.#read();
+      const before = item && readable(() => this.#open(item))?.state;
+      const made = await createAuthority(before?.fabric ?? randomUUID(), this.#clock.wallMs());
+      const after: AuthorityState = { ...made, resets: (before?.resets ?? 0) + 1 };
+      if (await this.#replace(item?.modRevision ?? 0, after)) return after;
+    }
+    throw contended("reset the authority");
   }
 
   async issued(): Promise<readonly IssuedRecord[]> {

@@ -78,6 +78,26 @@ describe("a node whose certificate has expired", () => {
   });
 });
 
+test.each(["now", "rotate", "reset"] as const)(
+  "reset() succeeds although %s() writes first",
+  async (call) => {
+    const store = new MemoryStore();
+    const open = () => new CertificateIssuer({ store, clock: systemClock }).authorities;
+    const txn = store.txn.bind(store);
+    let replaced: readonly string[] = [];
+    vi.spyOn(store, "txn").mockImplementationOnce(async (read) => {
+      const outdated = await txn(read);
+      await open()[call]();
+      replaced = believedOf(await open().state());
+      return outdated;
+    });
+    const state = await open().reset();
+    expect(await open().state()).toEqual(state);
+    expect([stepOf(state), state.resets]).toEqual(["steady", call === "reset" ? 2 : 1]);
+    expect(replaced).not.toContain(state.certificate);
+  },
+);
+
 describe("a rotation", () => {
   let clock: ManualClock;
   let store: MemoryStore;

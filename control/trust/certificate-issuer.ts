@@ -7,12 +7,12 @@
  * before a revocation stays valid, and a rotation knows every certificate. The first two do not depend on any clock.
  */
 import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import { canonicalNodeName, nodeKey } from "../../registry/index.ts";
 import type { Compare, Operation, Store, StoreItem } from "../../store/index.ts";
 import { requestedKey } from "./authority.ts";
 import { type AuthorityState, believedOf, bridgesOf } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
+import { contended, triesMax } from "./contention.ts";
 import { type IssuedRecord, judgeReturn } from "./issued.ts";
 import { fingerprintOf, isSecret } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
@@ -29,8 +29,6 @@ export interface IssuedCertificate {
   /** PEM of all trusted authorities. */
   readonly authority: string;
 }
-
-const triesMax = 16;
 
 export interface CertificateIssuerOptions {
   readonly store: Store;
@@ -271,11 +269,4 @@ function withTrust(leaf: string, state: AuthorityState, nowMs: number): IssuedCe
 
 function itemsOf(results: Awaited<ReturnType<Store["txn"]>>["results"]): readonly (StoreItem | undefined)[] {
   return results.map((result) => (result.op === "get" ? result.item : undefined));
-}
-
-function contended(action: string): FabricError {
-  return new FabricError(
-    "CONTROL_UNAVAILABLE",
-    `${action}: concurrent changes prevented every attempt; try again`,
-  );
 }

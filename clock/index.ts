@@ -5,4 +5,5 @@
 export type { Clock, Timer } from "./clock.ts";
 export { Deadlines, type Due } from "./deadlines.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";
+export { RepeatFilter } from "./repeat-filter.ts";
 export { systemClock } from "./system-clock.ts";

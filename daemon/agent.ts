@@ -56,6 +56,7 @@ import { PeerRegistrations } from "./policy/peer-registrations.ts";
 import { DescriptorWatch } from "./process/descriptor-watch.ts";
 import { LiveSetting } from "./process/live-setting.ts";
 import { type AgentOptions, apiSockets } from "./process/options.ts";
+import { requestFailureLog } from "./process/request-failure-log.ts";
 import { startWhole, type Teardown } from "./process/teardown.ts";
 import { version } from "./process/version.ts";
 import { WriteWatch } from "./process/write-watch.ts";
@@ -324,7 +325,7 @@ export async function wireAgent(
     },
     followLog: log.follow,
     onWarning: (warning) => log.warn({}, warning),
-    onError: (error, { method, target }) => log.error({ error, method, target }, "request failed"),
+    onError: requestFailureLog(log, clock),
   };
   const handlers = apiHandlers(api, server?.trust);
   // Alias checks have the rights of the agent's token, as every request over TCP without a token.

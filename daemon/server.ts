@@ -40,6 +40,7 @@ import { DescriptorWatch } from "./process/descriptor-watch.ts";
 import { printHostPort } from "./process/host-port.ts";
 import type { Log } from "./process/log.ts";
 import { apiSockets, controlSocket, type ServerOptions } from "./process/options.ts";
+import { requestFailureLog } from "./process/request-failure-log.ts";
 import { startWhole, type Teardown } from "./process/teardown.ts";
 import { version } from "./process/version.ts";
 import { WriteWatch } from "./process/write-watch.ts";
@@ -142,7 +143,7 @@ export async function openServerCore(
     self,
     clock,
     server: api,
-    onError: (error, { method, target }) => log.error({ error, method, target }, "forwarded request failed"),
+    onError: requestFailureLog(log, clock, "forwarded request failed"),
   });
   const trust = trustBackend({
     issuer,
@@ -248,7 +249,7 @@ export function startServer(options: ServerOptions, onRolledBack?: () => void): 
         }),
       },
       onWarning: (warning) => options.log.warn({}, warning),
-      onError: (error, { method, target }) => options.log.error({ error, method, target }, "request failed"),
+      onError: requestFailureLog(options.log, systemClock),
     };
     const called = serverNames(options);
     await listenHttp(

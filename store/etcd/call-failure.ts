@@ -72,12 +72,8 @@ export function ambiguous(action: string, member: string, cause: ServiceError): 
   );
 }
 
+/** @param why may quote another error of this function, whose cure is then left out */
 export function unavailable(action: string, why: string, cause?: unknown): FabricError {
-  return new FabricError(
-    "STORE_UNAVAILABLE",
-    `${action}: ${why}; check the members of the store and the network`,
-    {
-      cause,
-    },
-  );
+  const cure = "; check the members of the store and the network";
+  return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(cure, "")}${cure}`, { cause });
 }

@@ -231,15 +231,16 @@ describe("probes", () => {
   });
 
   it("report a server that does not respond within interval + timeout", async () => {
-    let hang = false;
-    const url = await serve((_, response) => void (hang || response.end()));
-    const runner = start({ clock: systemClock, random: Math.random, limits: { intervalMinMs: 50 } });
-    runner.put({ id: "p", probe: { kind: "http", url, intervalMs: 200, timeoutMs: 100 } });
+    let requests = 0;
+    const url = await serve((_, response) => void (++requests === 1 && response.end()));
+    const runner = start({ random: () => 0 });
+    runner.put({ id: "p", probe: { kind: "http", url, intervalMs: 2000, timeoutMs: 1000 } });
+    await clock.advance(0);
     await vi.waitFor(() => expect(reports.at(-1)?.status).toBe("passing"));
-    hang = true;
-    const hungMs = systemClock.monotonicMs();
+    await clock.advance(2000);
+    await vi.waitFor(() => expect(requests).toBe(2));
+    await clock.advance(1000);
     await vi.waitFor(() => expect(reports.at(-1)?.status).toBe("critical"));
-    expect((reports.at(-1)?.atMs ?? 0) - hungMs).toBeLessThan(300 + 200);
   });
 
   it("never exceed the limit of concurrent runs, and all get their turn", async () => {

@@ -136,7 +136,7 @@ it("a lock lets one command run at a time, and passes on its status", async () =
 it("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
   const hold = (name: string) => {
     const file = inDirectory(name);
-    const line = `(trap 'echo ended > ${file}; exit' TERM; echo held > ${file}; sleep 600 & wait); true`;
+    const line = `(trap 'echo ended > ${file}; exit' TERM; (echo held > ${file}; exec sleep 600) & wait); true`;
     return host.start(wrapper("lock", "-n", "2", "locks/two", "--", line));
   };
   const [first, second] = [hold("first"), hold("second")];

@@ -60,7 +60,8 @@ const kinds: readonly Kind[] = [
     prepare: async ({ own, lab }) => {
       lab.addUplink(own, "eth1", 2);
       own.run(["ip", "-6", "route", "delete", "default"]);
-      const advertise = ["--enable-ra", "--dhcp-range=::,constructor:s2,ra-only", "--ra-param=s2,4"];
+      // In its first minute dnsmasq advertises only every 5 to 20 s. The default lifetime of three intervals would expire.
+      const advertise = ["--enable-ra", "--dhcp-range=::,constructor:s2,ra-only", "--ra-param=s2,4,1800"];
       const quiet = ["--conf-file=/dev/null", "--pid-file=", "--port=0", "--interface=s2", "--leasefile-ro"];
       lab.router.start(["dnsmasq", "--keep-in-foreground", ...quiet, ...advertise]);
       const routes = ["ip", "-6", "route", "show", "default"];

@@ -27,6 +27,7 @@ afterAll(() => stage?.dispose());
 async function restartServer(): Promise<void> {
   await stage.fabric.server.stop();
   await stage.fabric.startServer("--acl", "deny");
+  await stage.connected();
 }
 
 async function statusOf(

@@ -98,6 +98,7 @@ it("an agent that finds no server presents its previous certificate", async () =
   await stage.startAgent(h2);
   expect(await asks(h1, h2.address, h2, agentPort, "/v1/agent/self")).toContain('"NodeName":"h2"');
   await stage.fabric.startServer("--https", `0.0.0.0:${serverPort}`);
+  await stage.connected();
 });
 
 describe("a certificate of the operator's own", () => {

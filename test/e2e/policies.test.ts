@@ -125,9 +125,8 @@ it("nor while agents start without a server, and it comes back", () =>
     }
     for (const name of ["near", "far"]) await arrives(name);
     await stage.fabric.startServer();
-    await waitFor("the server to know the policy", () =>
-      (stage.fabric.ask(h2, "policy", "ls") as readonly unknown[]).length === 1 ? true : undefined,
-    );
+    await stage.connected();
+    expect(stage.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
   }));
 
 it("nor while the policy is replaced", () =>

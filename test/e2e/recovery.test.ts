@@ -139,16 +139,6 @@ class Etcd {
   }
 }
 
-async function connected(stage: Stage, hosts: readonly Host[]): Promise<void> {
-  for (const host of hosts) {
-    await waitFor(
-      `${host.name} to be back at the server`,
-      async () => ((await stage.http(host, "GET", "/v1/kv/?keys")).status < 500 ? true : undefined),
-      60_000,
-    );
-  }
-}
-
 /** Addresses in use on all hosts, each once. */
 async function leased(stage: Stage, hosts: readonly Host[]): Promise<readonly string[]> {
   const all: string[] = [];
@@ -220,7 +210,7 @@ describe("a store that is lost without a backup", () => {
       // Nothing is allocated and no node is admitted until the operator confirms.
       expect((await stage.http(h2, "GET", "/v1/kv/?keys")).status).toBe(500);
       stage.fabric.ask(h1, "recover", "finish");
-      await connected(stage, [h1, h2]);
+      await stage.connected([h1, h2]);
       console.info(`disconnected for ${Math.round(performance.now() - startMs)} ms`);
       await stage.resolves("web.service.consul", [left.ipv4]);
       await expectWhole(stage, members, before);
@@ -252,7 +242,7 @@ describe("a store that is lost without a backup", () => {
     await stage.fabric.startAgent(h2, "--join-token", token);
     await gathered(stage, h1, ["h1", "h2"]);
     stage.fabric.ask(h1, "recover", "finish");
-    await connected(stage, [h1, h2]);
+    await stage.connected([h1, h2]);
     expect(await leased(stage, [h1])).toEqual(before);
     const [fresh, far] = [await stage.attach(h1), members[1] as Member];
     expect(fresh.container.run(["ping", "-c1", "-W3", far.ipv4])).toContain("1 received");
@@ -306,7 +296,7 @@ describe("a store that is lost with a backup", () => {
       await stage.fabric.startServer();
       await gathered(stage, h1, ["h1", "h2"]);
       stage.fabric.ask(h1, "recover", "finish");
-      await connected(stage, [h1, h2]);
+      await stage.connected([h1, h2]);
       await expectWhole(stage, members, before);
     });
     expect(lost).toBe(0);
@@ -342,7 +332,7 @@ describe("a store that is lost with a backup", () => {
     await joinAgain(stage, h1, [h1, h2]);
     await gathered(stage, h1, ["h1", "h2"]);
     stage.fabric.ask(h1, "recover", "finish");
-    await connected(stage, [h1, h2]);
+    await stage.connected([h1, h2]);
     expect(await stage.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
   });
 });
@@ -366,7 +356,7 @@ describe("an etcd that is restored in place under a running server", () => {
     await stage.fabric.startServer("--store", etcd.store);
     await gathered(stage, h1, ["h1", "h2"]);
     stage.fabric.ask(h1, "recover", "finish");
-    await connected(stage, [h1, h2]);
+    await stage.connected([h1, h2]);
     for (const host of [h1, h2, h1, h2]) members = [...members, await stage.attach(host)];
   });
   afterAll(() => stage?.dispose());
@@ -386,7 +376,7 @@ describe("an etcd that is restored in place under a running server", () => {
       );
       await gathered(stage, h1, ["h1", "h2"]);
       stage.fabric.ask(h1, "recover", "finish");
-      await connected(stage, [h1, h2]);
+      await stage.connected([h1, h2]);
       await expectWhole(stage, members, before);
     });
     expect(lost).toBe(0);

@@ -195,6 +195,7 @@ describe("processes that are killed", () => {
     await isServed(linesOf(stream).length);
     await stage.fabric.server.killHard();
     await stage.fabric.startServer();
+    await stage.connected();
     await stage.resolves("web.virtual.consul", [address]);
     await balances(address, ["one", "three", "two"]);
     expect(linesOf(stream).filter(({ answer }) => !["one", "two", "three"].includes(answer))).toEqual([]);

@@ -112,6 +112,7 @@ describe("a server that is killed", () => {
       ]);
 
       await stage.fabric.startServer();
+      await stage.connected();
       await stage.resolves("web.service.consul", [left.ipv4, extra.ipv4]);
       await expectUntouched();
       expect(extra.container.run(["ping", "-c1", "-W3", left.ipv4])).toContain("1 received");

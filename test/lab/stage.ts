@@ -163,6 +163,16 @@ export class Stage {
     return parseHttp(stdout);
   }
 
+  /** Waits until the agents reach a restarted server. Each has its own random backoff, so one does not stand for all. */
+  async connected(hosts: readonly Host[] = this.hosts): Promise<void> {
+    for (const host of hosts)
+      await waitFor(
+        `${host.name} to be back at the server`,
+        async () => (await this.http(host, "GET", "/v1/kv/?keys")).status < 500 || undefined,
+        60_000,
+      );
+  }
+
   /** Leases of the host's containers. Omits the address of the node itself, which it allocates when it first uses VXLAN. */
   async leases(host: Host): Promise<readonly ContainerLease[]> {
     const { body } = await this.http(host, "GET", "/v1/heddle/leases");

@@ -89,10 +89,7 @@ export function desiredTable(
   ];
 }
 
-/**
- * One transaction that replaces the table's contents with these objects; each packet meets either the old table
- * or the new one.
- */
+/** One transaction that replaces the table's contents with these objects. */
 export function replaceTable(objects: readonly NftObject[]): unknown[] {
   return [...deleteTable(), ...objects.map((object) => ({ add: object }))];
 }

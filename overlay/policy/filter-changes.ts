@@ -1,6 +1,9 @@
 /**
- * The nftables commands that turn one table into another, as one transaction: a packet meets either. Everything is
- * added before something leads to it, and removed after nothing does.
+ * The nftables commands that turn one table into another. Everything is added before something leads to it, and removed
+ * after nothing does.
+ *
+ * A transaction is not atomic for a packet that is inside a base chain during the commit: it continues with the previous
+ * rules, but finds the new elements. A chain of the same transaction is empty for it, and a deleted map has no elements.
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
 import { hostPrefix } from "../entry/index.ts";
@@ -24,14 +27,47 @@ const emptyTable: FilterTable = { egress: none, ingress: none, chains: new Map()
 /** Replaces whatever the table contains. */
 export function replaceFilter(after: FilterTable): Script {
   const segments = after.segments ? segmentFrame(after.segments) : [];
-  return [...removeTable(table), ...frame(), ...segments, ...changeFilter(emptyTable, after)];
+  return [...removeTable(table), ...frame(), ...segments, ...changeFilter(emptyTable, after).flat()];
 }
 
-/** No commands when nothing differs. Both tables must have the same pools in `segments`. */
-export function changeFilter(before: FilterTable, after: FilterTable): Script {
+interface ListedObject {
+  readonly chain?: { readonly name: string };
+  readonly set?: { readonly name: string };
+  readonly map?: { readonly name: string };
+}
+
+/**
+ * Like `replaceFilter`, but keeps the chains and sets, so that no packet is lost. Returns undefined unless the listed
+ * table has the same chains: the numbers of its selections and ports could mean something else.
+ */
+export function refillFilter(listed: readonly unknown[], after: FilterTable): Script | undefined {
+  const names = (kind: keyof ListedObject) =>
+    (listed as readonly ListedObject[]).flatMap((object) => object[kind]?.name ?? []);
+  const chains = [...directions, ...after.chains.keys()];
+  if (after.segments || chains.sort().join() !== names("chain").sort().join()) return undefined;
+  if (![...names("set"), ...names("map")].every((name) => /^\w+$/.test(name))) return undefined;
+  return [
+    `flush table ${table}`,
+    ...(["set", "map"] as const).flatMap((kind) =>
+      names(kind).map((name) => `flush ${kind} ${table} ${name}`),
+    ),
+    ...frame(),
+    ...changeFilter(emptyTable, after).flat(),
+  ];
+}
+
+/**
+ * Returns up to two transactions: the first adds chains that nothing uses yet, and the second switches to them. Both
+ * tables must have the same pools in `segments`.
+ */
+export function changeFilter(before: FilterTable, after: FilterTable): readonly Script[] {
   const newChains = [...after.chains].filter(([name]) => !before.chains.has(name));
   const oldChains = [...before.chains.keys()].filter((name) => !after.chains.has(name));
-  return [
+  const preparation = [
+    ...newChains.map(([name]) => `add chain ${table} ${name}`),
+    ...newChains.flatMap(([name, rules]) => rules.map((rule) => `add rule ${table} ${name} ${rule}`)),
+  ];
+  const change = [
     ...families.flatMap(({ family }) =>
       elementChanges(
         table,
@@ -40,8 +76,6 @@ export function changeFilter(before: FilterTable, after: FilterTable): Script {
         extraPeers(after, before, family),
       ),
     ),
-    ...newChains.map(([name]) => `add chain ${table} ${name}`),
-    ...newChains.flatMap(([name, rules]) => rules.map((rule) => `add rule ${table} ${name} ${rule}`)),
     ...selfChanges(before, after),
     ...portChanges(before.segments?.ports, after.segments?.ports),
     ...directions.flatMap((direction) => [
@@ -51,6 +85,7 @@ export function changeFilter(before: FilterTable, after: FilterTable): Script {
     ...oldChains.map((name) => `flush chain ${table} ${name}`),
     ...oldChains.map((name) => `delete chain ${table} ${name}`),
   ];
+  return [preparation, change].filter((script) => script.length > 0);
 }
 
 /** The parts that every table has: its sets, maps and base chains. */

@@ -11,7 +11,7 @@ import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { FilterDesigner, type FilterInput } from "./design-filter.ts";
-import { changeFilter, replaceFilter } from "./filter-changes.ts";
+import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
 import { type FilterTable, policyTableName } from "./filter-table.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
@@ -146,23 +146,40 @@ export class PolicyFilter {
     return tables.every((each) => each.status === "fulfilled" && each.value === undefined);
   }
 
+  #apply(script: Script, isFrequent = false): Promise<void> {
+    return this.#options.kernel.nftApply(`${script.join("\n")}\n`, { isFrequent });
+  }
+
+  /** Takes over the table of the previous process. Returns false if it has to be recreated. */
+  async #refill(table: FilterTable): Promise<boolean> {
+    try {
+      const script = refillFilter(
+        (await this.#options.kernel.nftTable(nftFamily, policyTableName)) ?? [],
+        table,
+      );
+      if (script) await this.#apply(script);
+      return script !== undefined;
+    } catch {
+      // Another program changed the table. Any other cause fails again, and is reported then.
+      return false;
+    }
+  }
+
   async #load(before: Applied | undefined, table: FilterTable | undefined): Promise<void> {
-    const apply = (script: Script, isFrequent = false) =>
-      this.#options.kernel.nftApply(`${script.join("\n")}\n`, { isFrequent });
     if (!table && (before ? !before.table : await this.#isAbsent())) return;
     if (before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join()) {
-      const changes = changeFilter(before.table, table);
-      if (changes.length > 0) await apply(changes, true);
+      for (const script of changeFilter(before.table, table)) await this.#apply(script, true);
       return;
     }
+    if (table && !this.#applied && (await this.#refill(table))) return;
     const commands = table ? replaceFilter(table) : removeTable(packetTable);
     const hasLeftover = !table?.segments && (!before || before.table?.segments !== undefined);
     try {
-      await apply(hasLeftover ? [...removeTable(frameTable), ...commands] : commands);
+      await this.#apply(hasLeftover ? [...removeTable(frameTable), ...commands] : commands);
     } catch (error) {
       if (!hasLeftover || !isFabricError(error, "KERNEL_NFT_REFUSED")) throw error;
       // A kernel without the family `bridge` has no such table to delete.
-      await apply(commands);
+      await this.#apply(commands);
     }
   }
 }

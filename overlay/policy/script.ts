@@ -31,7 +31,7 @@ export function baseChain(
   rules: readonly string[],
 ): Script {
   return [
-    `add chain ${table} ${name} { type ${type ?? "filter"} hook ${hook} priority ${priority}; }`,
+    `add chain ${table} ${name} { type ${type ?? "filter"} hook ${hook} priority ${priority}; policy accept; }`,
     ...rules.map((rule) => `add rule ${table} ${name} ${rule}`),
   ];
 }

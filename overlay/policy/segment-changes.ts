@@ -8,6 +8,9 @@
  * 3. `bridge heddle_policy` drops the frame if it still has a tag: it is not IP, or br_netfilter is off.
  *
  * ARP and neighbour discovery always pass. A port may use only its own source addresses, because policies trust them.
+ *
+ * While a table is replaced, its maps lose their elements before its rules and plain sets do. So each map has a rule
+ * beside it that closes a restricted port when the lookup fails.
  */
 import { type Cidr, cidrFamily, familyOf } from "../../addr/index.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
@@ -28,6 +31,7 @@ const priorities = { beforeIp: -200, afterIp: 200, untag: 2, keepSource: 98 } as
 
 const tagOf = (number: number) => `7272:${number.toString(16)}`;
 const isTagged = `meta priority & ffff:0 == ${tagOf(0)}`;
+const unknownPort = 0xffff;
 const isVlan = "ether type { 0x8100, 0x88a8 }";
 const isLinkLocal = "ip6 saddr { ::, fe80::/10 }";
 /** No routed packet has this hop limit (RFC 4861 section 7.1). */
@@ -48,6 +52,12 @@ const portSets: readonly PortSet[] = [
     name: "senders",
     type: "ifname",
     of: ({ name, egress }) => (egress === open ? [] : [quoted(name)]),
+  },
+  {
+    table: frameTable,
+    name: "restricted_receivers",
+    type: "ifname",
+    of: ({ name, ingress }) => (ingress === open ? [] : [quoted(name)]),
   },
   {
     table: frameTable,
@@ -76,6 +86,12 @@ const portSets: readonly PortSet[] = [
         type: `${type} . ${type}`,
         of: (port) => ipsOf(port).map((ip) => `${ip} . ${ip}`),
       },
+      ...directions.map((direction) => ({
+        table: packetTable,
+        name: `${direction}_restricted${family}`,
+        type,
+        of: (port: SegmentPort) => (port[direction] === open ? [] : ipsOf(port)),
+      })),
     ];
   }),
 ];
@@ -118,6 +134,7 @@ function frameChains(): Script {
       // The chain `egress` finds an endpoint by its source address.
       `iifname @senders ${isLinkLocal} counter drop`,
       `iifname @senders meta priority set ${tagOf(0)}`,
+      `oifname @restricted_receivers meta priority set ${tagOf(unknownPort)}`,
       "meta priority set oifname map @receivers",
     ]),
     ...baseChain(frameTable, { name: "unchecked", hook: "forward", priority: priorities.afterIp }, [
@@ -130,6 +147,11 @@ function packetChains(pools: readonly Cidr[]): Script {
   return [
     ...directions.map((name) => `insert rule ${packetTable} ${name} ${isDiscovery} accept`),
     `add rule ${packetTable} ingress meta priority vmap @receivers`,
+    `add rule ${packetTable} ingress ${isTagged} meta priority != ${tagOf(0)} counter drop`,
+    ...families.flatMap(({ family, ip }) => [
+      `add rule ${packetTable} egress ${ip} saddr @egress_restricted${family} counter drop`,
+      `add rule ${packetTable} ingress ${ip} daddr @ingress_restricted${family} counter drop`,
+    ]),
     ...baseChain(packetTable, { name: "untag", hook: "forward", priority: priorities.untag }, [
       `${isTagged} meta priority set none`,
     ]),

@@ -1,0 +1,107 @@
+/** Floods a node with admitted and refused packets while its filter changes, so that packets meet each commit halfway. */
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { parseCidr, parseIp } from "../../addr/index.ts";
+import { systemClock } from "../../clock/index.ts";
+import { openKernel } from "../../kernel/index.ts";
+import { labelSelector } from "../../policy/index.ts";
+import { Background, run } from "../../test/lab/command.ts";
+import { requireWorld } from "../../test/world.ts";
+import type { FilterInput } from "./design-filter.ts";
+import { PolicyFilter } from "./policy-filter.ts";
+
+requireWorld();
+
+const kernel = openKernel();
+const [web, db] = [parseIp("10.1.0.1"), parseIp("10.1.0.2")];
+const sh = (script: string) => run(["sh", "-ec", script]);
+
+beforeAll(() => {
+  sh(`sysctl -qw net.ipv4.ip_forward=1; ip netns add web
+    ip link add hdweb type veth peer name eth0 netns web; ip link add hddb type veth peer name sink
+    for link in hdweb hddb sink; do ip link set $link address 02:00:00:00:00:01 arp off up; done
+    ip -n web link set eth0 address 02:00:00:00:00:01 arp off up
+    ip -n web address add ${web}/32 dev eth0; ip -n web route add default dev eth0
+    ip route add ${web} dev hdweb; ip route add ${db} dev hddb`);
+});
+afterAll(() => kernel.close());
+
+/** Admits web to the ports from 81 to `last` of db. */
+function inputOf(last = 81, hasSegment = false): FilterInput {
+  const endpoints = labelSelector([{ key: "app", operator: "In", values: ["web"] }]);
+  const rule = {
+    peers: [{ kind: "endpoints", endpoints }],
+    ports: [{ protocol: "udp", first: 81, last }],
+  } as const;
+  return {
+    policies: [{ name: "db", network: "a", endpoints: [], ingress: [rule] }],
+    networks: [{ name: "a", pools: [parseCidr("10.1.0.0/24")], hasSegment }],
+    endpoints: [{ network: "a", ips: [db], labels: {}, ...(hasSegment && { port: "hddb" }) }],
+    remoteMembers: () => [web],
+  };
+}
+
+async function restart(input = inputOf()): Promise<void> {
+  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
+  await filter.update();
+  await filter.stop();
+}
+
+async function underFlood(rounds: number, change: () => Promise<void>) {
+  sh(`nft 'add table ip tally; delete table ip tally; table ip tally {
+    chain before { type filter hook forward priority -9; udp dport 81 counter; }
+    chain after { type filter hook forward priority 9; udp dport 81 counter; udp dport 80 counter; drop; }
+  }'`);
+  const counts = () =>
+    [...sh("nft list table ip tally").matchAll(/packets (\d+)/g)].map(([, n]) => Number(n));
+  const loop = `exec 3>/dev/udp/${db}/80 4>/dev/udp/${db}/81; while ((SECONDS < 300)); do echo >&3; echo >&4; done`;
+  const flood = new Background(["nsenter", "--net=/run/netns/web", "bash", "-c", loop]);
+  try {
+    await vi.waitFor(() => expect(counts()[1]).toBeGreaterThan(0));
+    for (let round = 0; round < rounds; round++) await change();
+  } finally {
+    await flood.killHard();
+  }
+  const [sent = 0, passed = 0, leaked] = counts();
+  return { lost: sent - passed, leaked };
+}
+
+test("restarts neither lose nor leak a packet", async () => {
+  await restart();
+  expect(await underFlood(50, restart)).toEqual({ lost: 0, leaked: 0 });
+});
+
+test("restarts that recreate the table leak no packet", async () => {
+  const recreate = () => restart(inputOf(81, true));
+  await recreate();
+  expect(await underFlood(200, recreate)).toMatchObject({ leaked: 0 });
+});
+
+test.each(["routed", "layer-2"])(
+  "changes of a policy in a %s network neither lose nor leak a packet",
+  async (kind) => {
+    let last = 81;
+    const filter = new PolicyFilter({
+      kernel,
+      clock: systemClock,
+      input: () => inputOf(last++, kind === "layer-2"),
+    });
+    await filter.update();
+    expect(await underFlood(1500, () => filter.update())).toEqual({ lost: 0, leaked: 0 });
+    await filter.stop();
+  },
+);
+
+test.each([
+  "add element inet heddle_policy peers4 { 10.1.0.9 . 1 }",
+  "insert rule inet heddle_policy ingress accept",
+  "add chain inet heddle_policy ingress { policy drop; }",
+  "add chain inet heddle_policy other { type filter hook forward priority 0; policy drop; }",
+  "add table inet heddle_policy { flags dormant; }",
+])("a restart undoes: %s", async (command) => {
+  const listed = () => sh("nft --stateless list table inet heddle_policy");
+  await restart();
+  const before = listed();
+  run(["nft", command]);
+  await restart();
+  expect(listed()).toBe(before);
+});

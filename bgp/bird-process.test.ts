@@ -1,5 +1,6 @@
 /** The files and the check of BIRD's configuration, by BIRD itself. */
 import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -24,6 +25,14 @@ it("a configuration that BIRD refuses never replaces the previous one", async ()
   });
   expect(bird.configuration()).toBe(valid);
   expect(tryRun(["stat", "-c", "%a", join(directory, "bird.conf")]).stdout.trim()).toBe("600");
+});
+
+it("connect() finds no BIRD if it ends with the connection still pending", async () => {
+  const listener = createServer();
+  await new Promise<void>((resolve) => listener.listen(join(directory, "bird.ctl"), resolve));
+  const pending = new BirdProcess(directory, systemClock).connect();
+  listener.close();
+  expect(await pending).toBeUndefined();
 });
 
 it("a missing BIRD is named with its package", async () => {

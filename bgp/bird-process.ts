@@ -11,6 +11,12 @@ import { replaceFile } from "../files/index.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
 
+/**
+ * Errors of a connection attempt that mean that no process listens. A killed process closes its sockets one by one, so
+ * an attempt can still enter the listener's queue, and is then reset.
+ */
+const noListener: ReadonlySet<unknown> = new Set(["ENOENT", "ECONNREFUSED", "ECONNRESET"]);
+
 export class BirdProcess {
   readonly logFile: string;
   readonly #configuration: string;
@@ -70,11 +76,10 @@ export class BirdProcess {
 
   /** Connects to a running BIRD; undefined if none runs. @throws BGP_BIRD_UNREACHABLE if it does not answer */
   async connect(): Promise<ControlSocket | undefined> {
-    if (!existsSync(this.#socket)) return undefined;
     try {
       return await ControlSocket.open(this.#socket, this.#clock);
     } catch (error) {
-      if (isFabricError(error, "BGP_BIRD_UNREACHABLE") && error.details["errno"] === "ECONNREFUSED")
+      if (isFabricError(error, "BGP_BIRD_UNREACHABLE") && noListener.has(error.details["errno"]))
         return undefined;
       throw error;
     }

@@ -73,7 +73,10 @@ it("fails when BIRD ends or does not answer in time", async () => {
 
   const silent = (await open()).ask("show protocols all");
   await Promise.all([
-    expect(silent).rejects.toMatchObject({ code: "BGP_BIRD_UNREACHABLE" }),
+    expect(silent).rejects.toMatchObject({
+      code: "BGP_BIRD_UNREACHABLE",
+      message: expect.stringContaining("no answer within 5 s"),
+    }),
     clock.advance(bgpLimits.birdAnswerMs),
   ]);
 });

@@ -71,7 +71,9 @@ export class ControlSocket {
 
   #expect(command: string): Promise<readonly string[]> {
     return new Promise((resolve, reject) => {
-      const timer = this.#clock.setTimer(bgpLimits.birdAnswerMs, () => this.#socket.destroy());
+      const timer = this.#clock.setTimer(bgpLimits.birdAnswerMs, () =>
+        this.#socket.destroy(new Error(`no answer within ${bgpLimits.birdAnswerMs / 1000} s`)),
+      );
       const pending = { command, lines: [], resolve, reject, timer };
       if (this.#isOpen) this.#pending.push(pending);
       else this.#fail(pending, "it has ended");
@@ -80,7 +82,8 @@ export class ControlSocket {
 
   #read(text: string): void {
     this.#rest += text;
-    if (this.#rest.length > bgpLimits.birdAnswerBytesMax) this.#socket.destroy();
+    if (this.#rest.length > bgpLimits.birdAnswerBytesMax)
+      this.#socket.destroy(new Error("the answer is too long"));
     let start = 0;
     for (let end = this.#rest.indexOf("\n"); end >= 0; end = this.#rest.indexOf("\n", start)) {
       this.#readLine(this.#rest.slice(start, end));

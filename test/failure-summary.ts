@@ -8,6 +8,11 @@ import type { Reporter, SerializedError, TestModule } from "vitest/node";
 const excerptCharactersMax = 400;
 
 export class FailureSummary implements Reporter {
+  /** Vitest prints causes only at the end, which an interrupted run never reaches. */
+  onTestModuleEnd(file: TestModule): void {
+    process.stdout.write(failuresOf(file).join(""));
+  }
+
   onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
     const entries = [...files.flatMap(failuresOf), ...entriesOf("outside of a test", unhandled)];
     if (entries.length > 0) process.stdout.write(`Failures:\n${entries.join("")}`);

@@ -1,9 +1,12 @@
 /** Errors for callers while no server is connected. */
 import { FabricError, isFabricError } from "../../errors/index.ts";
 
+/** Left out of a quoted reason, because the quoting error ends with the same cure. */
+const automaticRetry = /; the agent (?:retries|reconnects) automatically/g;
+
 /** `last` is the reason for the missing connection. */
 export function unavailable(action: string, last: FabricError | undefined, cause?: unknown): FabricError {
-  const why = last ? ` (${last.message})` : "";
+  const why = last ? ` (${last.message.replaceAll(automaticRetry, "")})` : "";
   return new FabricError(
     "CONTROL_UNAVAILABLE",
     `${action}: no server is connected${why}; the agent retries automatically`,

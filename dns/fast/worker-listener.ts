@@ -85,7 +85,7 @@ export class WorkerUdpListener {
           if (!this.#worker && !this.#restart) this.#startWorker();
         });
       } else {
-        await once(this.#startWorker(), "online");
+        await once(this.#startWorker(), "message");
       }
       return { address: endpoint.address, port: localPort(this.#fd) };
     } catch (error) {
@@ -138,7 +138,8 @@ export class WorkerUdpListener {
     this.#tellExempt(worker);
     this.#unfollow = this.#ready.follow((step) => this.#tell(worker, step));
     worker.on("message", (queries: PassedQueries) => this.#take(queries));
-    worker.on("online", () => this.#leaveSocket());
+    // The event `online` is too early: the thread has yet to load its modules.
+    worker.once("message", () => this.#leaveSocket());
     worker.on("error", onEnded);
     worker.on("exit", () => {
       if (this.#worker !== worker) return;

@@ -125,6 +125,8 @@ function run(options: WorkerOptions, port: MessagePort): void {
     if (taken.length > 0) port.postMessage(taken);
   };
 
+  // The first message reports that this thread reads the socket from now on.
+  port.postMessage([]);
   while (Atomics.load(words, word.stop) === 0) {
     const count = recvmmsg(fd, batch.receiveHeaders, batchMax, msgWaitforone, null);
     if (count < 0 && errno() === ebadf) return;

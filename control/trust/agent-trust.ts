@@ -49,11 +49,16 @@ const renewAfter = 2 / 3;
 const renewRetryMs = 60_000;
 /** Period over which nodes spread their renewals when the authority changes, so that servers do not sign for all at once. */
 const renewSpreadMs = 10_000;
+/** Maximum time for which a renewal delays a shutdown. */
+const closeWaitMs = 5000;
 
 export class AgentTrust {
   readonly #options: AgentTrustOptions;
   #held: NodeCertificate | undefined;
   #obtaining: Promise<NodeCertificate> | undefined;
+  #renewing: Promise<void> | undefined;
+  /** Authorities announced during the current renewal, whose result may be older than they are. */
+  #announced: TrustSummary | undefined;
   #tokenRefused = false;
   #closed = false;
   readonly #listeners = new Set<() => void>();
@@ -91,6 +96,10 @@ export class AgentTrust {
    * node renews its certificate after a random delay.
    */
   heed({ signs, believed }: TrustSummary): void {
+    if (this.#renewing) {
+      this.#announced = { signs, believed };
+      return;
+    }
     const held = this.#held;
     if (!held) return;
     const known = authoritiesOf(held).map(fingerprintOf);
@@ -99,7 +108,7 @@ export class AgentTrust {
     if (this.#closed) return;
     const { clock, random = Math.random } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(random() * renewSpreadMs, () => void this.#renew());
+    this.#timer = clock.setTimer(random() * renewSpreadMs, () => this.#startRenewal());
   }
 
   /** Notifies the listener when another authority has signed the node's certificate. */
@@ -132,10 +141,15 @@ export class AgentTrust {
     return this.#held && lifeOf(this.#held).toMs;
   }
 
-  close(): void {
+  /** Waits for a renewal in progress, because the servers assume that the node has the certificate that they issued. */
+  async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
     this.#listeners.clear();
+    const late = Promise.withResolvers<void>();
+    const timer = this.#options.clock.setTimer(closeWaitMs, late.resolve);
+    await Promise.race([this.#renewing, late.promise]);
+    timer.cancel();
   }
 
   #hasNewToken(): boolean {
@@ -197,12 +211,22 @@ export class AgentTrust {
     return this.#keep({ ...held, ...reply, key }, "returned");
   }
 
+  #startRenewal(): void {
+    this.#renewing ??= this.#renew().finally(() => {
+      const announced = this.#announced;
+      this.#renewing = undefined;
+      this.#announced = undefined;
+      if (announced) this.heed(announced);
+    });
+  }
+
   async #renew(): Promise<void> {
     const { node, servers, log } = this.#options;
     const held = this.#held;
     if (!held || !this.#isGood()) return;
     const { key, request } = await createKeyPair();
     for (const server of servers) {
+      if (this.#closed) return;
       try {
         const tls = serverTls(held.authority, held);
         const reply = await askToRenew(server, tls, { node, request });
@@ -212,7 +236,7 @@ export class AgentTrust {
         log?.({ kind: "renewal failed", error });
       }
     }
-    if (!this.#closed) this.#timer = this.#options.clock.setTimer(renewRetryMs, () => void this.#renew());
+    if (!this.#closed) this.#timer = this.#options.clock.setTimer(renewRetryMs, () => this.#startRenewal());
   }
 
   async #keep(certificate: NodeCertificate, how: Certified): Promise<NodeCertificate> {
@@ -233,7 +257,7 @@ export class AgentTrust {
     const { fromMs, toMs } = lifeOf(this.#held);
     const dueMs = fromMs + (toMs - fromMs) * renewAfter;
     const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
-    this.#timer = this.#options.clock.setTimer(delayMs, () => void this.#renew());
+    this.#timer = this.#options.clock.setTimer(delayMs, () => this.#startRenewal());
   }
 }
 

@@ -208,7 +208,7 @@ describe("over the wire", () => {
     trusts = [];
   });
   afterEach(async () => {
-    for (const trust of trusts) trust.close();
+    for (const trust of trusts) await trust.close();
     await fabric.close();
     rmSync(directory, { recursive: true });
   });
@@ -259,7 +259,7 @@ describe("over the wire", () => {
     const server = await fabric.server({ trust: short });
     const first = await agentOf(server, "n1", await tokenOf());
     await connected(first);
-    first.trust.close();
+    await first.trust.close();
     await first.client.close();
     const { untilMs } = (await issuer.authorities.issued())[0] ?? { untilMs: 0 };
     await vi.waitFor(() => expect(Date.now()).toBeGreaterThan(untilMs + 1000));
@@ -287,8 +287,70 @@ describe("over the wire", () => {
     expect(believedOf(await issuer.authorities.state())).not.toContain(before);
     expect(agent.events.filter(({ kind }) => kind !== "connected")).toEqual([]);
     await agent.client.close();
-    agent.trust.close();
+    await agent.trust.close();
     await connected(await agentOf(server, "n1"));
+  });
+
+  describe("during a renewal", () => {
+    /** Starts a rotation, and holds back the server's reply to the renewal that it causes. */
+    async function renewing() {
+      const server = await fabric.server({ trust: issuer });
+      const clock = new ManualClock(Date.now());
+      const log: string[] = [];
+      const trust = await AgentTrust.open({
+        ...{ node: "n1", directory, servers: [server.address], clock, token: await tokenOf() },
+        log: (event) => log.push(event.kind === "certified" ? event.how : event.kind),
+      });
+      trusts.push(trust);
+      await trust.credentials(server.address);
+      const [issued, reply] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const renew = issuer.renew.bind(issuer);
+      vi.spyOn(issuer, "renew").mockImplementationOnce(async (...args) => {
+        const certificate = await renew(...args);
+        issued.resolve();
+        await reply.promise;
+        return certificate;
+      });
+      const announce = async () => {
+        const state = await issuer.authorities.state();
+        trust.heed({
+          signs: fingerprintOf(state.certificate),
+          believed: believedOf(state).map(fingerprintOf),
+        });
+      };
+      await issuer.authorities.rotate();
+      await announce();
+      await clock.advance(10_000);
+      await issued.promise;
+      return { trust, clock, log, announce, reply: reply.resolve };
+    }
+
+    test("the next step of a rotation causes another renewal", async () => {
+      const { clock, log, announce, reply } = await renewing();
+      await issuer.authorities.advance();
+      await announce();
+      reply();
+      await vi.waitFor(() => expect(log).toEqual(["enrolled", "renewed"]));
+      await clock.advance(10_000);
+      await vi.waitFor(() => expect(log).toEqual(["enrolled", "renewed", "renewed"]));
+      await issuer.authorities.advance();
+      expect(stepOf(await issuer.authorities.state())).toBe("steady");
+    });
+
+    test("close() waits for a silent server for a limited time", async () => {
+      const { trust, clock, log, reply } = await renewing();
+      await Promise.all([trust.close(), clock.advance(5000)]);
+      expect(log).toEqual(["enrolled"]);
+      reply();
+    });
+
+    test("close() waits until the certificate is stored", async () => {
+      const { trust, log, reply } = await renewing();
+      const closed = trust.close();
+      reply();
+      await closed;
+      expect(log).toEqual(["enrolled", "renewed"]);
+    });
   });
 
   test("a node that was off during a whole rotation gets the new authority", async () => {
@@ -297,7 +359,7 @@ describe("over the wire", () => {
     const server = await fabric.server({ trust: quick });
     const off = await agentOf(server, "n1", await tokenOf());
     await connected(off);
-    off.trust.close();
+    await off.trust.close();
     await off.client.close();
     issuer = quick;
     for (let rotations = 0; rotations < 2; rotations++) await rotate();
@@ -313,7 +375,7 @@ describe("over the wire", () => {
     await issuer.authorities.reset();
     await vi.waitFor(() => expect(agent.client.state.connected).toBe(false));
     await agent.client.close();
-    agent.trust.close();
+    await agent.trust.close();
     const token = await tokenOf({ uses: 2 });
     const again = await agentOf(server, "n1", token);
     await connected(again);
@@ -332,7 +394,7 @@ describe("over the wire", () => {
       return agent;
     };
     const left = async ({ client, trust }: Awaited<ReturnType<typeof use>>) => {
-      trust.close();
+      await trust.close();
       await client.close();
     };
     const first = await use(server, await tokenOf());
@@ -390,7 +452,7 @@ describe("over the wire", () => {
     expect(agent.client.state.connected).toBe(true);
     await other.authorities.reset();
     await agent.client.close();
-    agent.trust.close();
+    await agent.trust.close();
     await connected(await agentOf(later, "n1", (await other.createToken({})).text));
   });
 

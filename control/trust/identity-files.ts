@@ -4,10 +4,11 @@
  */
 import { X509Certificate } from "node:crypto";
 import { open, readFile, rename } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import * as z from "zod";
 import { FabricError } from "../../errors/index.ts";
 import { makeDirectory } from "../../files/index.ts";
+import { KeyedQueue } from "../../queue/index.ts";
 import { identityOf } from "./peer-identity.ts";
 
 /** Path of the directory. */
@@ -62,6 +63,9 @@ export async function certifiedNode(directory: IdentityFiles): Promise<string | 
   return held && identityOf(new X509Certificate(held.chain))?.name;
 }
 
+/** Writes of one file take turns, because they share its temporary file. */
+const writes = new KeyedQueue();
+
 /** @throws FILES_DIRECTORY_FAILED */
 export async function saveIdentity(
   directory: IdentityFiles,
@@ -70,6 +74,10 @@ export async function saveIdentity(
 ): Promise<void> {
   makeDirectory(directory, 0o700);
   const path = join(directory, `${name}.json`);
+  await writes.run(path, () => replace(path, identity));
+}
+
+async function replace(path: string, identity: NodeCertificate): Promise<void> {
   const file = await open(`${path}.new`, "w", 0o600);
   try {
     await file.writeFile(JSON.stringify(identity));
@@ -78,7 +86,7 @@ export async function saveIdentity(
     await file.close();
   }
   await rename(`${path}.new`, path);
-  const parent = await open(directory);
+  const parent = await open(dirname(path));
   try {
     await parent.sync();
   } finally {

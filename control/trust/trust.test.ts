@@ -73,7 +73,8 @@ describe("join tokens", () => {
     const { text, record } = await issuer.createToken({});
     const token = parseToken(text);
     expect(JSON.stringify(record)).not.toContain(token.secret);
-    const wrong = { tokenId: token.id, secret: `${token.secret.slice(0, -2)}AA`, node: "n1", request };
+    const otherSecret = token.secret.slice(0, -2) + (token.secret.endsWith("AA") ? "BA" : "AA");
+    const wrong = { tokenId: token.id, secret: otherSecret, node: "n1", request };
     await expect(issuer.enroll(wrong)).rejects.toEqual(code("CONTROL_TOKEN_REFUSED"));
     await expect(enroll(text)).resolves.toBeDefined();
   });
@@ -118,7 +119,7 @@ describe("over the wire", () => {
     trusts = [];
   });
   afterEach(async () => {
-    for (const trust of trusts) trust.close();
+    for (const trust of trusts) await trust.close();
     await fabric.close();
     rmSync(directory, { recursive: true });
   });
@@ -326,8 +327,7 @@ describe("over the wire", () => {
       },
     });
     onTestFinished(() => keeper.close());
-    const renewed = (count: number) =>
-      vi.waitFor(() => expect(issued).toHaveLength(count), { timeout: 5000 });
+    const renewed = (count: number) => vi.waitFor(() => expect(issued).toHaveLength(count));
     await renewed(1);
     const endMs = Date.parse(new X509Certificate(issued[0] ?? "").validTo);
     expect((endMs - clock.wallMs()) / hourMs).toBeCloseTo(24, 1);

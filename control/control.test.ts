@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { parseCidr, parseIp } from "../addr/index.ts";
 import { FabricError } from "../errors/index.ts";
 import { ipamKeys } from "../ipam/index.ts";
@@ -503,13 +503,16 @@ describe("calls", () => {
     });
     const agent = await joined(server);
     const request = { method: "GET", headers: [], body: new Uint8Array() };
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
     const giving = new AbortController();
     const first = agent.client.http({ ...request, target: "/a" }, { signal: giving.signal });
-    const second = agent.client.http({ ...request, target: "/b" }, { timeoutMs: 200 });
+    const second = agent.client.http({ ...request, target: "/b" }, { timeoutMs: 600_000 });
     second.catch(() => undefined);
-    await vi.waitFor(() => expect(begun).toContain("/a"));
+    await vi.waitFor(() => expect(begun).toHaveLength(2));
     giving.abort(new FabricError("CONTROL_CLOSED", "enough"));
     await expect(first).rejects.toMatchObject({ message: "enough" });
+    vi.advanceTimersByTime(600_000);
     await expect(second).rejects.toMatchObject({ code: "CONTROL_TIMEOUT" });
     await vi.waitFor(() => expect(ended.sort()).toEqual(["/a", "/b"]));
   });
@@ -522,12 +525,16 @@ describe("calls", () => {
     });
     const agent = await joined(server, { limits: { callsMax: 3 } });
     const request = { method: "GET", target: "/", headers: [], body: new Uint8Array() };
-    const held = [1, 2].map(() => agent.client.http(request, { timeoutMs: 1000 }).catch(() => undefined));
+    const holding = new AbortController();
+    const held = [1, 2].map(() =>
+      agent.client.http(request, { signal: holding.signal }).catch(() => undefined),
+    );
     const refused = await Promise.allSettled([agent.client.http(request), agent.client.http(request)]);
     expect(refused.map((each) => (each as PromiseRejectedResult).reason.code)).toEqual([
       "CONTROL_LIMIT",
       "CONTROL_LIMIT",
     ]);
+    holding.abort();
     await Promise.all(held);
     await expect(agent.client.http({ ...request, body: new Uint8Array(20_000) })).rejects.toMatchObject({
       code: "CONTROL_LIMIT",
@@ -558,6 +565,7 @@ describe("calls", () => {
   });
 });
 
+// The fabric's clock ignores pauses: the bounds limit the delays of the protocol, not the speed of the machine.
 describe("failover", () => {
   it("reaches another server within a second, and views continue without a snapshot", async () => {
     const [one, two] = [await fabric.server(), await fabric.server()];
@@ -647,10 +655,10 @@ describe("a server that has lost its store", () => {
     client.onState(({ connected, storeSilentMs }) => void (connected && reported.push(storeSilentMs)));
     const keeps = vi.spyOn(fabric.store, "keepAlive");
     keeps.mockRejectedValue(new FabricError("STORE_UNAVAILABLE", "keep a lease: nobody answers"));
-    await vi.waitFor(() => expect(client.state.storeSilentMs).toBeGreaterThan(300), { timeout: 5000 });
+    await vi.waitFor(() => expect(client.state.storeSilentMs).toBeGreaterThan(300));
     expect(client.state.connected).toBe(true);
     keeps.mockRestore();
-    await vi.waitFor(() => expect(reported.at(-1)).toBeUndefined(), { timeout: 5000 });
+    await vi.waitFor(() => expect(reported.at(-1)).toBeUndefined());
     expect(reported).toEqual([expect.any(Number), undefined]);
     expect(reported[0]).toBeGreaterThanOrEqual(200);
   });

@@ -11,7 +11,7 @@ afterEach(() => fabric.close());
 
 async function node(name: string, servers: readonly string[], options: Partial<ControlClientOptions> = {}) {
   const { client } = fabric.agent(servers, { node: fabric.identity(name), ...options });
-  await vi.waitFor(() => expect(client.state.connected).toBe(true), 5000);
+  await vi.waitFor(() => expect(client.state.connected).toBe(true));
   return client;
 }
 

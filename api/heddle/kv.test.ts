@@ -1,10 +1,11 @@
 /** Keys with a TTL and key history over HTTP, together with Consul's routes for the same keys. */
 import { describe, expect, it } from "vitest";
+import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
 
 async function start() {
-  const { client, http, ...rest } = await startApi();
+  const { client, http, ...rest } = await startApi({ clock: pauselessClock });
   const call = async (line: string, body?: string) => {
     const [method = "", path = ""] = line.split(" ");
     const { status, body: bytes, headers } = await client.exchange(method, path, body);

@@ -2,9 +2,10 @@
 import { once } from "node:events";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { type MethodDefinition, Server as ReferenceServer, ServerCredentials } from "@grpc/grpc-js";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { controlService } from "../control-service.ts";
 import { ClaimBlockRequestSchema } from "../proto/gen/fabric_pb.ts";
 import { GrpcClient } from "./grpc-client.ts";
@@ -27,7 +28,7 @@ async function listening(server: Server): Promise<string> {
 
 function clientOf(server: string, limits: { readonly connectTimeoutMs?: number } = {}): GrpcClient {
   const client = new GrpcClient({
-    ...{ server, tls: undefined, messageMaxBytes: 1024, connectTimeoutMs: 1000 },
+    ...{ server, tls: undefined, messageMaxBytes: 1024, connectTimeoutMs: 60_000 },
     ...limits,
   });
   cleanup.push(() => client.close());
@@ -105,9 +106,15 @@ test("a server that accepts the connection gets more time, because it may have m
   const http2 = createHttp2Server();
   const address = await listening(createServer((socket) => sockets.push(socket)));
   const client = clientOf(address, { connectTimeoutMs: 50 });
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  cleanup.push(() => vi.useRealTimers());
   const reached = client.reached(5000);
-  setTimeout(() => http2.emit("connection", sockets[0]), 200);
+  // vi.waitFor() would advance the fake timers.
+  while (client.remoteAddress === undefined || sockets.length === 0) await setImmediate();
+  vi.advanceTimersByTime(200);
+  http2.emit("connection", sockets[0]);
   await reached;
+  vi.useRealTimers();
   await expect(clientOf(address).reached(100)).rejects.toThrow(code("CONTROL_UNAVAILABLE"));
 });
 

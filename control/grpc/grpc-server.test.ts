@@ -3,8 +3,9 @@ import { connect as connectHttp2 } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { Client, type ClientDuplexStream, credentials, type ServiceError, status } from "@grpc/grpc-js";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Deadlines, systemClock } from "../../clock/index.ts";
+import { Deadlines } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
+import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { fromServiceError } from "../wire-error.ts";
 import type { Certified } from "./caller.ts";
 import { encodeFrame } from "./frames.ts";
@@ -29,8 +30,8 @@ type TextStream = ServerCall<Text, Text>;
 async function setup({ idleMs = 60_000, certified }: { idleMs?: number; certified?: Certified } = {}) {
   const sockets = new Set<Socket>();
   const grpc = new GrpcServer({
-    clock: systemClock,
-    deadlines: new Deadlines(systemClock),
+    clock: pauselessClock,
+    deadlines: new Deadlines(pauselessClock),
     messageMaxBytes: 1000,
     callsPerConnectionMax: 8,
     idleMs,

@@ -1,9 +1,9 @@
 /** Forwarding to simulated upstream servers on loopback, which may be slow, faulty or send forged replies. */
 import { afterEach, describe, expect, test } from "vitest";
 import { parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { type Answer, answers, aRecord, nameServer } from "../../test/fixtures/name-server.ts";
 import type { NameServer } from "../client/index.ts";
 import { dnsServer, queryDns } from "../index.ts";
@@ -43,7 +43,7 @@ function forwarder(servers: () => readonly NameServer[], more: Partial<Forwarder
   const made = new UpstreamForwarder({
     zones: [{ zone: "", servers }],
     isOurs: (name) => name.endsWith("consul"),
-    clock: systemClock,
+    clock: pauselessClock,
     randomId: () => (id = (id * 31 + 7) & 0xffff),
     mixCase: false,
     timeoutMs: 100,
@@ -269,6 +269,7 @@ describe("the server's forwarding", () => {
       listen: [{ address: parseIp("127.0.0.1"), port: 0 }],
       catalog,
       udp: "main",
+      clock: pauselessClock,
       forward: { servers: [server], allowed: () => allowed },
       limits: { forwardTimeoutMs: 500, forwardTriesMax: 1 },
     });

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
-import { type Clock, systemClock } from "../../clock/index.ts";
+import type { Clock } from "../../clock/index.ts";
 import {
   type AgentIdentity,
   ControlClient,
@@ -18,6 +18,7 @@ import {
 import { PoolAuthority } from "../../ipam/index.ts";
 import { type CheckRecord, Registry, RegistryWriter, type ServiceRecord } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
+import { pauselessClock } from "../fakes/pauseless-clock.ts";
 
 export interface TestServer {
   readonly server: ControlServer;
@@ -35,7 +36,7 @@ export class TestFabric {
   readonly #closers: (() => Promise<void> | void)[] = [];
   #nodes = 0;
 
-  constructor(clock: Clock = systemClock, options: ConstructorParameters<typeof PoolAuthority>[2] = {}) {
+  constructor(clock: Clock = pauselessClock, options: ConstructorParameters<typeof PoolAuthority>[2] = {}) {
     this.clock = clock;
     this.store = new MemoryStore({ clock });
     this.pools = new PoolAuthority(this.store, clock, options);
@@ -99,9 +100,10 @@ export class TestFabric {
       servers,
       node: this.identity(),
       clock: this.clock,
-      limits: { backoffMinMs: 10, backoffMaxMs: 50, ...options.limits },
       log: (event) => void events.push(event),
       ...options,
+      // The timeout for connecting runs in real time, whatever the clock is.
+      limits: { backoffMinMs: 10, backoffMaxMs: 50, connectTimeoutMs: 60_000, ...options.limits },
     });
     this.#closers.push(() => client.close());
     client.start();

@@ -4,14 +4,14 @@
  */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseCidr } from "../../../addr/index.ts";
-import { systemClock } from "../../../clock/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
+import { pauselessClock } from "../../../test/fakes/pauseless-clock.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 
 let fabric: TestFabric;
 beforeEach(async () => {
-  fabric = new TestFabric(systemClock, { liveKeyOf: liveKey });
+  fabric = new TestFabric(pauselessClock, { liveKeyOf: liveKey });
   await fabric.createNetwork();
 });
 afterEach(() => fabric.close());

@@ -185,16 +185,14 @@ export class UpstreamForwarder implements Forwarder {
     this.#start(key, asked).catch(() => undefined);
   }
 
-  #freshOrStale(kept: Kept, key: string, asked: Asked): Promise<Forwarded> {
+  async #freshOrStale(kept: Kept, key: string, asked: Asked): Promise<Forwarded> {
     const { clock, staleAfterMs } = this.#options;
-    const { question } = asked;
-    return new Promise((resolve) => {
-      const stale = () => resolve(this.#giveStale(kept, question.name));
-      const timer = clock.setTimer(staleAfterMs, stale);
-      this.#start(key, asked)
-        .then((message) => (isAnswer(message) ? resolve(given(message, question.name)) : stale()), stale)
-        .finally(() => timer.cancel());
-    });
+    const { name } = asked.question;
+    const late = Promise.withResolvers<undefined>();
+    const timer = clock.setTimer(staleAfterMs, () => late.resolve(undefined));
+    const message = await Promise.race([this.#start(key, asked).catch(() => undefined), late.promise]);
+    timer.cancel();
+    return message && isAnswer(message) ? given(message, name) : this.#giveStale(kept, name);
   }
 
   #giveStale({ message, staleSeconds }: Kept, name: string): Forwarded {

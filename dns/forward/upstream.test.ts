@@ -5,8 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { parseIp } from "../../addr/index.ts";
-import { type Clock, systemClock } from "../../clock/index.ts";
+import type { Clock } from "../../clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { type Answer, answers, nameServer } from "../../test/fixtures/name-server.ts";
 import type { NameServer } from "../client/index.ts";
 import { dnsServer, queryDns } from "../index.ts";
@@ -30,8 +31,6 @@ async function upstream(answer: Answer, overTcp: Answer = answer) {
   return server;
 }
 
-/** Allows for a busy machine. */
-const patience = { timeout: 10_000 };
 const bits = { checkingDisabled: false, dnssecOk: false };
 const question = (name: string) => ({ name, type: 1, class: 1 });
 
@@ -40,7 +39,7 @@ function forwarder(servers: readonly NameServer[], more: Partial<ForwarderOption
   const made = new UpstreamForwarder({
     zones: [{ zone: "", servers: () => servers }],
     isOurs: () => false,
-    clock: systemClock,
+    clock: pauselessClock,
     randomId: () => (id = (id * 31 + 7) & 0xffff),
     mixCase: false,
     timeoutMs: 100,
@@ -76,13 +75,13 @@ function forwarder(servers: readonly NameServer[], more: Partial<ForwarderOption
   return { made, ask };
 }
 
-/** A clock that tests can move forward while timers run in real time, since sockets do not wait for a manual clock. */
+/** A clock that tests can move forward while timers run by themselves, since sockets do not wait for a manual clock. */
 class ShiftedClock implements Clock {
   #aheadMs = 0;
-  readonly setTimer = systemClock.setTimer.bind(systemClock);
-  readonly sleep = systemClock.sleep.bind(systemClock);
-  monotonicMs = () => systemClock.monotonicMs() + this.#aheadMs;
-  wallMs = () => systemClock.wallMs() + this.#aheadMs;
+  readonly setTimer = pauselessClock.setTimer.bind(pauselessClock);
+  readonly sleep = pauselessClock.sleep.bind(pauselessClock);
+  monotonicMs = () => pauselessClock.monotonicMs() + this.#aheadMs;
+  wallMs = () => pauselessClock.wallMs() + this.#aheadMs;
   shift(seconds: number): void {
     this.#aheadMs += seconds * 1000;
   }
@@ -98,14 +97,12 @@ describe("a server that does not reply", () => {
     const clients = first.seen.length;
     expect(clients).toBe(1);
     expect(made.stats().upstreams[0]?.rests).toBe(true);
-    await expect.poll(() => first.seen.length, patience).toBeGreaterThan(clients + 1);
+    await expect.poll(() => first.seen.length).toBeGreaterThan(clients + 1);
     expect(first.seen.slice(clients).every(({ questions }) => questions[0]?.name === "")).toBe(true);
     expect((await ask("b.example")).ips).toEqual(["192.0.2.2"]);
     works = true;
-    await expect.poll(() => made.stats().upstreams[0]?.rests, patience).toBe(false);
-    await expect
-      .poll(async () => (await ask(`c${Math.random()}.example`)).ips, patience)
-      .toEqual(["192.0.2.1"]);
+    await expect.poll(() => made.stats().upstreams[0]?.rests).toBe(false);
+    await expect.poll(async () => (await ask(`c${Math.random()}.example`)).ips).toEqual(["192.0.2.1"]);
   });
 
   test("is still asked when there is no other", async () => {
@@ -229,6 +226,19 @@ describe("an expired answer", () => {
     expect(errorsOf(stale)).toEqual([{ code: extendedErrors.StaleNxdomain, text: "expired 5 s ago" }]);
   });
 
+  test("counts once when the server fails after it was returned", async () => {
+    const clock = new ShiftedClock();
+    let works = true;
+    const server = await upstream((query) => (works ? answers("192.0.2.1")(query) : undefined));
+    const { made, ask } = forwarder([server], { clock, triesMax: 1, staleAfterMs: 10 });
+    await ask("a.example");
+    works = false;
+    clock.shift(100);
+    await ask("a.example");
+    await expect.poll(() => made.stats().failed).toBe(1);
+    expect(made.stats().stale).toBe(1);
+  });
+
   test("is returned while a slow server has not replied yet", async () => {
     const clock = new ShiftedClock();
     let works = true;
@@ -252,7 +262,7 @@ test("an answer that is requested shortly before its expiry is renewed in advanc
   expect(server.seen).toHaveLength(1);
   clock.shift(5);
   await ask("a.example");
-  await expect.poll(() => server.seen.length, patience).toBe(2);
+  await expect.poll(() => server.seen.length).toBe(2);
 });
 
 test("a question that failed recently fails again without a request", async () => {

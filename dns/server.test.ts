@@ -291,7 +291,8 @@ describe("cookies", () => {
         });
         expect(message.answers).toHaveLength(2);
       }
-      expect((await udp(port, asked([...given.slice(0, 23), 0]))).message.rcode).toBe(rcodes.BADCOOKIE);
+      const wrong = [...given.slice(0, 23), (given[23] ?? 0) ^ 1];
+      expect((await udp(port, asked(wrong))).message.rcode).toBe(rcodes.BADCOOKIE);
       expect((await udp(port, asked([1, 2, 3]))).message.rcode).toBe(rcodes.FORMERR);
       expect((await udp(port, { ...asked(given), questions: [] })).message.rcode).toBe(rcodes.NOERROR);
       expect((await udp(port, query("web.service.consul", typeNumbers.A))).message.answers).toHaveLength(2);

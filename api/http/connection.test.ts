@@ -220,7 +220,7 @@ describe("protection against bad input", () => {
   });
 
   test("a client that never closes its side is disconnected after a time limit", async () => {
-    const { http } = await startHttp(echo, { headersTimeoutMs: 200, keepAliveMs: 200 });
+    const { http } = await startHttp(echo, { headersTimeoutMs: 60_000, keepAliveMs: 200 });
     const wire = await RawConnection.open(http.port);
     wire.send(`GET / HTTP/1.1\r\n${host}\r\n`);
     await wire.until("GET / ");

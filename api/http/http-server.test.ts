@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { startHttp, talk } from "../../test/fixtures/raw-http.ts";
+import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
 import { ApiClient, parseApiAddress } from "../client.ts";
 import type { ApiHandler } from "../request.ts";
 import { HttpServer } from "./index.ts";
@@ -46,26 +46,25 @@ describe("the listener", () => {
   });
 
   /** As in a Slowloris attack: a connection costs the client nothing, and the server whatever it allows. */
-  test.each([
+  describe.each([
     ["say nothing", ""],
     ["begin headers", "GET / HTTP/1.1\r\nHost: x\r\nX-Slow: "],
     ["begin a body", "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nx"],
-  ])(
-    "hundreds who %s are ended when their time is over, and keep nobody from being served",
-    async (_, text) => {
-      const { http, client } = await startHttp(echo, { headersTimeoutMs: 400, requestTimeoutMs: 400 });
-      let open = 300;
-      const slow = Array.from({ length: open }, () => talk(http.port, text).finally(() => open--));
-      let served = 0;
-      while (open > 0) {
-        expect((await client.exchange("GET", "/")).status).toBe(200);
-        served++;
-      }
-      expect(served).toBeGreaterThan(1);
-      const answers = await Promise.all(slow);
+  ])("hundreds of clients that %s", (_, text) => {
+    test("keep nobody from being served", async () => {
+      const { http, client } = await startHttp(echo, { headersTimeoutMs: 60_000 });
+      const slow = await Promise.all(Array.from({ length: 300 }, () => RawConnection.open(http.port)));
+      for (const wire of slow) wire.send(text);
+      for (let round = 0; round < 2; round++) expect((await client.exchange("GET", "/")).status).toBe(200);
+      expect(slow.every(({ socket }) => socket.readable)).toBe(true);
+    });
+
+    test("are disconnected when their time is over", async () => {
+      const { http } = await startHttp(echo, { headersTimeoutMs: 200, requestTimeoutMs: 200 });
+      const answers = await Promise.all(Array.from({ length: 300 }, () => talk(http.port, text)));
       expect(answers.every((answer) => answer === "" || answer.startsWith("HTTP/1.1 408"))).toBe(true);
-    },
-  );
+    });
+  });
 
   test("names the address on which it cannot listen", async () => {
     const { http } = await startHttp(echo);

@@ -28,8 +28,8 @@ afterEach(async () => {
   for (const stop of stops.splice(0)) await stop();
 });
 
-/** Without loop detection, this takes 4.5 s. */
-const quickMs = 2500;
+/** Servers wait longer than clients, so only loop detection can end a question that comes back. */
+const [clientTimeoutMs, serverTimeoutMs] = [60_000, 600_000];
 
 interface Host {
   /** The address on which our server listens, set once it does. */
@@ -67,7 +67,7 @@ async function serve(answer: (query: Message) => Promise<Message>, address = "12
 /** Forwards every name to our server. Concurrent equal questions share one answer. */
 function resolver(host: Host, { second, passesOn = false }: Manner = {}, address?: string, port?: number) {
   const underWay = new Map<string, Promise<Message>>();
-  const options = { clock: systemClock, timeoutMs: 10_000 };
+  const options = { clock: systemClock, timeoutMs: serverTimeoutMs };
   const resolve = async ({ edns, ...plain }: Message): Promise<Message> => {
     const query = passesOn && edns ? { ...plain, edns } : plain;
     const first = await exchangeUdp({ address: "127.0.0.1", port: host.us.port }, query, options);
@@ -92,7 +92,8 @@ async function start(host: Host, forward: object, watch = new LoopWatch()) {
   catalog.setService("web", [{ ...node, status: "passing" }]);
   const listen = ["127.0.0.1", gateway].map((address) => ({ address: parseIp(address), port: 0 }));
   const allowed = () => true;
-  const dns = dnsServer({ listen, catalog, udp: "main", forward: { watch, allowed, ...forward } });
+  const limits = { forwardTimeoutMs: serverTimeoutMs, replyTimeoutMs: serverTimeoutMs };
+  const dns = dnsServer({ listen, limits, catalog, udp: "main", forward: { watch, allowed, ...forward } });
   const endpoints = await dns.start();
   stops.push(() => dns.stop());
   host.us.port ||= endpoints[0]?.port ?? 0;
@@ -104,7 +105,7 @@ async function start(host: Host, forward: object, watch = new LoopWatch()) {
       port: endpoint?.port ?? 0,
       name,
       type: "A",
-      timeoutMs: quickMs,
+      timeoutMs: clientTimeoutMs,
     });
     return [rcode, ...found.map(({ data }) => (data.kind === "A" ? data.address : data.kind))];
   };
@@ -131,7 +132,7 @@ describe("a resolver that forwards every name to us", () => {
         port: server.port,
         name,
         type: "A",
-        timeoutMs: 1000,
+        timeoutMs: clientTimeoutMs,
       });
       expect(reply.rcode).toBe(rcodes.REFUSED);
     }

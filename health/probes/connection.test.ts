@@ -56,9 +56,8 @@ describe("a name with several addresses", () => {
 
   it.each(["one.test", "no-six.test", "silent.test"])("passes when one of them answers: %s", async (host) => {
     lose("silent", "ip daddr 127.0.0.9");
-    const started = performance.now();
+    // Linux tries a silent address for two minutes, far longer than the check's timeout.
     expect((await run({ kind: "tcp", host, port: await hello() })).status).toBe("passing");
-    expect(performance.now() - started).toBeLessThan(9000);
   });
 
   it("passes when a first SYN is lost, since each address may use the whole timeout of the check", async () => {

@@ -93,7 +93,7 @@ it("1 → 20 → 3 instances without one failed request", async () => {
   const settled = requests + 5 * clients;
   await node.until("requests under way to end", haproxy, () => requests > settled);
   for (const backend of leaving) await backend.stop();
-  const end = requests + 100;
+  const end = Math.max(requests + 100, 300);
   await node.until("more requests", haproxy, () => requests > end);
   load.on = false;
   await Promise.all(running);

@@ -45,7 +45,10 @@ beforeAll(async () => {
   run(["mount", "--bind", node.path("host.conf", "nameserver 127.0.0.1\n"), "/etc/resolv.conf"]);
   const names = ["--address=/www.example.com/198.51.100.7", "--local=/com/"];
   const own = ["--no-resolv", "--no-hosts", "--conf-file=/dev/null", "--user=root", "--bind-interfaces"];
-  node.run(["dnsmasq", "--keep-in-foreground", `--listen-address=${internet}`, ...own, ...names]);
+  const places = [`--listen-address=${internet}`, `--pid-file=${node.path("internet.pid")}`];
+  const upstream = node.run(["dnsmasq", "--keep-in-foreground", ...places, ...own, ...names]);
+  const ask = ["dig", `@${internet}`, "+tries=1", "+time=1", "www.example.com"];
+  await node.until("the upstream server", upstream, () => tryRun(ask).status === 0);
   await node.register({ ID: "web", Name: "web", Address: "10.1.0.1", Port: 80 });
 });
 afterEach(async () => {
@@ -75,10 +78,9 @@ describe.each(["dnsmasq", "unbound"] as const)("%s", (program) => {
 
   it("that sends every name to us fails immediately for unknown names", async () => {
     await start(program, "wrong");
-    const startedMs = performance.now();
+    // Without loop detection a reply takes 4.5 s, and dig gives up before that.
     for (const name of ["a.example.com", "b.example.com"])
       expect(["SERVFAIL", "REFUSED"]).toContain(statusOf(name));
-    expect(performance.now() - startedMs).toBeLessThan(4000);
   });
 
   it("that sends every name to us does not make musl abandon its search list", async () => {

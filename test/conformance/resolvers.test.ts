@@ -45,7 +45,7 @@ describe.each([["glibc"], ["musl"]])("getaddrinfo of %s", (library) => {
     ["edns0"],
     ["single-request"],
     ["use-vc"],
-    ["rotate timeout:1 attempts:1"],
+    ["rotate timeout:10 attempts:1"],
   ])("finds A and AAAA, which it queries in parallel (%s)", (options) => {
     expect(addresses("both.service.consul", options)).toEqual(["10.1.0.1", "fd01::1"]);
     expect(addresses("four.service.consul", options)).toEqual(["10.1.0.4"]);

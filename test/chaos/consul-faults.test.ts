@@ -134,7 +134,7 @@ it("a lease expires once, within 3 s of its deadline, and never within one TTL o
         await (servers[(renewal + 1) % 3] as ConsulStore).keepAlive(id);
       } catch (error) {
         if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
-        return { renewedAtMs, refusedAtMs: sentAtMs };
+        return { renewedAtMs, refusedAtMs: performance.now() };
       }
       expect(await keys(servers[0], `l/${index}`)).toContain(`l/${index}`);
       renewedAtMs = sentAtMs;
@@ -184,7 +184,7 @@ it("an entry with a trimmed index is refused, and the lagging server loads the s
 
 it("a new server starts from the snapshot and the entries after it", async () => {
   const store = await open({ snapshotEntries: 10 });
-  const lease = await store.grantLease(10_000);
+  const lease = await store.grantLease(600_000);
   for (let index = 0; index < 35; index++) await write(store, put(`k/${index}`, `${index} – ü`, lease.id));
   await waitFor("a snapshot", () =>
     server.client.kv.get(`${prefix}snapshot/head`).then((row) => row ?? undefined),

@@ -107,6 +107,11 @@ async function traffic(): Promise<Traffic> {
   return flow;
 }
 
+/** A member that returns may cause an election, which makes a write ambiguous. */
+async function allHealthy(): Promise<void> {
+  for (const index of [0, 1, 2]) await cluster.healthy(index);
+}
+
 const faults: readonly (readonly [what: string, of: (flow: Traffic) => Promise<void>])[] = [
   [
     "each member in turn is killed and comes back",
@@ -170,6 +175,7 @@ describe("a store over etcd", () => {
     async (_, fault) => {
       const flow = await traffic();
       await fault(flow);
+      await allHealthy();
       await flow.check();
     },
     90_000,
@@ -183,6 +189,7 @@ describe("a store over etcd", () => {
     await expect(watch.next()).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
     for (const index of [0, 1, 2]) cluster.startMember(index);
     await waitFor("the store to answer", async () => (await store.range("")).revision);
+    await allHealthy();
     await write(store, put("k", "2"));
   });
 });

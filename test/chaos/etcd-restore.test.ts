@@ -5,7 +5,7 @@
 
 import { credentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { type Clock, systemClock } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { replacementWrites } from "../../store/core/replacement.ts";
 import { Cluster } from "../../store/etcd/cluster.ts";
@@ -37,10 +37,22 @@ afterEach(async () => {
   for (const each of open.splice(0)) await each.close();
 });
 
-async function openStore(prefix: string, stallMs = restoreStallMs): Promise<EtcdStore> {
-  const store = await etcd.open(prefix, { limits: { restoreStallMs: stallMs } });
+async function openStore(prefix: string, stallMs = restoreStallMs, clock = systemClock): Promise<EtcdStore> {
+  const store = await etcd.open(prefix, { clock, limits: { restoreStallMs: stallMs } });
   open.push(store);
   return store;
+}
+
+/** Returns a clock whose stall timers wait for `ended`, so that a slow replacement is not taken for a crashed one. */
+function stallingAfter(ended: Promise<void>): Clock {
+  return {
+    ...systemClock,
+    setTimer: (delayMs, callback) => {
+      if (delayMs !== restoreStallMs) return systemClock.setTimer(delayMs, callback);
+      const timer = ended.then(() => systemClock.setTimer(delayMs, callback));
+      return { cancel: () => void timer.then((started) => started.cancel()) };
+    },
+  };
 }
 
 /** Simulates a crash: call number `lives` and all later calls are never made. */
@@ -109,9 +121,9 @@ class Reader {
   }
 }
 
-async function filled(stallMs = restoreStallMs) {
+async function filled(stallMs = restoreStallMs, clock = systemClock) {
   const prefix = `restore-${tests++}/`;
-  const store = await openStore(prefix, stallMs);
+  const store = await openStore(prefix, stallMs, clock);
   let revision = 0;
   for (let at = 0; at < count; at += 100) ({ revision } = await write(store, ...old.slice(at, at + 100)));
   return { prefix, store, revision };
@@ -121,12 +133,14 @@ describe("a replacement whose server dies", () => {
   it("at any of its steps is rolled back or finished by another server, and never seen half done", async () => {
     const outcomes = new Set<string>();
     for (let lives = 1; ; lives++) {
-      const { prefix, store, revision } = await filled();
+      const ended = Promise.withResolvers<void>();
+      const { prefix, store, revision } = await filled(restoreStallMs, stallingAfter(ended.promise));
       const reader = new Reader(store, revision + 1);
       const { restorer, died } = crashable(prefix, lives);
       const plan = async () => replacementWrites((await store.range("")).items, replacement);
       const result = await restorer.replace(plan).catch((error: unknown) => error);
       restorer.close();
+      ended.resolve();
       if (!died()) {
         expect(result).toEqual(expect.any(Number));
         await reader.end();

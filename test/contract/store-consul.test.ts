@@ -20,6 +20,7 @@ storeContract(
     const store = await ConsulStore.open({ addresses: [server.address], prefix, limits });
     return {
       store,
+      nowMs: () => performance.now(),
       elapse: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
       dispose: async () => {
         await store.close();

@@ -6,7 +6,8 @@ let cluster: EtcdCluster;
 let stores = 0;
 
 beforeAll(async () => {
-  cluster = await EtcdCluster.start();
+  // A leader that waits for a slow disk is replaced, which makes writes ambiguous. No member is restarted here.
+  cluster = await EtcdCluster.start({ flags: ["--unsafe-no-fsync"] });
 });
 
 afterAll(() => cluster?.dispose());
@@ -18,6 +19,7 @@ storeContract(
     const store = await cluster.open(prefix, { limits });
     return {
       store,
+      nowMs: () => performance.now(),
       elapse: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
       dispose: async () => {
         await store.close();

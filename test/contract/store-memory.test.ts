@@ -5,5 +5,10 @@ import { storeContract } from "./store.ts";
 storeContract("memory", async (limits = {}) => {
   const clock = new ManualClock();
   const store = new MemoryStore({ clock, limits });
-  return { store, elapse: (ms) => clock.advance(ms), dispose: () => store.close() };
+  return {
+    store,
+    nowMs: () => clock.monotonicMs(),
+    elapse: (ms) => clock.advance(ms),
+    dispose: () => store.close(),
+  };
 });

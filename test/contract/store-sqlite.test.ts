@@ -11,6 +11,7 @@ storeContract("sqlite", async (limits = {}) => {
   const store = await SqliteStore.open(join(directory, "store.db"), { clock, limits });
   return {
     store,
+    nowMs: () => clock.monotonicMs(),
     elapse: (ms) => clock.advance(ms),
     dispose: async () => {
       await store.close();

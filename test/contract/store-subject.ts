@@ -6,6 +6,8 @@ export interface StoreUnderTest {
   readonly store: Store;
   /** Advances the clock of leases. */
   readonly elapse: (ms: number) => Promise<void>;
+  /** Reads the clock of leases. */
+  readonly nowMs: () => number;
   /** Frees the resources of the test. The store may already be closed. */
   readonly dispose: () => Promise<void>;
 }

@@ -1,6 +1,30 @@
 /** The store contract for watches and for leases, whose expiry watches report. */
 import { describe, expect, it } from "vitest";
-import { keys, type MakeStore, put, storesOf, take, words, write } from "./store-subject.ts";
+import {
+  keys,
+  type MakeStore,
+  put,
+  type StoreUnderTest,
+  storesOf,
+  take,
+  words,
+  write,
+} from "./store-subject.ts";
+
+/** Lets one TTL pass, and checks that the lease did not end early. A slow machine only makes it appear to last longer. */
+async function expire(
+  { store, elapse, nowMs }: StoreUnderTest,
+  ended: Promise<unknown>,
+  sinceMs: number,
+  ttlMs: number,
+): Promise<void> {
+  const endedAtMs = ended.then(nowMs);
+  await elapse(ttlMs * 0.8);
+  // An early end reaches the watch before a manual clock moves again.
+  await store.range("");
+  await elapse(ttlMs * 0.2);
+  expect((await endedAtMs) - sinceMs).toBeGreaterThan(ttlMs * 0.9);
+}
 
 export function watchContract(name: string, make: MakeStore): void {
   const { open, signal } = storesOf(make);
@@ -123,17 +147,16 @@ export function watchContract(name: string, make: MakeStore): void {
 
   describe(`${name} lease`, () => {
     it("deletes its keys in one revision when it expires", async () => {
-      const { store, elapse } = await open();
-      const { id, ttlMs } = await store.grantLease(5000);
+      const subject = await open();
+      const { store } = subject;
+      const grantedAtMs = subject.nowMs();
+      const { id, ttlMs } = await store.grantLease(3000);
       // Engines with a coarser unit of time round up.
-      expect(ttlMs).toBeGreaterThanOrEqual(5000);
+      expect(ttlMs).toBeGreaterThanOrEqual(3000);
       const { revision } = await write(store, put("a", "1", id), put("b", "1", id), put("free", "1"));
       expect((await store.range("a")).items[0]?.lease).toBe(id);
       const ended = take(store.watch("", revision + 1, signal()), 1);
-      // With a real clock, some time has passed since the lease was granted.
-      await elapse(ttlMs * 0.8);
-      expect(await keys(store)).toEqual(["a", "b", "free"]);
-      await elapse(ttlMs * 0.2);
+      await expire(subject, ended, grantedAtMs, ttlMs);
       expect((await ended).map((batch) => batch.events.map(words).toSorted())).toEqual([
         ["delete a", "delete b"],
       ]);
@@ -142,23 +165,26 @@ export function watchContract(name: string, make: MakeStore): void {
     });
 
     it("does not expire while it is renewed", async () => {
-      const { store, elapse } = await open();
-      const { id, ttlMs } = await store.grantLease(1000);
-      const { revision } = await write(store, put("k", "1", id));
-      for (let beat = 0; beat < 4; beat++) {
-        await elapse(ttlMs * 0.7);
+      const subject = await open();
+      const { store, elapse, nowMs } = subject;
+      const { id, ttlMs } = await store.grantLease(2000);
+      await write(store, put("k", "1", id));
+      await write(store, put("unrenewed", "1", (await store.grantLease(ttlMs)).id));
+      let renewedAtMs = nowMs();
+      while ((await keys(store)).includes("unrenewed")) {
+        renewedAtMs = nowMs();
         await store.keepAlive(id);
+        await elapse(ttlMs / 20);
       }
-      expect(await keys(store)).toEqual(["k"]);
-      const ended = take(store.watch("", revision + 1, signal()), 1);
-      await elapse(ttlMs);
-      await ended;
+      const { items, revision } = await store.range("");
+      expect(items.map(({ key }) => key)).toEqual(["k"]);
+      await expire(subject, take(store.watch("", revision + 1, signal()), 1), renewedAtMs, ttlMs);
       expect(await keys(store)).toEqual([]);
     });
 
     it("deletes its keys when it is revoked; revoking it again has no effect", async () => {
       const { store } = await open();
-      const { id } = await store.grantLease(1000);
+      const { id } = await store.grantLease(600_000);
       const { revision } = await write(store, put("k", "1", id));
       await store.revokeLease(id);
       const [batch] = await take(store.watch("", revision + 1, signal()), 1);
@@ -171,7 +197,7 @@ export function watchContract(name: string, make: MakeStore): void {
 
     it("releases a key that is deleted, or written without it or with another lease", async () => {
       const { store } = await open();
-      const [first, second] = [await store.grantLease(1000), await store.grantLease(1000)];
+      const [first, second] = [await store.grantLease(600_000), await store.grantLease(600_000)];
       await write(
         store,
         put("freed", "1", first.id),
@@ -188,7 +214,7 @@ export function watchContract(name: string, make: MakeStore): void {
 
     it("cannot be used after its end, and such a transaction changes nothing", async () => {
       const { store } = await open();
-      const { id } = await store.grantLease(1000);
+      const { id } = await store.grantLease(600_000);
       await store.revokeLease(id);
       const before = await store.range("");
       await expect(write(store, put("a", "1"), put("b", "1", id))).rejects.toMatchObject({

@@ -71,10 +71,11 @@ export function storeContract(
     });
 
     it("apply to the number of leases and their duration", async () => {
-      const { store } = await open({ leasesMax: 2, leaseTtlMaxMs: 1000 });
-      await store.grantLease(1000);
-      await store.grantLease(1);
-      for (const ttlMs of [1, 1001, 0, -1, Number.NaN]) {
+      const { store } = await open({ leasesMax: 2, leaseTtlMaxMs: 600_000 });
+      await store.revokeLease((await store.grantLease(1)).id);
+      await store.grantLease(600_000);
+      await store.grantLease(600_000);
+      for (const ttlMs of [1, 600_001, 0, -1, Number.NaN]) {
         await expect(store.grantLease(ttlMs)).rejects.toMatchObject({ code: "STORE_LIMIT" });
       }
     });

@@ -1,6 +1,7 @@
 /** The whole way from the HTTP API to files, without a load balancer. */
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../clock/index.ts";
+import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { startApi, until } from "../test/fixtures/api.ts";
 import type { Render } from "./author.ts";
 import { evaluate, type Files } from "./evaluate/evaluate.ts";
@@ -58,11 +59,15 @@ it("once() returns after the first complete rendering, or says what is missing",
   await renderer.once(30_000);
   expect(published).toEqual([{ "": "shop: 80" }]);
 
-  const late = await start(ports);
-  await expect(late.renderer.once(500)).rejects.toMatchObject({
+  const clock = new ManualClock();
+  const late = await start(ports, { clock });
+  const refused = expect(late.renderer.once(500)).rejects.toMatchObject({
     code: "RENDER_INCOMPLETE",
     message: expect.stringContaining("key title; a healthy instance of service web"),
   });
+  await until(() => late.logged.some((line) => line.startsWith("waiting for data")));
+  await clock.advance(500);
+  await refused;
 });
 
 it("repeats a failed publication without a change, and logs its error once", async () => {

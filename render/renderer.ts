@@ -96,11 +96,14 @@ export class Renderer {
 
   /** Renders once, as soon as the data is complete. @throws RENDER_INCOMPLETE after the time, and what prevents the rendering */
   async once(timeoutMs: number): Promise<Published> {
-    const late = AbortSignal.timeout(timeoutMs);
-    late.addEventListener("abort", () => this.#wake(), { once: true });
+    const late = new AbortController();
+    const timer = this.#options.clock.setTimer(timeoutMs, () => {
+      late.abort();
+      this.#wake();
+    });
     let missing: readonly string[] = [];
     try {
-      while (await this.#due(late)) {
+      while (await this.#due(late.signal)) {
         const step = await this.#step();
         if (step.kind === "published") return step.published;
         if (step.kind === "failed") throw step.error;
@@ -108,6 +111,7 @@ export class Renderer {
         missing = step.missing;
       }
     } finally {
+      timer.cancel();
       this.close();
     }
     if (this.#failure !== undefined) throw this.#failure;

@@ -6,6 +6,7 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
+import { joined, reaches } from "./conditions.ts";
 
 let stage: Stage;
 let [h1, h2]: [Host, Host] = [] as never;
@@ -17,13 +18,6 @@ beforeAll(async () => {
   [near, far] = [await stage.attach(h1), await stage.attach(h2)];
 });
 afterAll(() => stage?.dispose());
-
-async function reaches({ container }: Member, { ipv4 }: Member): Promise<void> {
-  await waitFor(`${container.id} to reach ${ipv4}`, async () => {
-    const { status } = await container.runAsync(["ping", "-c1", "-W1", ipv4]);
-    return status === 0 || undefined;
-  });
-}
 
 function partOf(host: Host, name: string): { readonly state: string; readonly summary: string } | undefined {
   const { components } = stage.fabric.ask(host, "status") as {
@@ -117,6 +111,7 @@ describe("heddle up under another name", () => {
     const up = (...options: readonly string[]) =>
       solo.start(solo.heddle("up", "--data-dir", solo.dataDir, "--json", ...options));
     await ready(up("--node", "old"));
+    await joined(solo);
     solo.run(solo.heddle("cni", "install", "--bin-dir", solo.binDir, "--conf-dir", solo.confDir));
     const enter = ["nsenter", `--net=${solo.netns}`];
     const runtime = new CniRuntime({ binDirs: [solo.binDir], conf: solo.confDir, enter });
@@ -172,6 +167,7 @@ describe("a renamed host", () => {
   it("keeps the name of its node where none is given", async () => {
     const agent = start();
     await ready(agent);
+    await joined(h2);
     const { node } = stage.fabric.ask(h2, "status") as { node: string };
     expect(node).toBe("h2");
     await reaches(near, far);

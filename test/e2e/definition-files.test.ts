@@ -106,7 +106,7 @@ it("SIGHUP and Consul's reload read the folder", async () => {
   expect(host.run(reload)).toBe("");
 });
 
-it("the command line registers by files and flags, and takes instances out of service", () => {
+it("the command line registers by files and flags, and takes instances out of service", async () => {
   const file = join(directory, "app.json");
   writeFileSync(
     file,
@@ -119,14 +119,14 @@ it("the command line registers by files and flags, and takes instances out of se
   expect(
     heddle("service", "register", "--name", "app", "--id", "app2", "--port", "2", "--meta", "a=b").status,
   ).toBe(0);
-  expect(services()).toEqual(["app1:1", "app2:2", "cache:1"]);
+  await become("app1:1", "app2:2", "cache:1");
   expect(heddle("service", "maintenance", "app1", "--enable", "--reason", "new disk").status).toBe(0);
   expect(heddle("service", "maintenance").stdout).toMatch(/h1 +app1 +new disk/);
-  expect(heddle("dns", "app.service.consul", "SRV").stdout).not.toContain(" 1 h1");
+  await expect.poll(() => heddle("dns", "app.service.consul", "SRV").stdout).not.toContain(" 1 h1");
   expect(heddle("service", "maintenance", "app1", "--disable").status).toBe(0);
   expect(heddle("service", "maintenance").stdout).toBe("nothing is in maintenance\n");
   expect(heddle("service", "deregister", file, "app2").status).toBe(0);
-  expect(services()).toEqual(["cache:1"]);
+  await become("cache:1");
 });
 
 it("mistakes on the command line are reported before anything is registered", () => {

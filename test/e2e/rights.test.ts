@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { joined } from "./conditions.ts";
 
 const lab = new Lab();
 const [h1, h2] = [lab.addHost("h1", 1), lab.addHost("h2", 1)];
@@ -15,6 +16,7 @@ let agent: Background;
 async function start(host: Host, ...args: readonly string[]): Promise<Background> {
   const process = host.start(host.heddle(...args, "--node", host.name, "--data-dir", host.dataDir, "--json"));
   await waitFor(`${host.name} to start`, () => process.stdout.includes("\n") || undefined, 30_000);
+  await joined(host);
   return process;
 }
 

@@ -8,6 +8,7 @@ import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { joined } from "./conditions.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-settings-"));
 const [config, cert, key, token] = ["heddle.yaml", "cert.pem", "key.pem", "token"].map((name) =>
@@ -44,8 +45,9 @@ beforeAll(async () => {
   writeFileSync(token, "\uFEFFsecret\r\n");
   settings("https: 127.0.0.1:8501", `https-cert: ${cert}`, `https-key: ${key}`, `acl-token-file: ${token}`);
   up = host.start(host.heddle("up", "--config", config));
-  await waitFor("heddle up", () => up.stdout.includes("is ready") || !up.running || undefined);
+  await waitFor("heddle up", () => up.stdout.includes("ENDPOINT") || !up.running || undefined);
   expect(up.running, up.stderr).toBe(true);
+  await joined(host);
 });
 afterAll(async () => {
   await lab?.dispose();
@@ -105,7 +107,7 @@ it("values come from a file or standard input, and a missing key is reported", (
   });
 });
 
-it("a name that DNS cannot carry does not resolve, and services are listed once", () => {
+it("a name that DNS cannot carry does not resolve, and services are listed once", async () => {
   expect(heddle("dns", "my shop.service.consul")).toMatchObject({
     status: 4,
     stdout: expect.stringContaining("NXDOMAIN"),
@@ -118,13 +120,15 @@ it("a name that DNS cannot carry does not resolve, and services are listed once"
       ...["curl", "-sf", "-X", "PUT", "-d", JSON.stringify({ Name, ID })],
       "http://127.0.0.1:8500/v1/agent/service/register",
     ]);
-  const lines = heddle("service", "ls").stdout.trim().split("\n");
-  expect(lines).toEqual([
-    expect.any(String),
-    expect.stringContaining(" a "),
-    expect.stringContaining("b\\x1b[2J"),
-    expect.stringMatching(/^consul +consul .* passing$/),
-  ]);
+  const lines = () => heddle("service", "ls").stdout.trim().split("\n");
+  await expect
+    .poll(lines)
+    .toEqual([
+      expect.any(String),
+      expect.stringContaining(" a "),
+      expect.stringContaining("b\\x1b[2J"),
+      expect.stringMatching(/^consul +consul .* passing$/),
+    ]);
 });
 
 it("down ends what the file started, without a warning in its log", async () => {

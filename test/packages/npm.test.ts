@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { cidrContains, parseCidr, parseIp } from "../../addr/index.ts";
+import { joined } from "../e2e/conditions.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Finished, run, runAsync, tryRun, waitFor } from "../lab/command.ts";
 import { Lab } from "../lab/lab.ts";
@@ -52,8 +53,9 @@ test("it runs, answers for a service, and gives a container an address", async (
   const up = host.start(bare(program, "up", "--no-docker"));
   await waitFor("Heddle to be ready", () => {
     if (!up.running) throw new Error(up.stderr);
-    return up.stdout.includes("is ready") || undefined;
+    return up.stdout.includes("ENDPOINT") || undefined;
   });
+  await joined(host);
   expect(up.stdout).toContain(`${program} kv get greeting`);
   const web = JSON.stringify({ Name: "web", Address: "192.0.2.8", Port: 80 });
   host.run(["curl", "-sf", "-X", "PUT", "-d", "hello", "http://127.0.0.1:8500/v1/kv/greeting"]);

@@ -3,14 +3,15 @@
  * Writes fail with a clear error, acknowledged data survives, and containers stay connected. Once space is
  * freed, everything recovers without a restart.
  */
-import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { run, waitFor } from "../lab/command.ts";
+import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, Stage } from "../lab/stage.ts";
 import { requireWorld } from "../world.ts";
+import { reaches } from "./conditions.ts";
 
 const timeoutMs = 120_000;
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle", network: "demo" });
@@ -28,14 +29,12 @@ function smallDisk(): string {
 /** Fills the disk. Returns a function that frees the space. */
 function fill(directory: string): () => void {
   const ballast = join(directory, "ballast");
-  for (let part = 0; ; part++) {
-    const { bavail, bsize } = statfsSync(directory);
-    if (bavail === 0) break;
-    writeFileSync(`${ballast}${part}`, new Uint8Array(bavail * bsize));
-  }
-  return () => {
-    for (let part = 0; part < 100; part++) rmSync(`${ballast}${part}`, { force: true });
-  };
+  // Writes until it fails, because the free space changes while Heddle runs.
+  const { stderr } = tryRun(["dd", "if=/dev/zero", `of=${ballast}`, "bs=1M", "count=7"], {
+    env: { LC_ALL: "C" },
+  });
+  expect(stderr).toContain("No space left");
+  return () => rmSync(ballast);
 }
 
 const serverStore = () => ["--store", `sqlite:${join(serverDisk, "store.sqlite")}`];
@@ -83,6 +82,10 @@ describe("an agent on a full disk", () => {
   }, async () => {
     const [left, right]: [Member, Member] = [await stage.attach(h1), await stage.attach(h2)];
     const ends = await stage.attach(h2);
+    await reaches(left, right);
+    await waitFor("the node's own address", async () =>
+      (await stage.http(h2, "GET", "/v1/heddle/leases")).body.includes("heddle:node"),
+    );
     const free = fill(agentDisk);
     let refused = { status: 0, text: "" };
     // Allocations succeed as long as the journal file has room.

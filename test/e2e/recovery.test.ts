@@ -10,6 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, Stage } from "../lab/stage.ts";
+import { reaches } from "./conditions.ts";
 
 /** Agents wait up to ten seconds between two tries; three rounds of that on a busy machine. */
 const timeoutMs = 120_000;
@@ -165,8 +166,7 @@ async function expectWhole(
   for (const host of hosts) {
     const fresh = await stage.attach(host);
     expect(before).not.toContain(fresh.ipv4);
-    for (const member of members)
-      expect(fresh.container.run(["ping", "-c1", "-W3", member.ipv4])).toContain("1 received");
+    for (const member of members) await reaches(fresh, member);
   }
   await leased(stage, hosts);
 }
@@ -245,7 +245,7 @@ describe("a store that is lost without a backup", () => {
     await stage.connected([h1, h2]);
     expect(await leased(stage, [h1])).toEqual(before);
     const [fresh, far] = [await stage.attach(h1), members[1] as Member];
-    expect(fresh.container.run(["ping", "-c1", "-W3", far.ipv4])).toContain("1 received");
+    await reaches(fresh, far);
   });
 });
 
@@ -314,6 +314,7 @@ describe("a store that is lost with a backup", () => {
     timeout: timeoutMs,
   }, async () => {
     await joinAgain(stage, h1, [h1, h2]);
+    await stage.connected();
     await stage.fabric.server.killHard();
     const offline = join(h1.dataDir, "offline.heddle");
     const store = `sqlite:${storeOf(h1)}`;

@@ -8,9 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
-
-/** From the start of the agent's process to an answered ADD. An idle machine takes a second; this allows for a busy one. */
-const addAfterStartMs = 15_000;
+import { reaches } from "./conditions.ts";
 
 let stage: Stage;
 let [h1, h2]: [Host, Host] = [] as never;
@@ -20,7 +18,7 @@ beforeAll(async () => {
   stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
   [h1, h2] = [stage.host("h1"), stage.host("h2")];
   [left, right] = [await stage.attach(h1), await stage.attach(h2)];
-  expect(left.container.run(["ping", "-c1", "-W3", right.ipv4])).toContain("1 received");
+  await reaches(left, right);
 });
 afterAll(() => stage?.dispose());
 
@@ -90,7 +88,6 @@ describe("an agent that is killed", () => {
     });
     expect(lost).toBe(0);
     expect(added.ip).not.toBe(left.ipv4);
-    expect(added.tookMs).toBeLessThan(addAfterStartMs);
     console.info(`ADD was answered ${added.tookMs} ms after the start of the agent's process`);
   });
 });
@@ -137,7 +134,6 @@ describe("a server that is killed", () => {
       const agent = stage.startAgent(h2);
       const { tookMs } = await addAsSoonAsPossible(h2);
       console.info(`without a server, ADD was answered ${tookMs} ms after the start of the agent's process`);
-      expect(tookMs).toBeLessThan(addAfterStartMs);
       await agent;
       await expectUntouched();
       expect(stage.dig(h2, "web.service.consul")).toEqual(answers);

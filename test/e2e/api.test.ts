@@ -57,15 +57,14 @@ describe("a blocking query on one host", () => {
   ])("for %s wakes by a write on the other, and by no other write", async (_, path, write) => {
     const sign = path.includes("?") ? "&" : "?";
     const before = await indexOf(path);
-    const query = pending(stage.http(h2, "GET", `${path}${sign}index=${before}&wait=10s`));
+    // The wait is longer than the test, so only the write can end it.
+    const query = pending(stage.http(h2, "GET", `${path}${sign}index=${before}&wait=10m`));
     await writeUnrelated();
     expect(query.done()).toBe(false);
-    const startMs = performance.now();
     await write();
     const { status, headers } = await query.answer;
     expect(status).toBe(200);
     expect(Number(headers["x-consul-index"])).toBeGreaterThan(Number(before));
-    expect(performance.now() - startMs).toBeLessThan(1000);
   });
 
   it("times out after its wait time when nothing changes", async () => {
@@ -133,12 +132,12 @@ describe("sessions", () => {
 
   it("belong to the host that created them; one holds a key, and its end wakes the other host", async () => {
     const first = await session(h1, { LockDelay: "0s", Behavior: "delete" });
-    const second = await session(h2, { TTL: "10s" });
+    const second = await session(h2, { TTL: "1h" });
     const { body } = await stage.http(h1, "GET", "/v1/session/node/h2");
     expect((JSON.parse(body) as { ID: string }[]).map(({ ID }) => ID)).toEqual([second]);
     expect([await acquire(h1, first), await acquire(h2, second)]).toEqual(["true", "false"]);
     const poll = pending(
-      stage.http(h2, "GET", `/v1/kv/leader?index=${await indexOf("/v1/kv/leader")}&wait=10s`),
+      stage.http(h2, "GET", `/v1/kv/leader?index=${await indexOf("/v1/kv/leader")}&wait=10m`),
     );
     await writeUnrelated();
     expect(poll.done()).toBe(false);

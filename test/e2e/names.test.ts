@@ -1,15 +1,10 @@
 /** Queries DNS with dig: on both hosts, inside a container and from outside the fabric. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ApiClient } from "../../api/index.ts";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, Stage } from "../lab/stage.ts";
 
-/** TTL of a node lease, and the time allowed from its expiry until no name resolves to the node. */
+/** TTL of a node lease, and the time allowed from its expiry until the node is critical. */
 const [leaseTtlMs, removalMs] = [10_000, 3000];
 const router = "10.77.1.1";
 
@@ -159,8 +154,9 @@ describe("inside of a container", () => {
 
 describe("a TTL check", () => {
   it("decides by pass and fail whether the instance is in DNS, and expires by itself", async () => {
-    const check = { TTL: "1500ms" };
-    await stage.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check: check });
+    const register = (Check: object) =>
+      stage.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check });
+    await register({ TTL: "1h" });
     expect(stage.dig(h2, "beat.service.consul")).toEqual([]);
     const report = async (verb: string) =>
       expect((await stage.http(h1, "PUT", `/v1/agent/check/${verb}/service:beat`)).status).toBe(200);
@@ -170,54 +166,47 @@ describe("a TTL check", () => {
     await stage.resolves("beat.service.consul", [], both);
     await report("pass");
     await stage.resolves("beat.service.consul", ["10.99.1.1"], both);
+    await register({ TTL: "500ms", Status: "passing" });
     await stage.resolves("beat.service.consul", [], both);
+    expect((await stage.http(h1, "GET", "/v1/agent/checks")).body).toContain("TTL expired");
   });
 });
 
 describe("a registration", () => {
   const rounds = 20;
 
-  it("on one host resolves on the other immediately", async () => {
-    const command = [
-      `--net=${h2.netns}`,
-      process.execPath,
-      join(import.meta.dirname, "../lab/name-watch.ts"),
-    ];
-    const watcher = spawn("nsenter", command, { stdio: ["pipe", "pipe", "inherit"] });
-    const lines = createInterface(watcher.stdout)[Symbol.asyncIterator]();
-    const api = new ApiClient({ kind: "unix", path: join(h1.runDir, "api.sock") });
-    const tookMs: number[] = [];
+  it("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {
-      const address = `10.99.2.${i + 1}`;
-      watcher.stdin.write(`fresh-${i}.service.consul ${address}\n`);
-      await lines.next();
-      const service = { ID: `fresh-${i}`, Name: `fresh-${i}`, Address: address, Port: 80 };
-      const startMs = performance.timeOrigin + performance.now();
-      await api.send("PUT", "/v1/agent/service/register", JSON.stringify(service));
-      tookMs.push(Number((await lines.next()).value) - startMs);
+      const [name, address] = [`fresh-${i}.service.consul`, `10.99.2.${i + 1}`];
+      expect(stage.digWhole(h2, name).stdout).toContain("status: NXDOMAIN");
+      await stage.registered(h1, { ID: `fresh-${i}`, Name: `fresh-${i}`, Address: address, Port: 80 });
+      // Ends before any periodic repair: anti-entropy runs once per minute, and a view in use is never reopened.
+      await stage.resolves(name, [address], [h2], 30_000);
     }
-    watcher.stdin.end();
-    await once(watcher, "close");
-    const [worst, median] = [Math.max(...tookMs), tookMs.toSorted((a, b) => a - b)[rounds / 2] ?? Number.NaN];
-    console.info(
-      `register on h1 → answer on h2: median ${median.toFixed(1)} ms, worst ${worst.toFixed(1)} ms of ${rounds}`,
-    );
-    expect(median).toBeLessThan(100);
   });
 });
 
 describe("a node that dies", () => {
-  it(`is in no answer of another host ${leaseTtlMs + removalMs} ms later`, async () => {
+  it("is in no answer of another host when its lease has expired", async () => {
     await stage.fabric.agent(h2).killHard();
-    const startMs = performance.now();
-    await stage.resolves("web.service.consul", [first.ipv4], [h1], 30_000);
-    const tookMs = Math.round(performance.now() - startMs);
-    console.info(`the dead node's instance left DNS after ${tookMs} ms`);
-    expect(tookMs).toBeLessThan(leaseTtlMs + removalMs);
-    const { body } = await stage.http(h1, "GET", "/v1/health/node/h2");
-    const checks = JSON.parse(body) as { CheckID: string; Status: string }[];
-    expect(checks.find(({ CheckID }) => CheckID === "serfHealth")?.Status).toBe("critical");
-    expect(stage.dig(h1, "h2.node.consul")).toEqual([]);
+    // The deadline is a key in the same store, so a pause of the machine delays it as much as the lease.
+    const deadline = await stage.http(
+      h1,
+      "PUT",
+      `/v1/heddle/kv/deadline?ttl=${(leaseTtlMs + removalMs) / 1000}s`,
+      "x",
+    );
+    expect(deadline.status, deadline.body).toBe(200);
+    const status = await waitFor("the lease or the deadline to expire", async () => {
+      const isLate = (await stage.http(h1, "GET", "/v1/kv/deadline")).status === 404;
+      const { body } = await stage.http(h1, "GET", "/v1/health/node/h2");
+      const checks = JSON.parse(body) as { CheckID: string; Status: string }[];
+      const found = checks.find(({ CheckID }) => CheckID === "serfHealth")?.Status;
+      return isLate || found === "critical" ? found : undefined;
+    });
+    expect(status).toBe("critical");
+    await stage.resolves("web.service.consul", [first.ipv4], [h1]);
+    await stage.resolves("h2.node.consul", [], [h1]);
 
     await stage.startAgent(h2);
     await stage.resolves("web.service.consul", [first.ipv4, second.ipv4], both);

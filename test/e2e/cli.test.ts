@@ -8,6 +8,7 @@ import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { difference } from "../lab/stage.ts";
+import { joined } from "./conditions.ts";
 
 const commands = [
   ...["up", "server", "agent", "down", "status", "network create", "network ls", "network rm", "ipam show"],
@@ -50,7 +51,7 @@ const commands = [
     "cni uninstall",
   ],
 ].map((command) => command.split(" "));
-const stopMs = 2000;
+const endlessTimers = { NODE_OPTIONS: `--import=${new URL("endless-timers.ts", import.meta.url)}` };
 
 let lab: Lab;
 let host: Host;
@@ -78,8 +79,8 @@ function running(...args: readonly string[]): Finished {
   return heddle(...args, "--data-dir", host.dataDir);
 }
 
-async function up(): Promise<Background> {
-  const process = host.start(host.heddle("up", "--node", "h1", "--data-dir", host.dataDir, "--json"));
+async function up(env: Readonly<Record<string, string>> = {}): Promise<Background> {
+  const process = host.start(host.heddle("up", "--node", "h1", "--data-dir", host.dataDir, "--json"), env);
   await waitFor(
     "heddle up to be ready",
     () => process.stdout.includes("\n") || !process.running || undefined,
@@ -91,22 +92,23 @@ async function up(): Promise<Background> {
 
 describe("each command", () => {
   it("has help, refuses an unknown option with a message and status 2", async () => {
-    await Promise.all(
-      commands.map(async (command) => {
-        const help = await host.runAsync(heddleCommand(...command, "--help"));
-        expect({ command, status: help.status, text: help.stdout }).toMatchObject({
-          command,
-          status: 0,
-          text: expect.stringContaining(`Usage: heddle ${command.join(" ")}`),
-        });
-        const wrong = await host.runAsync(host.heddle(...command, "--nonsense"));
-        expect({ command, status: wrong.status, text: wrong.stderr }).toMatchObject({
-          command,
-          status: 2,
-          text: expect.stringContaining("error: "),
-        });
-      }),
-    );
+    // One command at a time: all at once would starve the test file that runs beside this one.
+    for (const command of commands) {
+      const [help, wrong] = await Promise.all([
+        host.runAsync(heddleCommand(...command, "--help")),
+        host.runAsync(host.heddle(...command, "--nonsense")),
+      ]);
+      expect({ command, status: help.status, text: help.stdout }).toMatchObject({
+        command,
+        status: 0,
+        text: expect.stringContaining(`Usage: heddle ${command.join(" ")}`),
+      });
+      expect({ command, status: wrong.status, text: wrong.stderr }).toMatchObject({
+        command,
+        status: 2,
+        text: expect.stringContaining("error: "),
+      });
+    }
   });
 
   it.each([
@@ -194,6 +196,7 @@ describe("without privileges", () => {
 describe("heddle up", () => {
   it("prints JSON, exits with 4 for a missing object, and refuses a second process", async () => {
     const process = await up();
+    await joined(host);
     expect(JSON.parse(process.stdout)).toMatchObject({
       role: "up",
       pid: process.pid,
@@ -234,19 +237,17 @@ describe("heddle up", () => {
     expect(process.running).toBe(true);
   });
 
-  it("killed with -9 starts again with everything it acknowledged", async () => {
+  it("killed with -9 starts again with everything it acknowledged, and stops without waiting for a timeout", async () => {
     await current?.killHard();
-    const process = await up();
+    const process = await up(endlessTimers);
     expect(heddle("kv", "get", "greeting").stdout).toBe("hello");
-    const startMs = performance.now();
-    process.kill("SIGTERM");
-    expect(await process.ended).toBe(0);
-    expect(performance.now() - startMs).toBeLessThan(stopMs);
+    expect(await process.stop(60_000)).toBe(0);
     expect(readdirSync(host.runDir)).toEqual([]);
   });
 
   it("down --dry-run changes nothing; --purge leaves the host as it was, and can be repeated", async () => {
     const process = await up();
+    await joined(host);
     const held = host.snapshot();
     const plan = running("down", "--purge", "--dry-run");
     expect(plan).toMatchObject({ status: 0, stdout: expect.stringContaining("stop heddle up") });

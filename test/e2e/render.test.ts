@@ -29,13 +29,18 @@ class Load {
   readonly #url: string;
   readonly #agent: Agent;
   readonly #running: readonly Promise<void>[];
+  /** The current request of each client. */
+  readonly #open: Promise<void>[] = [];
   #isOn = true;
 
   constructor(url: string, options: { readonly keepAlive: boolean }) {
     this.#url = url;
     this.#agent = new Agent(options);
-    this.#running = Array.from({ length: clients }, async () => {
-      while (this.#isOn) await this.#ask();
+    this.#running = Array.from({ length: clients }, async (_, client) => {
+      while (this.#isOn) {
+        this.#open[client] = this.#ask();
+        await this.#open[client];
+      }
     });
   }
 
@@ -50,10 +55,11 @@ class Load {
     if (status !== "200") this.failures.push(status);
   }
 
-  /** Resolves after the given number of further requests. */
+  /** Resolves after the given number of further requests, and after those that they have overtaken. */
   async more(count: number): Promise<void> {
     const end = this.requests + count;
     await waitFor(`${count} more requests`, () => this.requests > end || undefined);
+    await Promise.all(this.#open);
   }
 
   async stop(): Promise<void> {
@@ -112,6 +118,11 @@ async function grow(
   return load;
 }
 
+/** HAProxy 2.6 ignores SIGUSR2 during a reload, so the command waits until the master catches it again (mask 0x800). */
+function reloadOf({ pid }: Background): string {
+  return `while grep -q '^SigCgt:.*[0-7]..$' /proc/${pid}/status; do sleep 0.02; done; kill -USR2 ${pid}`;
+}
+
 it("HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all", async () => {
   const file = node.path("haproxy.cfg");
   const module = ["haproxy", "--service", "web=127.0.0.1:8080", "--output", file];
@@ -119,7 +130,7 @@ it("HAProxy: 1 → 20 → 3 instances without one failed request, from no config
   const load = await grow("web", "1", "http://127.0.0.1:8080/", balancer, async () => {
     run(render(...module, "--once", "--reload", ""));
     const haproxy = node.run(["haproxy", "-W", "-db", "-f", file]);
-    return node.run(render(...module, "--quiet", "200ms", "--reload", `kill -USR2 ${haproxy.pid}`));
+    return node.run(render(...module, "--quiet", "200ms", "--reload", reloadOf(haproxy)));
   });
   expect(load.failures).toEqual([]);
   expect(load.requests).toBeGreaterThan(300);

@@ -68,8 +68,10 @@ it(
     expect(stage.fabric.logs()).not.toMatch(/disconnected/);
     const curl = (ca: string) =>
       h1.tryRun(["curl", "-sS", "--cacert", ca, `https://${h2.address}:8501/v1/status/leader`]);
+    // The rotation waits for the certificates of nodes, but not for those of HTTPS.
+    const next = saved(h2.run(h2.heddle("ca", "show")));
+    await expect.poll(() => curl(next)).toMatchObject({ status: 0 });
     expect(curl(bundle)).toMatchObject({ status: 0 });
-    expect(curl(saved(h2.run(h2.heddle("ca", "show"))))).toMatchObject({ status: 0 });
   },
   timeoutMs,
 );

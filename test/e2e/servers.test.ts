@@ -31,7 +31,7 @@ function heddle(name: string, ...args: readonly string[]): Background {
 }
 
 async function ready(starting: Background): Promise<Background> {
-  const said = () => starting.stdout.includes("is ready") || !starting.running || undefined;
+  const said = () => starting.stdout.includes("ENDPOINT") || !starting.running || undefined;
   await waitFor(`"${starting.command}" to be ready`, said);
   if (!starting.running) throw new Error(starting.stderr);
   return starting;
@@ -70,6 +70,10 @@ async function storeStatus(server: Server): Promise<{ state: string; details: { 
   return store;
 }
 
+async function connected(): Promise<void> {
+  await waitFor("the agent to reach a server", async () => (await fetch(`${agentHttp}/v1/catalog/nodes`)).ok);
+}
+
 beforeAll(async () => {
   requireWorld();
   directory = mkdtempSync(join(tmpdir(), "heddle-servers-"));
@@ -83,6 +87,7 @@ beforeAll(async () => {
   agent = await ready(
     heddle("agent", "agent", "--node", "n1", "--advertise", underlay, "--no-docker", ...servers),
   );
+  await connected();
 });
 
 afterAll(async () => {
@@ -145,10 +150,11 @@ describe("two servers over one etcd", () => {
   });
 
   it("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {
-    first = await startServer("s1", 7301);
     const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";
     const poll = `/v1/kv/parked?index=${index}&wait=5m`;
     const parked = [fetch(`${second.http}${poll}`), fetch(`${agentHttp}${poll}`)];
+    // Only now, so that the agent's poll is at the second server: an agent changes servers after a short silence.
+    first = await startServer("s1", 7301);
     const answered: string[] = [];
     let stop = false;
     const writing = (async () => {

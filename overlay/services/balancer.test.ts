@@ -1,9 +1,10 @@
 /** Balances real connections: containers in two networks of one node, and the node itself. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
 import { systemClock } from "../../clock/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
+import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostInterfaceName } from "../entry/index.ts";
@@ -125,12 +126,25 @@ describe("ServiceBalancer", () => {
     expect(answers).toHaveLength(60);
   });
 
+  it("applies a state that is set while the previous change ends", async () => {
+    const nftApply = vi.fn(async () => undefined);
+    const other = new ServiceBalancer({
+      kernel: Object.assign(new MemoryKernel(), { nftApply }),
+      clock: systemClock,
+    });
+    other.start();
+    other.set({ ranges, pools: [], fabric: [], services });
+    await other.settled();
+    await other.stop();
+    expect(nftApply).toHaveBeenCalledOnce();
+  });
+
   it("shows instances the container's own address", () => {
     expect(ask("d", web)[0]).toMatch(/^[abc] 10\.1\.0\.4$/);
   });
 
   it("lets an instance reach itself", () => {
-    const answers = ask("a", web, 80, 40);
+    const answers = ask("a", web, 80, 90);
     expect(answers.filter((answer) => answer.startsWith("a ")).length).toBeGreaterThan(3);
     expect(answers.filter((answer) => !/^[abc] /.test(answer))).toEqual([]);
   });

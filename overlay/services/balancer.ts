@@ -16,8 +16,9 @@ import { type Problem, problemOf } from "../problem.ts";
 import { flowKey, noElements, type ServiceElements, serviceElements } from "./elements.ts";
 import {
   type BalancingPlace,
-  changeScript,
+  changeScripts,
   type ElementChange,
+  refillScripts,
   removalScript,
   servicesTableName,
   wholeScript,
@@ -93,7 +94,7 @@ export class ServiceBalancer {
 
   /** Resolves when the kernel has the desired state, or a change has failed. */
   async settled(): Promise<void> {
-    await this.#working;
+    while (this.#working) await this.#working;
   }
 
   /** Stops after the current change. The table stays. */
@@ -124,6 +125,8 @@ export class ServiceBalancer {
     if (!this.#isStarted || this.#working || this.#ending.signal.aborted) return;
     this.#working = this.#settle().finally(() => {
       this.#working = undefined;
+      // `set` may have been called since the loop ended. After a failure, the retry applies its change.
+      if (this.#isDirty && this.#desired && !this.#problem) this.#work();
     });
   }
 
@@ -161,8 +164,9 @@ export class ServiceBalancer {
     );
     const after = [...loaded.values()].map(({ elements }) => elements);
     const isUsed = place.ranges.length > 0;
-    if (isUsed) await this.#kernel.nftApply(wholeScript(place, after));
-    else if (await this.#kernel.nftTable(nftFamily, servicesTableName))
+    if (isUsed) {
+      if (!(await this.#refill(place, after))) await this.#kernel.nftApply(wholeScript(place, after));
+    } else if (await this.#kernel.nftTable(nftFamily, servicesTableName))
       await this.#kernel.nftApply(removalScript);
     this.#writtenAtMs = this.#clock.monotonicMs();
     const chains = new Set(after.flatMap(({ sizes }) => [...sizes]));
@@ -170,6 +174,19 @@ export class ServiceBalancer {
     await this.#deleteFlows(async () =>
       isUsed ? this.#others(place.ranges, after) : before.flatMap(({ flows }) => [...flows.values()]),
     );
+  }
+
+  /** Returns false if the table has to be created. */
+  async #refill(place: BalancingPlace, services: readonly ServiceElements[]): Promise<boolean> {
+    try {
+      const listed = await this.#kernel.nftTable(nftFamily, servicesTableName);
+      const scripts = listed && refillScripts(listed, place, services);
+      for (const script of scripts ?? []) await this.#kernel.nftApply(script);
+      return scripts !== undefined;
+    } catch {
+      // Another program changed the table. Any other cause fails again, and is reported then.
+      return false;
+    }
   }
 
   async #change(loaded: Loaded, services: BalancerDesired["services"]): Promise<void> {
@@ -183,8 +200,8 @@ export class ServiceBalancer {
       changes.push({ before: known?.elements ?? noElements, after: elements });
       return [[name, { service, elements }] as const];
     });
-    const script = changeScript(changes, loaded.chains);
-    if (script !== "") await this.#kernel.nftApply(script, { isFrequent: true });
+    for (const script of changeScripts(changes, loaded.chains))
+      await this.#kernel.nftApply(script, { isFrequent: true });
     for (const [name] of gone) loaded.services.delete(name);
     for (const [name, entry] of made) {
       loaded.services.set(name, entry);

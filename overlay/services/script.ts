@@ -11,6 +11,10 @@
  * - `source` gives two kinds of connections another source address. An instance that reaches itself would otherwise
  *   reply to itself directly, past the NAT. The node itself has chosen its source for the service address, and not for
  *   the way to the instance.
+ *
+ * A packet that is inside a chain during a commit continues with the previous rules, but finds the new elements. A chain
+ * of the same transaction is empty for it, and a deleted map has no elements; it would be refused. So new chains get a
+ * transaction of their own, and an existing table is refilled.
  */
 import { type Cidr, cidrFamily, familyOf, type Ip } from "../../addr/index.ts";
 import { type MapName, mapNames, randomChain, type ServiceElements, stickyChain } from "./elements.ts";
@@ -22,6 +26,7 @@ const [natPriority, refusePriority, sourcePriority] = [-101, -1, 99];
 /** The same on every node, so that a client keeps its instance wherever its packets enter. */
 const seed = "0x7272";
 const transport = "meta l4proto { tcp, udp }";
+const fixedNames = new Set([...mapNames, stickyChain, "prerouting", "output", "refuse", "source"]);
 const protocols = { 4: "ip", 6: "ip6" } as const;
 
 /** What the rules depend on; a change replaces the whole table. */
@@ -39,10 +44,32 @@ export const removalScript = `add table ${table}\ndelete table ${table}\n`;
 
 /** Replaces the whole table in one transaction. */
 export function wholeScript(place: BalancingPlace, services: Iterable<ServiceElements>): string {
-  const all = [...services];
+  return `${removalScript}${contents(place, [...services])}`;
+}
+
+/**
+ * Returns the transactions that replace the contents of the listed table, but keep its maps and chains. Returns undefined
+ * if the table has an object of another program.
+ */
+export function refillScripts(
+  listed: readonly unknown[],
+  place: BalancingPlace,
+  services: readonly ServiceElements[],
+): readonly string[] | undefined {
+  const names = (listed as readonly Partial<Record<"chain" | "set" | "map", { name: string }>>[]).flatMap(
+    ({ chain, set, map }) => (chain ?? set ?? map)?.name ?? [],
+  );
+  const isOwn = (name: string) => fixedNames.has(name) || /^random_\d+$/.test(name);
+  if (!names.every(isOwn)) return undefined;
+  const sizes = new Set(services.flatMap((each) => [...each.sizes]));
+  const flushes = mapNames.map((name) => `flush ${isSet(name) ? "set" : "map"} ${table} ${name}`);
+  return transactions(randomChains(sizes), [`flush table ${table}`, ...flushes, contents(place, services)]);
+}
+
+function contents(place: BalancingPlace, all: readonly ServiceElements[]): string {
   const sizes = new Set(all.flatMap((each) => [...each.sizes]));
   return [
-    `${removalScript}add table ${table}`,
+    `add table ${table}`,
     ...mapNames.map((name) => `add ${isSet(name) ? "set" : "map"} ${table} ${name} { ${types[name]} }`),
     ...drawingChain(stickyChain, stickySlot),
     ...randomChains(sizes),
@@ -65,10 +92,13 @@ export interface ElementChange {
 }
 
 /**
- * Changes only elements; empty when nothing changed. Chains that no service needs any more stay; `chains` are the sizes
- * of those that exist.
+ * Returns the transactions that change elements; none when nothing changed. Chains that no service needs any more stay;
+ * `chains` are the sizes of those that exist.
  */
-export function changeScript(changes: readonly ElementChange[], chains: ReadonlySet<number>): string {
+export function changeScripts(
+  changes: readonly ElementChange[],
+  chains: ReadonlySet<number>,
+): readonly string[] {
   const deletes: string[] = [];
   const adds: string[] = [];
   for (const name of mapNames) {
@@ -84,8 +114,11 @@ export function changeScript(changes: readonly ElementChange[], chains: Readonly
     adds.push(...elementLines("add", name, made));
   }
   const sizes = new Set(changes.flatMap(({ after }) => [...after.sizes]).filter((size) => !chains.has(size)));
-  const lines = [...randomChains(sizes), ...deletes, ...adds];
-  return lines.length === 0 ? "" : `${lines.join("\n")}\n`;
+  return transactions(randomChains(sizes), [...deletes, ...adds]);
+}
+
+function transactions(...scripts: readonly (readonly string[])[]): readonly string[] {
+  return scripts.filter((lines) => lines.length > 0).map((lines) => `${lines.join("\n")}\n`);
 }
 
 const types: Readonly<Record<MapName, string>> = {
@@ -107,7 +140,7 @@ function hooks({ ranges, pools, fabric }: BalancingPlace): readonly string[] {
     return { range, family, ip: protocols[family] };
   });
   const translate = (hook: "prerouting" | "output") => [
-    `add chain ${table} ${hook} { type nat hook ${hook} priority ${natPriority}; }`,
+    `add chain ${table} ${hook} { type nat hook ${hook} priority ${natPriority}; policy accept; }`,
     ...families.map(
       ({ family, ip }) =>
         `add rule ${table} ${hook} ${transport} ${ip} daddr . th dport vmap @services${family}`,
@@ -132,12 +165,12 @@ function hooks({ ranges, pools, fabric }: BalancingPlace): readonly string[] {
   return [
     ...translate("prerouting"),
     ...translate("output"),
-    `add chain ${table} refuse { type filter hook input priority ${refusePriority}; }`,
+    `add chain ${table} refuse { type filter hook input priority ${refusePriority}; policy accept; }`,
     ...families.flatMap(({ range, ip }) => [
       `add rule ${table} refuse ${ip} daddr ${range} ct state new meta l4proto tcp reject with tcp reset`,
       `add rule ${table} refuse ${ip} daddr ${range} ct state new meta l4proto != { icmp, ipv6-icmp } reject`,
     ]),
-    `add chain ${table} source { type nat hook postrouting priority ${sourcePriority}; }`,
+    `add chain ${table} source { type nat hook postrouting priority ${sourcePriority}; policy accept; }`,
     ...sources.map((rule) => `add rule ${table} source ${rule}`),
   ];
 }

@@ -82,7 +82,11 @@ export class Cloud {
     this.gateway.run(["sysctl", "-qw", "net.ipv4.ip_forward=1"]);
     // Frames between two hosts of the cloud must not pass the gateway's filter.
     this.gateway.tryRun(["sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=0"]);
-    ip(this.gateway, ["link add lan up type bridge", `address add ${this.#subnet}.1/24 dev lan`]);
+    // The fixed MAC address does not change when a host joins.
+    ip(this.gateway, [
+      "link add lan address 02:81:00:00:00:01 up type bridge",
+      `address add ${this.#subnet}.1/24 dev lan`,
+    ]);
     this.edge = this.addHost();
     this.gateway.run(["nft", "-f", "-"], { input: this.#gatewayRules(options) });
   }

@@ -29,6 +29,12 @@ describe("lab", () => {
     expect(h1.run(["ping", "-c3", "-i0.2", "-W2", h3.address])).toContain("received");
   });
 
+  it("keeps routing when a port with a lower MAC address joins a switch", () => {
+    h2.run(["ping", "-c1", "-W10", h3.address]);
+    lab.router.run("ip link add late address 02:00:00:00:00:01 master s1 type veth peer name far".split(" "));
+    expect(h2.run(["ping", "-c1", "-W2", h3.address])).toContain("1 received");
+  });
+
   it("leaves nothing of a container behind", async () => {
     const container = h1.addContainer("c1");
     expect(container.run(["ip", "-br", "link"])).toContain("lo");

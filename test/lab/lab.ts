@@ -182,7 +182,9 @@ export class Lab {
     if (this.#segments.has(segment)) return;
     this.#segments.add(segment);
     const inCore = ["nsenter", `--net=${this.path(core)}`];
-    run([...inCore, "ip", "link", "add", `s${segment}`, "mtu", `${mtu}`, "type", "bridge"]);
+    // Without its own MAC address, a bridge takes the lowest of its ports, so a new port could outdate the hosts' ARP entries.
+    const mac = `02:77:00:00:00:${segment.toString(16).padStart(2, "0")}`;
+    run([...inCore, "ip", "link", "add", `s${segment}`, "address", mac, "mtu", `${mtu}`, "type", "bridge"]);
     run([...inCore, "ip", "addr", "add", `10.77.${segment}.1/24`, "dev", `s${segment}`]);
     run([...inCore, "ip", "-6", "addr", "add", `fd77:0:0:${segment}::1/64`, "dev", `s${segment}`, "nodad"]);
     run([...inCore, "ip", "link", "set", `s${segment}`, "up"]);

@@ -18,7 +18,7 @@ beforeAll(async () => {
   lab.createNetwork("demo", ...subnets, "-o", "heddle.network=demo");
 });
 
-afterAll(() => lab.dispose(), 60_000);
+afterAll(() => lab.dispose());
 
 test.each<readonly [string, (engine: Engine) => Promise<void>]>([
   ["stopped", (engine) => engine.stop()],
@@ -30,6 +30,7 @@ test.each<readonly [string, (engine: Engine) => Promise<void>]>([
     lab.docker(h1, "run", "-d", ...web);
     const one = lab.inspect(h1, "demo", "web");
     const two = lab.run(h2, "demo", "c2");
+    await lab.reaches(two, one.ipv4, one.ipv6);
     const goesOn = async () => {
       for (const ip of [one.ipv4, one.ipv6]) expect(lab.pings(two, ip)).toBe(true);
       await waitFor(
@@ -52,5 +53,4 @@ test.each<readonly [string, (engine: Engine) => Promise<void>]>([
     expect(lab.pings(next, one.ipv6)).toBe(true);
     await lab.clear();
   },
-  120_000,
 );

@@ -47,11 +47,11 @@ function dockersRules(host: Host): string {
   return host.run(["nft", "--stateless", "list", "table", "ip", "docker-bridges"]);
 }
 
-it("containers of the fabric reach each other and the outside beside Docker's nftables rules", () => {
+it("containers of the fabric reach each other and the outside beside Docker's nftables rules", async () => {
   const [first] = members;
   const others = members.slice(1).map(({ ipv4 }) => ipv4);
   const outside = stage.host("h2").address;
   for (const address of [...others, outside])
-    expect(first?.container.run(["ping", "-c1", "-W3", address])).toContain("1 received");
+    await expect.poll(() => first?.container.run(["ping", "-c1", "-W1", address])).toContain("1 received");
   for (const host of stage.hosts) expect(dockersRules(host)).not.toContain("hd");
 });

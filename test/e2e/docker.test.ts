@@ -73,13 +73,13 @@ test("docker network create allocates a new pool each time", () => {
 });
 
 describe("containers of two engines", () => {
-  test("have unique addresses of both families and reach each other", () => {
+  test("have unique addresses of both families and reach each other", async () => {
     const all = [h1, h2].flatMap((host) =>
       ["c1", "c2", "c3"].map((name) => lab.run(host, "demo", `${host.name}${name}`)),
     );
     const addresses = all.flatMap(({ ipv4, ipv6 }) => [ipv4, ipv6]);
     expect(new Set(addresses).size).toBe(12);
-    for (const from of all) expect(lab.pings(from, ...addresses)).toBe(true);
+    for (const from of all) await lab.reaches(from, ...addresses);
   });
 
   test("share one allocator with CNI and the command line", () => {
@@ -97,7 +97,7 @@ describe("containers of two engines", () => {
     expect(lab.pings(container, "fd77:0:0:1::1")).toBe(true);
   });
 
-  test("have the requested MAC address", () => {
+  test("have the requested MAC address", async () => {
     const body = {
       Image: image,
       Cmd: ["/bin/sleep", "1000"],
@@ -117,20 +117,20 @@ describe("containers of two engines", () => {
     expect(lab.docker(h1, "exec", "mac1", "/bin/cat", "/sys/class/net/eth0/address")).toBe(
       "02:42:00:00:00:07",
     );
-    expect(lab.pings(lab.run(h2, "demo", "c2"), lab.inspect(h1, "demo", "mac1").ipv4)).toBe(true);
+    await lab.reaches(lab.run(h2, "demo", "c2"), lab.inspect(h1, "demo", "mac1").ipv4);
   });
 });
 
 describe("a requested address", () => {
-  test("is assigned, and again after a restart of the container", () => {
+  test("is assigned, and again after a restart of the container", async () => {
     const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.7", "--ip6", "fd90::77");
     expect([first.ipv4, first.ipv6]).toEqual(["10.90.200.7", "fd90::77"]);
     lab.docker(h1, "restart", "-t", "0", "c1");
     expect(lab.inspect(h1, "demo", "c1").ipv4).toBe("10.90.200.7");
-    expect(lab.pings(lab.run(h2, "demo", "c2"), "10.90.200.7")).toBe(true);
+    await lab.reaches(lab.run(h2, "demo", "c2"), "10.90.200.7");
   });
 
-  test("is refused to a second container, on either engine, which leaves the first alone", () => {
+  test("is refused to a second container, on either engine, which leaves the first alone", async () => {
     const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.8");
     for (const host of [h1, h2]) {
       const second = tryDocker(
@@ -150,7 +150,7 @@ describe("a requested address", () => {
       expect(second.status).toBe(125);
       expect(second.stderr).toContain("IPAM_ADDRESS_IN_USE");
     }
-    expect(lab.pings(lab.run(h2, "demo", "c3"), first.ipv4)).toBe(true);
+    await lab.reaches(lab.run(h2, "demo", "c3"), first.ipv4);
   });
 });
 
@@ -222,8 +222,8 @@ describe("several networks of one container", () => {
     const two = lab.run(h2, "demo", "c2");
     for (const { host, name } of [one, two]) lab.docker(host, "network", "connect", "back", name);
     const back = lab.inspect(h2, "back", "c2");
-    expect(lab.pings(one, back.ipv4)).toBe(true);
-    expect(lab.pings(one, two.ipv4)).toBe(true);
+    await lab.reaches(one, back.ipv4);
+    await lab.reaches(one, two.ipv4);
     expect(lab.docker(h1, "exec", "c1", "/bin/sh", "-c", `ip route get ${back.ipv4}`)).toContain("eth1");
     lab.docker(h1, "network", "disconnect", "demo", "c1");
     expect(lab.pings(one, back.ipv4)).toBe(true);
@@ -234,11 +234,11 @@ describe("several networks of one container", () => {
     for (const host of lab.hosts) lab.docker(host, "network", "rm", "back");
   });
 
-  test("may be Docker's own bridge beside Heddle's", () => {
+  test("may be Docker's own bridge beside Heddle's", async () => {
     const one = lab.run(h1, "demo", "c1");
     const two = lab.run(h2, "demo", "c2");
     lab.docker(h1, "network", "connect", "bridge", "c1");
-    expect(lab.pings(one, two.ipv4)).toBe(true);
+    await lab.reaches(one, two.ipv4);
     expect(lab.pings(two, one.ipv4)).toBe(true);
   });
 });
@@ -254,7 +254,7 @@ describe("networks are isolated", () => {
     const [one, two] = [lab.run(h1, "inner", "c1", "-p", "8083:80"), lab.run(h2, "inner", "c2")];
     const other = lab.run(h1, "demo", "c3");
     addDefaultRoute(h1, "c1");
-    expect(lab.pings(one, two.ipv4)).toBe(true);
+    await lab.reaches(one, two.ipv4);
     expect(lab.pings(two, one.ipv4)).toBe(true);
     expect(lab.pings(one, "169.254.1.1")).toBe(true);
     const out = ["10.77.1.1", "10.77.1.10", "10.77.1.11", other.ipv4].map((ip) => [one, ip] as const);
@@ -276,7 +276,7 @@ describe("networks are isolated", () => {
     const open1 = lab.run(h1, "open1", "c2");
     const open2 = lab.run(h2, "open2", "c3");
     await waitFor("the server", () => ask(h1, web.ipv4) === "hello from web3" || undefined);
-    expect(lab.pings(open1, open2.ipv4)).toBe(true);
+    await lab.reaches(open1, open2.ipv4);
     expect(lab.pings(open2, open1.ipv4)).toBe(true);
     const across = await lab.answered(
       [apart, web.ipv4],

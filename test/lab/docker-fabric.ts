@@ -107,6 +107,17 @@ export class DockerFabric {
     );
   }
 
+  /** Waits for an answer from each address. Other hosts learn a new block or static address only after the container starts. */
+  async reaches(from: Pick<Running, "host" | "name">, ...ips: readonly string[]): Promise<void> {
+    await waitFor(`${from.name} to reach ${ips.join(", ")}`, () => this.pings(from, ...ips));
+  }
+
+  /** Waits until each agent reaches the server. */
+  async connected(): Promise<void> {
+    const ask = ["curl", "-sf", "-m15", "http://127.0.0.1:8500/v1/session/list"];
+    for (const host of this.hosts) await waitFor(`${host.name} to reach the server`, () => host.run(ask));
+  }
+
   /**
    * Returns the paths that answer a ping, such as `c1 → 10.90.0.2`. Probes run concurrently, because each
    * failure takes 2 s.

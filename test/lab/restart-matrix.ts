@@ -3,7 +3,7 @@
  * container, no address is ever held twice, the next container starts, and nothing leaks after removal. Each
  * stop comes right after the agent answers the call that names the step, so that it hits Docker's next call.
  */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { waitFor } from "./command.ts";
 import type { DockerFabric, Running } from "./docker-fabric.ts";
 import { image } from "./engine.ts";
@@ -39,16 +39,22 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
     lab.createNetwork("demo", ...network);
   });
 
-  afterAll(() => lab.dispose(), 60_000);
+  // A static address needs the server, which the previous test may have restarted.
+  beforeEach(() => lab.connected());
+  afterAll(() => lab.dispose());
 
   /** Addresses of all containers that run, on both engines. */
   function addresses(): string[] {
     return lab.hosts.flatMap((host) => {
       const ids = lab.docker(host, "ps", "-q").split("\n").filter(Boolean);
-      return ids.flatMap((id) => {
-        const { ipv4, ipv6 } = lab.inspect(host, "demo", id);
-        return [ipv4, ipv6].filter(Boolean);
-      });
+      if (ids.length === 0) return [];
+      const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}} {{.GlobalIPv6Address}} {{end}}";
+      const { stdout, stderr } = lab
+        .engine(host)
+        .tryDocker("inspect", "--type=container", "-f", format, ...ids);
+      // A removal that is under way may end between the two commands.
+      expect(stderr.replace(/.*No such container.*\n/g, "")).toBe("");
+      return stdout.split(/\s+/).filter(Boolean);
     });
   }
 
@@ -94,16 +100,16 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
         await nothingTwice();
         await command;
         await nothingTwice();
-        expect(lab.pings(next, standing(h2, `n${name}`).ipv4)).toBe(true);
+        await lab.reaches(next, standing(h2, `n${name}`).ipv4);
         await lab.clear();
       },
-      120_000,
     );
 
     test("while a container runs: it keeps its address, or gets another when it is started again", async () => {
       const name = `c${count++}`;
-      run(h2, `n${name}`);
+      const other = run(h2, `n${name}`);
       const one = run(h1, name);
+      await lab.reaches(one, other.ipv4);
       await kill();
       await start();
       await nothingTwice();
@@ -112,7 +118,7 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
       if (isRunning) expect(lab.pings(one, neighbour.ipv4)).toBe(true);
       lab.docker(h1, "restart", "-t", "0", name);
       await nothingTwice();
-      expect(lab.pings(lab.inspect(h1, "demo", name), neighbour.ipv6)).toBe(true);
+      await lab.reaches(lab.inspect(h1, "demo", name), neighbour.ipv6);
       await lab.clear();
     });
 

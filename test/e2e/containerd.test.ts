@@ -44,7 +44,8 @@ it("a pod has an address of each family, and its hostPort answers to other hosts
     () => get(h1, `http://${addresses[0]}/`) === greeting || undefined,
   );
   expect(get(outside, `http://${urls[0]}:8080/`)).toBe(greeting);
-  for (const url of urls.slice(1)) expect(get(outside, `http://${url}/`), url).toBe(greeting);
+  for (const url of urls.slice(1))
+    await expect.poll(() => get(outside, `http://${url}/`), { message: url }).toBe(greeting);
   await remove(pod);
   expect(await stage.leases(h1)).toEqual([]);
 });

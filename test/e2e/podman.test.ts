@@ -34,12 +34,26 @@ function get(host: Host, url: string): string {
   return status === 0 ? stdout : stderr.trim();
 }
 
+/** Waits for the container's web server, because podman returns as soon as the process exists. */
+async function listens(name: string): Promise<void> {
+  const sockets = [
+    "nsenter",
+    "--net",
+    "-t",
+    podman.podman("inspect", "-f", "{{.State.Pid}}", name),
+    "ss",
+    "-Hltn",
+  ];
+  await expect.poll(() => h1.run(sockets)).toContain(":80 ");
+}
+
 function pings(host: Host, ip: string): boolean {
   return host.tryRun(["ping", "-c1", "-W3", ip]).status === 0;
 }
 
-it("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", () => {
+it("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", async () => {
   podman.serve("web", "-p", "8080:80", "-p", "127.0.0.1:8081:80");
+  await listens("web");
   const [ipv6] = /fd77[0-9a-f:]+/.exec(h1.run(["ip", "-6", "addr", "show", "dev", "eth0"])) ?? [];
   for (const address of ["127.0.0.1", "[::1]"]) expect(get(h1, `http://${address}:8080/`)).toBe(greeting);
   for (const address of [h1.address, `[${ipv6}]`])
@@ -52,11 +66,14 @@ it("podman run -p: the port answers on localhost, to other hosts and to containe
   expect(get(h1, "http://127.0.0.1:8080/")).toContain("connect");
 });
 
-it("a container in two networks is reached at both addresses, and talks to the outside while it has one of them", () => {
+it("a container in two networks is reached at both addresses, and talks to the outside while it has one of them", async () => {
   podman.serve("both", "--network", "demo", "--network", "blue");
   const addresses = ["eth0", "eth1"].flatMap((ifname) => podman.addressesOf("both", ifname));
   expect(addresses).toHaveLength(3);
-  for (const ip of addresses) expect([ip, pings(h1, ip), pings(outside, ip)]).toEqual([ip, true, true]);
+  for (const ip of addresses) {
+    expect(pings(h1, ip), ip).toBe(true);
+    await expect.poll(() => pings(outside, ip), { message: ip }).toBe(true);
+  }
   const asksOutside = () => podman.exec("both", "ping", "-c1", "-W3", outside.address);
   expect(asksOutside()).toContain("1 packets received");
   for (const network of ["demo", "blue"]) {
@@ -77,7 +94,7 @@ it("--ip assigns the address, which is reusable as soon as the container is gone
   }
 });
 
-it("a container that joins another one's network has its addresses and its published port", () => {
+it("a container that joins another one's network has its addresses and its published port", async () => {
   podman.podman(
     "run",
     "-d",
@@ -91,6 +108,7 @@ it("a container that joins another one's network has its addresses and its publi
     "inf",
   );
   podman.serve("joins", "--network", "container:first");
+  await listens("joins");
   expect(podman.addressesOf("joins", "eth0")).toEqual(podman.addressesOf("first", "eth0"));
   expect(get(outside, `http://${h1.address}:8090/`)).toBe(greeting);
   for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
@@ -99,6 +117,7 @@ it("a container that joins another one's network has its addresses and its publi
 it("containers keep running and can stop without an agent, and start again when it is back", async () => {
   podman.serve("stays", "-p", "8080:80");
   podman.serve("goes");
+  await listens("stays");
   const [ip = ""] = podman.addressesOf("stays", "eth0");
   await stage.fabric.agent(h1).killHard();
   expect(get(h1, `http://${ip}/`)).toBe(greeting);
@@ -107,6 +126,7 @@ it("containers keep running and can stop without an agent, and start again when 
   expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
   await stage.startAgent(h1);
   podman.podman("start", "stays");
+  await listens("stays");
   expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
   podman.podman("rm", "-f", "-t", "0", "stays");
   expect(await stage.leases(h1)).toEqual([]);

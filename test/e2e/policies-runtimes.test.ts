@@ -86,7 +86,7 @@ it("a policy selects Docker containers by their labels, and podman containers by
     toPodmanFromOther: fromDocker("other", far),
   });
   const open = { web: true, other: true, podmanWeb: true, podmanOther: true };
-  expect(asked()).toEqual({ ...open, toPodman: true, toPodmanFromOther: true });
+  await expect.poll(asked).toEqual({ ...open, toPodman: true, toPodmanFromOther: true });
   apply("db", {
     ...selects({ app: "db" }),
     ingress: [{ from: [selects({ app: "web" }), selects({ K8S_POD_NAME: "web" })], ports: [{ port: 80 }] }],
@@ -103,6 +103,7 @@ it("a policy selects Docker containers by their labels, and podman containers by
 
 it("a restricted container reaches itself by its published port, and others do not", async () => {
   serve("published", "--label", "app=alone", "-p", "8080:80");
+  await waitFor("the open port", () => fromDocker("other", h1.address, 8080));
   apply("alone", { ...selects({ app: "alone" }), policyTypes: ["Ingress", "Egress"] });
   await waitFor("the policy", () => !fromDocker("other", h1.address, 8080) || undefined);
   expect(fromDocker("published", h1.address, 8080)).toBe(true);

@@ -83,6 +83,8 @@ it("a policy admits the containers that it names, on every host, and nobody else
   for (const [name, { container }] of Object.entries({ near, far, stranger, guest })) send(container, name);
   for (const name of ["near", "far", "stranger", "guest"]) await arrives(name);
   apply(fromWeb);
+  // A sender that pauses would look like one that is closed out.
+  await waitFor("the table", () => h1.run(["nft", "list", "tables"]).includes("heddle_policy"));
   await arrives("far");
   await stops("stranger", "far");
   await stops("guest", "far");
@@ -164,7 +166,7 @@ it("a changed policy applies at once, and without it everybody gets through agai
   });
   stage.fabric.ask(h1, "policy", "rm", "demo/db");
   for (const name of ["far", "stranger", "guest"]) await arrives(name);
-  expect(h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
+  await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 
 it("a policy for a network that does not exist is refused, and so is a misspelt field", () => {

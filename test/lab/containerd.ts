@@ -30,6 +30,8 @@ export class Containerd {
     );
     const { status, stderr } = containerd.#tryCtr("images", "import", archive);
     if (status !== 0) throw new Error(stderr);
+    // The CRI plugin starts later than containerd's own API, and learns of images by events.
+    await waitFor("the CRI plugin to know the image", () => containerd.cri.hasImage(containerdImage));
     return containerd;
   }
 

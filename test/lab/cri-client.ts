@@ -40,6 +40,10 @@ export class CriClient {
     });
   }
 
+  async hasImage(image: string): Promise<boolean> {
+    return 1 in fields(await this.#call("ImageStatus", message(1, string(1, image)), "ImageService"));
+  }
+
   /** Creates a pod's sandbox with its network and returns its id. */
   async runPod(name: string, ports: readonly PodPort[] = []): Promise<string> {
     const { 1: id } = fields(await this.#call("RunPodSandbox", message(1, podConfig(name, ports))));
@@ -74,10 +78,10 @@ export class CriClient {
     await this.#call("RemovePodSandbox", string(1, id));
   }
 
-  #call(method: string, request: BinaryWriter): Promise<Uint8Array> {
+  #call(method: string, request: BinaryWriter, service = "RuntimeService"): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       this.#client.makeUnaryRequest(
-        `/runtime.v1.RuntimeService/${method}`,
+        `/runtime.v1.${service}/${method}`,
         (writer: BinaryWriter) => Buffer.from(writer.finish()),
         (bytes) => bytes,
         request,

@@ -14,7 +14,7 @@ import { BgpRouter } from "../lab/bgp-router.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { Sniffer } from "../lab/sniffer.ts";
+import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
 import { difference, Stage } from "../lab/stage.ts";
 
 interface Member {
@@ -196,7 +196,7 @@ describe("a network with backend `bgp`", () => {
   it("crosses between nodes by the routes of BGP, without encapsulation", async () => {
     await crosses();
     expect(learned(h1)).toContain("metric 5000");
-    const sniffer = await Sniffer.start(h2.netns, "eth0", "icmp or udp port 4789");
+    const sniffer = await Sniffer.start(h2.netns, "eth0", plainOrTunnelledIcmp);
     await reaches(near.container, ipOf(far));
     expect(await sniffer.seen("echo request")).toContain(`${ipOf(near)} > ${ipOf(far)}`);
     expect(sniffer.lines.filter((line) => line.includes("VXLAN"))).toEqual([]);

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Sniffer } from "../lab/sniffer.ts";
+import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
 import { type Member, Stage } from "../lab/stage.ts";
 
 const router = "10.77.1.1";
@@ -67,10 +67,12 @@ describe("paths", () => {
   });
 
   it("packets between hosts of one segment are not encapsulated, and keep their source", async () => {
-    const sniffer = await Sniffer.start(h2.netns, "eth0", "icmp or udp port 4789");
+    const sniffer = await Sniffer.start(h2.netns, "eth0", plainOrTunnelledIcmp);
     await reaches(own, near.ipv4);
     expect(await sniffer.seen("echo request")).toContain(`${own.ipv4} > ${near.ipv4}`);
     expect(sniffer.lines.filter((line) => line.includes("VXLAN"))).toEqual([]);
+    await reaches(remote, near.ipv4);
+    await sniffer.seen("VXLAN");
     await sniffer.stop();
   });
 
@@ -174,6 +176,7 @@ describe("a cloud that drops packets whose source is not the port's own address"
     }
     await goes(h1, near.ipv4, "dev eth0");
     await goes(h2, own.ipv4, "dev eth0");
+    await goes(h1, ipv6Of(near), "dev eth0");
   });
 });
 

@@ -70,7 +70,7 @@ async function balances(to: string, names: readonly string[]): Promise<void> {
 function linesOf(client: Background): { readonly atMs: number; readonly answer: string }[] {
   return client.stdout
     .split("\n")
-    .filter((line) => line !== "")
+    .slice(0, -1)
     .map((line) => ({ atMs: Number(line.split(" ")[0]), answer: line.split(" ")[1] ?? "" }));
 }
 
@@ -166,6 +166,12 @@ describe("a sticky service", () => {
     for (const [name, member] of Object.entries({ one, two, three }))
       await register("cart", name, member, { "heddle-virtual-sticky": "true" });
     const cart = await waitFor("the address", () => stage.dig(h1, "cart.virtual.consul")[0]);
+    // An instance that a node learns later would take clients from the others.
+    for (const host of stage.hosts)
+      for (const { ipv4 } of [one, two, three])
+        await expect
+          .poll(() => host.run(["nft", "list set inet heddle_services own4"]))
+          .toContain(`${cart} . ${ipv4} . `);
     const clients = [near, remote, one, two, three];
     const chosen = () =>
       Promise.all(clients.map(async (client) => [...new Set(await answers(client, cart, 10))]));

@@ -1,6 +1,9 @@
 /** Watches the packets that pass an interface, as tcpdump reads them: one line each. */
 import { Background, waitFor } from "./command.ts";
 
+/** Filter for ICMP over IPv4, plain or inside VXLAN. It omits the agents' greetings, which use the tunnel at any time. */
+export const plainOrTunnelledIcmp = "icmp or (udp port 4789 and udp[28:2] = 0x0800 and udp[39] = 1)";
+
 export class Sniffer {
   readonly #tcpdump: Background;
 

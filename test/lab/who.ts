@@ -9,9 +9,12 @@
  */
 import { createSocket } from "node:dgram";
 import { connect, createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** Interval between a client's packets. */
 const [packetMs, answerMs] = [10, 3000];
+/** Keeps a minute of a stream's output within the mebibyte that output-file.ts retains. */
+const connectionPauseMs = 2;
 
 const [mode, first = "", port = "", count = "1"] = process.argv.slice(2);
 if (mode === "serve") serve(first, Number(port));
@@ -41,7 +44,10 @@ async function askOften(host: string, to: number, times: number): Promise<void> 
 }
 
 async function keepAsking(host: string, to: number): Promise<never> {
-  for (;;) printNow(await ask(host, to).catch((error: NodeJS.ErrnoException) => error.code ?? error.message));
+  for (;;) {
+    printNow(await ask(host, to).catch((error: NodeJS.ErrnoException) => error.code ?? error.message));
+    await sleep(connectionPauseMs);
+  }
 }
 
 function ask(host: string, to: number): Promise<string> {

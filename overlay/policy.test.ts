@@ -127,7 +127,7 @@ beforeAll(async () => {
       run(
         `ip -n stranger route add ${ip} via ${ip.includes(":") ? `fd99::${host}` : `192.0.2.${host}`} dev eth0`,
       );
-  await vi.waitFor(async () => expect(await pings("p1c0", "fd00:0::2")).toBe(true), 10_000);
+  await vi.waitFor(async () => expect(await pings("p1c0", "fd00:0::2")).toBe(true));
 });
 
 afterAll(async () => {
@@ -151,24 +151,20 @@ async function matrix(sources: readonly string[], targets: readonly string[]): P
   return reached.filter(([, isReached]) => isReached).map(([pair]) => pair);
 }
 
-test.each(hostNumbers)(
-  "containers of host %d reach those that their policies let them",
-  async (host) => {
-    const own = containers.filter((each) => each.host === host);
-    const wanted = own.flatMap((from) =>
-      containers
-        .filter(({ network }) => mayReach(from.network, network))
-        .flatMap(({ addresses }) => addresses.map((ip) => `${from.name} → ${ip}`)),
-    );
-    const all = containers.flatMap(({ addresses }) => addresses);
-    const reached = await matrix(
-      own.map(({ name }) => name),
-      all,
-    );
-    expect(reached.toSorted()).toEqual(wanted.toSorted());
-  },
-  30_000,
-);
+test.each(hostNumbers)("containers of host %d reach those that their policies let them", async (host) => {
+  const own = containers.filter((each) => each.host === host);
+  const wanted = own.flatMap((from) =>
+    containers
+      .filter(({ network }) => mayReach(from.network, network))
+      .flatMap(({ addresses }) => addresses.map((ip) => `${from.name} → ${ip}`)),
+  );
+  const all = containers.flatMap(({ addresses }) => addresses);
+  const reached = await matrix(
+    own.map(({ name }) => name),
+    all,
+  );
+  expect(reached.toSorted()).toEqual(wanted.toSorted());
+});
 
 test("only internal containers cannot reach the outside, other hosts, or services of their own host", async () => {
   for (const outside of ["192.0.2.9", "fd99::9", "192.0.2.2", "192.0.2.1", "fd99::1"]) {
@@ -193,7 +189,7 @@ test("internal containers reach only DNS at their gateway", async () => {
     const script = `net.connect(${port}, "${host}", () => process.exit(0)).setTimeout(2000, () => process.exit(1))`;
     return new Promise((resolve) => inside(netns, script).on("close", (status) => resolve(status === 0)));
   };
-  await vi.waitFor(async () => expect(await connects("p1c0", "169.254.1.1", 2222)).toBe(true), 20_000);
+  await vi.waitFor(async () => expect(await connects("p1c0", "169.254.1.1", 2222)).toBe(true));
   run("ip -n p1c4 address add fe80::77/64 dev eth0 nodad");
   expect(await pings("p1c4", "fe80::1%eth0")).toBe(true);
   const reached = [
@@ -202,7 +198,7 @@ test("internal containers reach only DNS at their gateway", async () => {
     connects("p1c4", "fe80::1%eth0", 2222),
   ];
   expect(await Promise.all(reached)).toEqual([true, false, false]);
-}, 40_000);
+});
 
 test("the outside reaches all but internal containers; their own host reaches those, too", async () => {
   const all = containers.filter(({ host }) => host === 1).flatMap(({ addresses }) => addresses);

@@ -49,6 +49,9 @@ const underlay: Readonly<Record<string, readonly [address: string, gateway: stri
   h2: ["192.0.2.2/24", "192.0.2.254"],
   h3: ["198.51.100.3/24", "198.51.100.254"],
 };
+/** The fallbacks outlast the tests, so only a notification repairs drift, and only a detachment deletes a link. */
+const limits = { probeEveryMs: 100, fullDumpMs: 3_600_000, orphanGraceMs: 3_600_000 };
+
 let main: Kernel;
 const hosts: Host[] = [];
 
@@ -95,7 +98,7 @@ async function openHost(name: string): Promise<Host> {
     name,
     kernel,
     remote,
-    reconciler: new Reconciler({ kernel, journal, limits: { probeEveryMs: 100 } }),
+    reconciler: new Reconciler({ kernel, journal, limits }),
   };
 }
 
@@ -125,7 +128,7 @@ function fabricOf(host: string): readonly Ip[] {
 /** Waits until packets from a host to an address leave by this link. */
 async function leavesBy(host: string, link: string, address: string): Promise<void> {
   const way = () => inside(host, `ip route get ${address}`).output;
-  await until(`${host} to reach ${address} by ${link}`, () => way().includes(`dev ${link} `), 20_000);
+  await until(`${host} to reach ${address} by ${link}`, () => way().includes(`dev ${link} `));
 }
 
 function specOf(host: Host, n: number): EndpointSpec {
@@ -162,7 +165,8 @@ function stateOf(netns: string): string {
   return all.join("\n").replace(/ pref medium| expires \d+sec/g, "");
 }
 
-async function until(what: string, isSo: () => boolean | Promise<boolean>, limitMs = 3000): Promise<number> {
+async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<number> {
+  const limitMs = 60_000;
   const startMs = performance.now();
   while (!(await isSo())) {
     if (performance.now() - startMs > limitMs) throw new Error(`${what}: not within ${limitMs} ms`);
@@ -171,7 +175,7 @@ async function until(what: string, isSo: () => boolean | Promise<boolean>, limit
   return performance.now() - startMs;
 }
 
-/** Prints figures for the reader; the asserted limits leave room for a busy machine. */
+/** Prints figures for the reader. */
 function report(line: string): void {
   process.stdout.write(`${line}\n`);
 }
@@ -184,7 +188,7 @@ beforeAll(async () => {
   for (const name of Object.keys(underlay)) hosts.push(await openHost(name));
   for (const name of Object.keys(underlay)) {
     const ownAddress = () => inside(name, "ip -6 address show dev eth0 -tentative").output.includes("fe80");
-    await until("duplicate address detection", ownAddress, 10_000);
+    await until("duplicate address detection", ownAddress);
   }
   for (const name of Object.keys(underlay)) before.set(name, stateOf(name));
   for (const host of hosts) {

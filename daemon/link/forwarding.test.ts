@@ -44,7 +44,12 @@ async function behindAgent(streamsMax = 8) {
     return server;
   };
   const servers = [await start(), await start()] as const;
-  const { client } = fabric.agent(servers.map(({ address }) => address));
+  // Without hedging, the agent uses the first server however slowly it answers.
+  const limits = { backoffMinMs: 10, backoffMaxMs: 50, hedgeMs: 600_000 };
+  const { client } = fabric.agent(
+    servers.map(({ address }) => address),
+    { limits },
+  );
   await until(() => client.state.connected);
   const http = await listen(createApi({ self, clock: systemClock, forward: forwardTo(client) }));
   return { servers, client, http };

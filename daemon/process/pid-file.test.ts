@@ -22,6 +22,7 @@ test("a killed process that has become a zombie does not hold its role", async (
   // `sleep` replaces the shell and never waits for the inherited child.
   const parent = new Background(["sh", "-c", "sleep 60 & echo $!; exec sleep 60"]);
   const pid = await vi.waitUntil(() => Number(parent.stdout.trim()));
+  await vi.waitUntil(() => readFileSync(`/proc/${parent.pid}/comm`, "utf8") === "sleep\n");
   const fields = () => readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   writeFileSync(join(directory, "agent.pid"), `${pid} ${fields()[19]}\n`);
   expect(runningProcesses(directory)).toEqual([{ role: "agent", pid }]);

@@ -3,12 +3,15 @@ import { execFileSync } from "node:child_process";
 import { closeSync, mkdtempSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { cidrNth, hostCidr, type Ip, parseCidr, parseIp } from "../../addr/index.ts";
+import { systemClock } from "../../clock/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../index.ts";
 import { openNetns, withinNetns } from "../libc/index.ts";
+import { messageType } from "./constants.ts";
 import { freeGroup } from "./link-group.ts";
+import { MessageWriter } from "./message-writer.ts";
 import { checkCapabilities, openKernel } from "./open-kernel.ts";
 
 const ip = (...args: string[]) => execFileSync("ip", args, { encoding: "utf8" });
@@ -27,6 +30,7 @@ beforeEach(async () => {
 });
 
 afterEach(() => {
+  vi.restoreAllMocks();
   kernel.close();
   ip("netns", "del", "k1");
 });
@@ -58,19 +62,14 @@ describe("events()", () => {
     await reading;
   });
 
-  test("a change is reported within 100 ms", async () => {
+  test("a change is reported after its burst, without polling", async () => {
+    const setTimer = vi.spyOn(systemClock, "setTimer");
     const stop = new AbortController();
-    const events = kernel.events(["link"], stop.signal)[Symbol.asyncIterator]();
-    const delaysMs: number[] = [];
-    for (const mtu of [1400, 1401, 1402, 1403, 1404]) {
-      const told = events.next();
-      const startMs = performance.now();
-      await applyAll(kernel, [{ op: "link.change", link: "v2", change: { mtu } }]);
-      await told;
-      delaysMs.push(performance.now() - startMs);
-    }
+    const reported = kernel.events(["link"], stop.signal)[Symbol.asyncIterator]().next();
+    await applyAll(kernel, [{ op: "link.change", link: "v2", change: { mtu: 1400 } }]);
+    expect((await reported).value).toMatchObject({ kind: "changed" });
+    expect(setTimer.mock.calls.map(([delayMs]) => delayMs)).toEqual([5]);
     stop.abort();
-    expect(Math.min(...delaysMs)).toBeLessThan(100);
   });
 
   test("closing the kernel ends its streams and leaves no descriptor", async () => {
@@ -128,25 +127,19 @@ describe("apply()", () => {
     expect(JSON.parse(ip("-n", "k1", "-j", "link", "show", "lo"))).toMatchObject([{ group: "7" }]);
   });
 
-  test("a series of deletes costs much less than deleting its links separately", async () => {
+  test("a series of deletes is one request, so that Linux waits for its readers only once", async () => {
     const names = Array.from({ length: 20 }, (_, i) => `d${i}`);
-    const msOf = async (deleteAll: () => Promise<void>): Promise<number> => {
-      const made = names.map((name): KernelOperation => {
-        return { op: "link.create", link: { kind: "veth", name, up: true, peer: { name: `${name}p` } } };
-      });
-      await applyAll(kernel, made);
-      const startMs = performance.now();
-      await deleteAll();
-      return performance.now() - startMs;
-    };
-    const deletes = names.map((link): KernelOperation => ({ op: "link.delete", link }));
-    // All namespaces share the kernel's RTNL lock, so another test can stall a single sample.
-    const togetherMs: number[] = [];
-    while (togetherMs.length < 5) togetherMs.push(await msOf(() => applyAll(kernel, deletes)));
-    const singlyMs = await msOf(async () => {
-      for (const operation of deletes) await applyAll(kernel, [operation]);
+    const creates = names.map((name): KernelOperation => {
+      return { op: "link.create", link: { kind: "veth", name, up: true, peer: { name: `${name}p` } } };
     });
-    expect(Math.min(...togetherMs)).toBeLessThan(singlyMs / 2);
+    await applyAll(kernel, creates);
+    const begin = vi.spyOn(MessageWriter.prototype, "begin");
+    await applyAll(
+      kernel,
+      names.map((link) => ({ op: "link.delete", link })),
+    );
+    expect(begin.mock.calls.filter(([type]) => type === messageType.deleteLink)).toHaveLength(1);
+    expect((await kernel.links()).map(({ name }) => name).toSorted()).toEqual(["lo", "v1", "v2"]);
   });
 
   test("a group that already contains a link is never used for deletion", () => {

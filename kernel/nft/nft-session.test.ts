@@ -1,6 +1,7 @@
 /** Against the real nft. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { systemClock } from "../../clock/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
 import { requireWorld } from "../../test/world.ts";
 import { withinNetns, withNetns } from "../libc/index.ts";
@@ -25,6 +26,7 @@ function open(options: Partial<NftOptions> = {}) {
 
 beforeEach(() => void run(["ip", "netns", "add", netns]));
 afterEach(() => {
+  vi.restoreAllMocks();
   session.close();
   run(["ip", "netns", "delete", netns]);
 });
@@ -50,10 +52,14 @@ it.each([
 });
 
 it("replaces a process that hangs, and ends its process when closed", async () => {
+  const clock = new ManualClock();
+  vi.spyOn(systemClock, "setTimer").mockImplementation(clock.setTimer.bind(clock));
   const { started, ended } = open({ timeoutMs: 2000 });
   expect(await session.tryApply([{ add: table("a") }])).toBe(true);
   for (const [pid] of started) process.kill(pid, "SIGSTOP");
-  expect(await session.tryApply([{ add: table("b") }])).toBe(false);
+  const hanging = session.tryApply([{ add: table("b") }]);
+  await clock.advance(2000);
+  expect(await hanging).toBe(false);
   expect(await session.tryApply([{ add: table("c") }])).toBe(true);
   session.close();
   await waitFor("both processes to end", () => ended.length === 2);

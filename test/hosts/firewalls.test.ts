@@ -59,7 +59,10 @@ describe("a host with a firewall", () => {
       const [found, ...more] = trial.doctor().obstacles;
       expect(more).toEqual([]);
       expect(found?.summary).toMatch(new RegExp(`^${name} blocks traffic between containers, `));
-      expect(own.run(own.heddle("status"))).toContain(`${found?.summary}\n  fix   ${found?.cure}\n`);
+      // The status does not wait for a slow check of the host.
+      await expect
+        .poll(() => own.run(own.heddle("status")))
+        .toContain(`${found?.summary}\n  fix   ${found?.cure}\n`);
       expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
       await trial.works();
 

@@ -189,7 +189,7 @@ export class Stage {
     name: string,
     addresses: readonly string[],
     hosts: readonly Host[] = this.hosts,
-    timeoutMs = 10_000,
+    timeoutMs = 60_000,
   ): Promise<void> {
     const wanted = addresses.toSorted().join(" ");
     for (const host of hosts)

@@ -7,3 +7,4 @@ export { Deadlines, type Due } from "./deadlines.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";
 export { RepeatFilter } from "./repeat-filter.ts";
 export { systemClock } from "./system-clock.ts";
+export { waitAtMost } from "./wait-at-most.ts";

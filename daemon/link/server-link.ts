@@ -1,6 +1,6 @@
 /** The agent's connection to its servers, for use by the rest of the agent. */
 import type { AgentBackend, ComponentStatus } from "../../api/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import { type Clock, waitAtMost } from "../../clock/index.ts";
 import {
   type AgentTrust,
   type AgentTrustEvent,
@@ -65,7 +65,7 @@ export async function connectedOnce(
   const told = whenConnected(client)
     .then(() => fabric.whenReady())
     .catch(() => undefined);
-  await Promise.race([told, clock.sleep(patienceMs)]);
+  await waitAtMost(clock, patienceMs, told);
 }
 
 /** Resolves immediately while the node is connected, otherwise after the next welcome. */

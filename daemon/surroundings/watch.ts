@@ -3,7 +3,7 @@
  * when it appears. One run takes about 0.1 s of CPU time, in separate programs.
  */
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../clock/index.ts";
 import type { Log } from "../process/log.ts";
 import type { Teardown } from "../process/teardown.ts";
 import { type AgentFacts, agentUses } from "./agent-uses.ts";
@@ -60,8 +60,7 @@ export class HostWatch {
     const { hostLookAgeMs, hostLookWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#lookedMs ?? Number.NEGATIVE_INFINITY);
     // A known obstacle may have just been fixed.
-    if (ageMs > hostLookAgeMs || this.#known.size > 0)
-      await Promise.race([this.look(), clock.sleep(hostLookWaitMs)]);
+    if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.look());
     const obstacles = this.#reports.flatMap((report) => report.obstacles);
     const [first] = obstacles;
     return {

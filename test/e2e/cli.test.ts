@@ -262,4 +262,10 @@ describe("heddle up", () => {
       stdout: expect.stringContaining("nothing to do"),
     });
   });
+
+  it("is not kept alive by the timeouts of a first start and of a status request", async () => {
+    const process = await up(endlessTimers);
+    await joined(host);
+    expect(await process.stop(60_000)).toBe(0);
+  });
 });

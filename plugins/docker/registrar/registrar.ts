@@ -10,7 +10,7 @@
  * ended are removed.
  */
 import type { Ip } from "../../../addr/index.ts";
-import type { Clock, Timer } from "../../../clock/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../../clock/index.ts";
 import { FabricError } from "../../../errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
 import { EffectQueue } from "./effect-queue.ts";
@@ -92,7 +92,7 @@ export class Registrar {
     const { clock } = this.#options;
     const first = Promise.withResolvers<void>();
     this.#loop = this.#run(first.resolve);
-    await Promise.race([first.promise, clock.sleep(this.#limits.startMs)]);
+    await waitAtMost(clock, this.#limits.startMs, first.promise);
     if (!this.#connected) this.#dispatch({ kind: "listed", ids: [], owned: this.#owned() });
     await this.#effects.idle();
   }

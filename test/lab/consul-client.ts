@@ -6,6 +6,7 @@
  */
 import { once } from "node:events";
 import Consul from "consul";
+import { waitFor } from "./command.ts";
 
 export interface Seen {
   readonly missing: unknown;
@@ -43,7 +44,11 @@ async function useEverything(): Promise<Seen> {
     check: { name: "beat", ttl: "60s", timeout: "1s" },
   });
   await consul.agent.check.pass("service:npm");
-  const passing = await consul.health.service({ service: "npm", passing: true });
+  // The agent responds after 250 ms even if the server has not stored the change yet.
+  const passing = await waitFor("the passing instance", async () => {
+    const found = (await consul.health.service({ service: "npm", passing: true })) as unknown[];
+    return found.length > 0 ? found : undefined;
+  });
   const members = (await consul.catalog.node.list()) as { Node: string }[];
   return {
     missing,
@@ -51,7 +56,7 @@ async function useEverything(): Promise<Seen> {
     keys: await consul.kv.keys("npm/"),
     // The client turns `false` into undefined.
     staleCas: (await consul.kv.set({ key, value: "never", cas: 1 })) ?? false,
-    service: { name: "npm", passing: (passing as unknown[]).length },
+    service: { name: "npm", passing: passing.length },
     watched: await watchTwice(consul),
     leader: await consul.status.leader(),
     members: members.map(({ Node }) => Node).toSorted(),

@@ -60,6 +60,8 @@ export class Stage {
     try {
       await stage.fabric.startServer(...(spec.server ?? []));
       await Promise.all(stage.hosts.map((host) => stage.startAgent(host)));
+      // An agent reports its start after 3 s even if it has not joined yet.
+      await stage.connected();
       const [first] = stage.hosts;
       if (!first) throw new Error("a stage needs a host");
       stage.fabric.ask(first, "network", "create", network, "--pool", ...(spec.pools ?? defaultPools));

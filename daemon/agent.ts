@@ -244,7 +244,7 @@ export async function wireAgent(
 
   const { servers } = options;
   const parts = { client, kernel, dataplane, engine, vxlanPort, names, servers, policies, services };
-  const tracer = openTracer({ ...parts, ...(trust && { trust }) });
+  const tracer = openTracer({ ...parts, ranges, ...(trust && { trust }) });
   const hostWatch = watchHost(
     () => ({
       options,

@@ -1,6 +1,6 @@
 /** The two paths that no route of Heddle describes: frames within a layer-2 segment, and routes learned by BGP. */
 
-import { cidrContains, cidrPrefix, familyOf } from "../../addr/index.ts";
+import { cidrContains, cidrOverlaps, cidrPrefix, familyOf } from "../../addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import {
   backendOf,
@@ -14,6 +14,7 @@ import {
 import type { FabricView } from "../node/fabric-view.ts";
 import type { NodeBgp } from "../node/node-bgp.ts";
 import type { NodePath } from "../node/node-paths.ts";
+import type { SharedRange } from "../node/shared-ranges.ts";
 import type { RoadFacts, TraceEnd } from "./facts.ts";
 import type { FoundInterface } from "./find-container.ts";
 import { type Road, type RoadSources, readRoad } from "./road.ts";
@@ -22,6 +23,8 @@ export interface BackendSources {
   readonly kernel: Kernel;
   readonly view: () => FabricView;
   readonly paths: () => readonly NodePath[];
+  /** Parts of the pools that the host keeps for itself. */
+  readonly keptRanges: () => readonly SharedRange[];
   readonly bgp: Pick<NodeBgp, "components">;
 }
 
@@ -54,7 +57,7 @@ export async function readBackendRoad(
   if (backendOf(network)?.usesBgp && routed.way === "none")
     return { ...routed, ...(await readLearned(sources, other)) };
   const bridge = own.network === other.network ? link?.segment?.bridge.name : undefined;
-  if (bridge === undefined) return routed;
+  if (bridge === undefined) return { ...routed, ...yieldedBlock(sources, other) };
   const flood = floodPath(bridge, nodes.get(other.node)?.fabric?.underlay ?? [], compared);
   return {
     ...(flood ? { way: "segment", ...flood } : { way: "none", entries: [] }),
@@ -62,6 +65,17 @@ export async function readBackendRoad(
     mtu: fabricMtu(underlayMtu(compared.self, compared), compared.self.underlay),
     ...(routed.uplink !== undefined && { uplink: routed.uplink }),
   };
+}
+
+function yieldedBlock(
+  { view, keptRanges }: BackendSources,
+  { node = "", address }: TraceEnd,
+): Pick<RoadFacts, "yielded"> {
+  const block = view()
+    .prefixes.get(node)
+    ?.find(({ cidr }) => cidrContains(cidr, address))?.cidr;
+  const kept = block && keptRanges().find(({ cidr }) => cidrOverlaps(cidr, block));
+  return kept ? { yielded: { block, use: kept.use } } : {};
 }
 
 /** Returns whether `own` must use WireGuard, and the results of the probes to the node of `other`. */

@@ -3,7 +3,7 @@
  * judges its own half, so nodes exchange hops and never facts.
  */
 
-import type { Ip, Mac } from "../../addr/index.ts";
+import type { Cidr, Ip, Mac } from "../../addr/index.ts";
 import type { ComponentStatus } from "../../api/index.ts";
 import type { ExplainedInstance } from "../../dns/index.ts";
 import type { ProbeResult, Route } from "../../kernel/index.ts";
@@ -48,6 +48,8 @@ export interface RoadFacts extends Omit<EntryPath, "way"> {
   readonly probed?: NodePath;
   /** Size of the largest packet that fits this path. */
   readonly mtu: number;
+  /** The block of the address, if it has no route because the host uses a part of it. */
+  readonly yielded?: { readonly block: Cidr; readonly use: string };
   /** A problem of the reconciler with one of the entries, which names its cure. */
   readonly problem?: string;
 }

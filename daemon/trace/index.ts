@@ -4,6 +4,7 @@ import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import { echo, type Kernel, tryConnect } from "../../kernel/index.ts";
 import type { EngineClient } from "../../plugins/index.ts";
 import type { Dataplane } from "../node/dataplane.ts";
+import type { RangeWatch } from "../node/range-watch.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 import { systemHost } from "../surroundings/host-view.ts";
 import { byLabels, withinSegments } from "./by-labels.ts";
@@ -19,6 +20,7 @@ export interface TracingParts extends Pick<ControlClientOptions, "servers" | "tr
   readonly services: ServiceSources["services"];
   readonly engine: EngineClient | undefined;
   readonly vxlanPort: number;
+  readonly ranges: Pick<RangeWatch, "kept">;
   readonly names: { explain(question: ExplainQuestion): Promise<Explanation> };
 }
 
@@ -30,6 +32,7 @@ export function openTracer(parts: TracingParts): Tracer {
     host: systemHost(),
     view: () => dataplane.view,
     paths: () => dataplane.paths,
+    keptRanges: () => parts.ranges.kept,
     explain: (question) => names.explain(question),
     judges: [
       byNetworks,

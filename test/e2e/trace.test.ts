@@ -182,10 +182,19 @@ describe("the first broken hop is named when", () => {
   it("no node has the address", () =>
     names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }));
 
-  it("another program's route leads elsewhere", async () => {
+  it("another program's rule leads elsewhere", async () => {
+    const rule = ["to", db.ipv4, "table", "99", "priority", "1"];
+    h1.run(["ip", "route", "add", "default", "via", "10.77.1.1", "table", "99"]);
+    h1.run(["ip", "rule", "add", ...rule]);
+    await names({ hop: "route", text: "another program sends packets to" });
+    h1.run(["ip", "rule", "del", ...rule]);
+    await works();
+  });
+
+  it("the agent leaves the block to another program's route", async () => {
     const route = [`${db.ipv4}/32`, "via", "10.77.1.1", "dev", "eth0"];
     h1.run(["ip", "route", "add", ...route]);
-    await names({ hop: "route", text: "another program sends packets to" });
+    await names({ hop: "path", text: `of node h2 overlaps the route to ${db.ipv4}/32 by eth0` });
     h1.run(["ip", "route", "del", ...route]);
     await works();
   });

@@ -32,7 +32,11 @@ export const path: HopKind = {
       case "bgp":
         return passed(`to node ${other.node} by a BGP route, without a tunnel`);
       case "none":
-        return pathless({ own, other });
+        if (!road.yielded) return pathless({ own, other });
+        return failed(
+          `block ${road.yielded.block} of node ${other.node} overlaps ${road.yielded.use}, which takes precedence on this host`,
+          "free that range on this host, or give the network another pool; `heddle status` suggests one",
+        );
       default:
         return way satisfies never;
     }

@@ -5,7 +5,7 @@
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Clock } from "../clock/index.ts";
+import { type Clock, waitAtMost } from "../clock/index.ts";
 import { FabricError, isFabricError } from "../errors/index.ts";
 import { replaceFile } from "../files/index.ts";
 import { ControlSocket } from "./control-socket.ts";
@@ -104,12 +104,11 @@ export class BirdProcess {
   /** Ends BIRD, which withdraws its announcements, and deletes its files. A process that does not respond is killed. */
   async stop(): Promise<void> {
     const control = await this.connect().catch(() => undefined);
-    const asked = control?.ask("down").catch(() => undefined);
-    const inTime = new AbortController();
-    const late = this.#clock.sleep(bgpLimits.birdRunMs, inTime.signal).catch(() => undefined);
-    await Promise.race([asked?.then(() => control?.ended), late]);
-    inTime.abort();
-    control?.close();
+    if (control) {
+      control.ask("down").catch(() => undefined);
+      await waitAtMost(this.#clock, bgpLimits.birdRunMs, control.ended);
+      control.close();
+    }
     this.#kill();
     for (const path of this.files) rmSync(path, { force: true });
   }

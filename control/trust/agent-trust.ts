@@ -7,7 +7,7 @@
  * admitted the node. Host names and addresses are not checked, so servers may move.
  */
 import { X509Certificate } from "node:crypto";
-import type { Clock, Timer } from "../../clock/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { createKeyPair, createRequest, type KeyPair } from "./authority.ts";
 import {
@@ -20,6 +20,7 @@ import {
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
 import { fingerprintOf, parseToken } from "./join-token.ts";
+import { trustLimits } from "./limits.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { TrustSummary } from "./trust-summary.ts";
@@ -49,8 +50,6 @@ const renewAfter = 2 / 3;
 const renewRetryMs = 60_000;
 /** Period over which nodes spread their renewals when the authority changes, so that servers do not sign for all at once. */
 const renewSpreadMs = 10_000;
-/** Maximum time for which a renewal delays a shutdown. */
-const closeWaitMs = 5000;
 
 export class AgentTrust {
   readonly #options: AgentTrustOptions;
@@ -146,10 +145,7 @@ export class AgentTrust {
     this.#closed = true;
     this.#timer?.cancel();
     this.#listeners.clear();
-    const late = Promise.withResolvers<void>();
-    const timer = this.#options.clock.setTimer(closeWaitMs, late.resolve);
-    await Promise.race([this.#renewing, late.promise]);
-    timer.cancel();
+    if (this.#renewing) await waitAtMost(this.#options.clock, trustLimits.renewalWaitMs, this.#renewing);
   }
 
   #hasNewToken(): boolean {

@@ -4,6 +4,8 @@ export interface TrustLimits {
   readonly tokenUsesMax: number;
   readonly tokenTtlMaxMs: number;
   readonly nodeCertificateMs: number;
+  /** Maximum time for which a renewal delays the stop of an agent. */
+  readonly renewalWaitMs: number;
   /**
    * Lifetime of an HTTPS certificate. Its clients see no revocations, so it is no longer than that of a node's own
    * certificate.
@@ -26,6 +28,7 @@ export const trustLimits: TrustLimits = {
   tokenUsesMax: 10_000,
   tokenTtlMaxMs: 30 * dayMs,
   nodeCertificateMs: dayMs,
+  renewalWaitMs: 5000,
   servingCertificateMs: dayMs,
   returnWithinMs: 30 * dayMs,
   bridgeMs: 30 * dayMs,

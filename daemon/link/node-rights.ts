@@ -9,7 +9,7 @@
  */
 import { hash } from "node:crypto";
 import type { ApiHandler, ApiResponse, RightsAnswer } from "../../api/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
@@ -156,9 +156,7 @@ export class NodeRights {
   }
 
   async #first(secret: string): Promise<Rights> {
-    const giveUp = new AbortController();
-    await Promise.race([this.#known.promise, this.#options.clock.sleep(firstAnswerMs, giveUp.signal)]);
-    giveUp.abort();
+    await waitAtMost(this.#options.clock, firstAnswerMs, this.#known.promise);
     if (this.#own) return this.of(secret);
     throw unknownYet();
   }

@@ -3,7 +3,7 @@
  * disappears when the server dies or loses the store. An embedded store has one server, which replaces the record of
  * its predecessor and writes nothing more.
  */
-import type { Clock } from "../../clock/index.ts";
+import { type Clock, waitAtMost } from "../../clock/index.ts";
 import { isFabricError } from "../../errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
@@ -47,11 +47,9 @@ export class ServerPresence {
   async close(): Promise<void> {
     const { store, clock } = this.#options;
     this.#ending.abort();
-    const left = new AbortController();
     const leaving = this.#running.then(() => (this.#lease ? store.revokeLease(this.#lease) : undefined));
     // The lease expires by itself if the store does not respond.
-    await Promise.race([leaving, clock.sleep(serverLeaveMaxMs, left.signal)]).catch(() => undefined);
-    left.abort();
+    await waitAtMost(clock, serverLeaveMaxMs, leaving).catch(() => undefined);
   }
 
   async #repeat(server: ServerRecord): Promise<void> {

@@ -25,6 +25,11 @@ export class OneNode {
     const places = ["--run-dir", node.path("run/"), "--data-dir", node.path("data/")];
     const up = node.run(heddleCommand("up", "--node", "n1", "--no-docker", ...places, "--json", ...options));
     await node.until("heddle up", up, () => up.stdout.includes("\n"));
+    // The start is reported after 3 s even if the node has not joined yet.
+    await node.until("the node to join", up, async () => {
+      const { components } = await node.#api.status();
+      return components.some(({ name, state }) => name === "server" && state === "ok");
+    });
     return node;
   }
 

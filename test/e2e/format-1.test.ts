@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { http, OneNode } from "../conformance/one-node.ts";
 import { copyFormat1, format1 } from "../fixtures/format-1.ts";
@@ -19,10 +19,6 @@ let node: OneNode;
 beforeAll(async () => {
   copyFormat1(directory);
   node = await OneNode.start("--data-dir", directory, ...format1.options);
-  // On a slow disk, the node joins after its first line.
-  await vi.waitUntil(async () =>
-    (await api.status()).components.some(({ name, state }) => name === "server" && state === "ok"),
-  );
 });
 afterAll(async () => {
   await node?.dispose();

@@ -61,6 +61,18 @@ async function passing(server: Server, service: string): Promise<number> {
   return answer.ok ? ((await answer.json()) as unknown[]).length : 0;
 }
 
+/** Waits for the service at the second server, which must list the node's `web` as healthy in every answer meanwhile. */
+async function arrivesWhileAlive(service: string): Promise<void> {
+  const counts = new Set<number>();
+  await waitFor("the registration made during the failover", async () => {
+    const answer = await fetch(`${second.http}/v1/health/service/web?passing&consistent`);
+    if (!answer.ok) return false;
+    counts.add(((await answer.json()) as unknown[]).length);
+    return (await passing(second, service)) === 1;
+  });
+  expect([...counts]).toEqual([1]);
+}
+
 async function storeStatus(server: Server): Promise<{ state: string; details: { reclaims: boolean } }> {
   const { components } = (await (await fetch(`${server.http}/v1/heddle/status`)).json()) as {
     components: { name: string; state: string; details: { reclaims: boolean } }[];
@@ -133,10 +145,7 @@ describe("two servers over one etcd", () => {
     await first.process.killHard();
     const startMs = performance.now();
     await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
-    await waitFor("the registration made during the failover", async () => {
-      expect(await passing(second, "web")).toBe(1);
-      return (await passing(second, "late")) === 1 || undefined;
-    });
+    await arrivesWhileAlive("late");
     process.stdout.write(`agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`);
     await waitFor(
       "the second server to do the work of both",
@@ -200,11 +209,7 @@ describe("two servers over one etcd", () => {
     const startMs = performance.now();
     try {
       await put(`${agentHttp}/v1/agent/service/register`, { Name: "thawless", Port: 82 });
-      await waitFor("the registration made during the failover", async () => {
-        // Its node is alive all the time.
-        expect(await passing(second, "web")).toBe(1);
-        return (await passing(second, "thawless")) === 1 || undefined;
-      });
+      await arrivesWhileAlive("thawless");
     } finally {
       first.process.kill("SIGCONT");
     }

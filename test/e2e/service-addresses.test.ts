@@ -95,11 +95,12 @@ describe("the address of a service", () => {
   });
 
   it("leads an instance to itself, too", async () => {
+    const reached: string[] = [];
     await waitFor("an instance to reach itself", async () => {
-      const reached = await answers(one, address);
-      expect(reached.every((name) => ["one", "two", "three"].includes(name))).toBe(true);
-      return reached.includes("one") || undefined;
+      reached.push(...(await answers(one, address)));
+      return reached.includes("one");
     });
+    expect(reached.filter((name) => !["one", "two", "three"].includes(name))).toEqual([]);
   });
 });
 

@@ -90,7 +90,10 @@ test("an upgrade restarts it without losing a container's packet", async () => {
   expect(heddle("kv", "get", "shop/motto")).toBe("woven before");
   ping.kill("SIGINT");
   await ping.ended;
-  expect(ping.stdout).toContain(" 0% packet loss");
+  const sent = Number(/(\d+) packets transmitted/.exec(ping.stdout)?.[1]);
+  expect(sent).toBeGreaterThan(1);
+  // The last echo may be in flight when ping is stopped.
+  for (let echo = 1; echo < sent; echo++) expect(ping.stdout).toContain(`icmp_seq=${echo} ttl=`);
 });
 
 test("a removal and a purge are refused while a container is connected", () => {

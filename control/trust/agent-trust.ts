@@ -70,7 +70,8 @@ export class AgentTrust {
     const identity = held && nodeOf(held);
     if (identity && identity.name !== options.node) throw otherName(identity.name, options);
     const trust = new AgentTrust(options, held);
-    trust.#arm();
+    if (held && isOfRotation(held)) trust.#renewSoon();
+    else trust.#arm();
     return trust;
   }
 
@@ -103,11 +104,7 @@ export class AgentTrust {
     if (!held) return;
     const known = authoritiesOf(held).map(fingerprintOf);
     const isSame = known.length === believed.length && believed.every((one) => known.includes(one));
-    if (isSame && signerOf(held) === signs) return;
-    if (this.#closed) return;
-    const { clock, random = Math.random } = this.#options;
-    this.#timer?.cancel();
-    this.#timer = clock.setTimer(random() * renewSpreadMs, () => this.#startRenewal());
+    if (!isSame || signerOf(held) !== signs) this.#renewSoon();
   }
 
   /** Notifies the listener when another authority has signed the node's certificate. */
@@ -207,6 +204,13 @@ export class AgentTrust {
     return this.#keep({ ...held, ...reply, key }, "returned");
   }
 
+  #renewSoon(): void {
+    if (this.#closed) return;
+    const { clock, random = Math.random } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = clock.setTimer(random() * renewSpreadMs, () => this.#startRenewal());
+  }
+
   #startRenewal(): void {
     this.#renewing ??= this.#renew().finally(() => {
       const announced = this.#announced;
@@ -229,6 +233,7 @@ export class AgentTrust {
         await this.#keep({ ...held, ...reply, key }, "renewed");
         return;
       } catch (error) {
+        if (isOfRotation(held) && (await this.#comeBack(server, held).catch(() => undefined))) return;
         log?.({ kind: "renewal failed", error });
       }
     }
@@ -305,4 +310,12 @@ function wrongAuthority(server: string): FabricError {
     `join through server ${server}: its authority does not match the join token; check the network for interception, or use a token of this fabric`,
     { details: { server } },
   );
+}
+
+/**
+ * True if the certificate was issued during a rotation. Servers drop its authority once they have issued a successor. If a
+ * crash or a lost reply kept that from the node, only its key still admits it.
+ */
+function isOfRotation(certificate: NodeCertificate): boolean {
+  return authoritiesOf(certificate).length > 1;
 }

@@ -1,5 +1,5 @@
 /** The authority over time: nodes that return late, rotation, and loss. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
@@ -289,6 +289,27 @@ describe("over the wire", () => {
     await agent.client.close();
     await agent.trust.close();
     await connected(await agentOf(server, "n1"));
+  });
+
+  test("a node that crashed before it stored its certificate of the new authority returns with its key", async () => {
+    const server = await fabric.server({ trust: issuer });
+    const agent = await agentOf(server, "n1", await tokenOf());
+    await connected(agent);
+    await issuer.authorities.rotate();
+    await vi.waitFor(() => expect(agent.log).toEqual(["enrolled", "renewed"]));
+    const [files, copy] = [join(directory, "n1"), join(directory, "copy")];
+    cpSync(files, copy, { recursive: true });
+    await issuer.authorities.advance();
+    await vi.waitFor(() => expect(agent.log).toHaveLength(3));
+    await agent.client.close();
+    await agent.trust.close();
+    cpSync(copy, files, { recursive: true });
+    await issuer.authorities.advance();
+    expect(stepOf(await issuer.authorities.state())).toBe("steady");
+
+    const again = await agentOf(await fabric.server({ trust: issuer }), "n1");
+    await connected(again);
+    expect(again.log).toEqual(["returned"]);
   });
 
   describe("during a renewal", () => {

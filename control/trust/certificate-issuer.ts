@@ -120,7 +120,7 @@ export class CertificateIssuer {
   }
 
   /**
-   * Issues a certificate to a node whose last one has expired, for the same key.
+   * Issues a certificate to a node whose last one has expired or was lost, for the same key.
    * @throws CONTROL_IDENTITY_REFUSED, CONTROL_REQUEST_INVALID
    */
   async comeBack(node: string, request: string): Promise<IssuedCertificate> {

@@ -3,6 +3,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
 import { systemClock } from "../../clock/index.ts";
+import { FabricError } from "../../errors/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
 import { requireWorld } from "../../test/world.ts";
@@ -124,6 +125,21 @@ describe("ServiceBalancer", () => {
     for (const name of ["a", "b", "c"])
       expect(answers.filter((answer) => answer.startsWith(`${name} `)).length).toBeGreaterThan(5);
     expect(answers).toHaveLength(60);
+  });
+
+  it("names the version that it needs when nft is too old", async () => {
+    const refusal =
+      "nft says: Error: datatype mismatch, expected concatenation of (IPv4 address, internet network service, TC classid)";
+    const nftApply = () => Promise.reject(new FabricError("KERNEL_NFT_REFUSED", refusal));
+    const other = new ServiceBalancer({
+      kernel: Object.assign(new MemoryKernel(), { nftApply }),
+      clock: systemClock,
+    });
+    other.set({ ranges, pools: [], fabric: [], services });
+    other.start();
+    await other.settled();
+    await other.stop();
+    expect(other.status.problem?.message).toContain("install nftables 1.0.6 or later");
   });
 
   it("applies a state that is set while the previous change ends", async () => {

@@ -139,7 +139,7 @@ export class ServiceBalancer {
         this.#retryMs = retryMinMs;
       } catch (error) {
         this.#loaded = undefined;
-        this.#problem = problemOf("service addresses", error);
+        this.#problem = explained(problemOf("service addresses", error));
         this.#workIn(this.#retryMs);
         this.#retryMs = Math.min(this.#retryMs * 2, retryMaxMs);
         return;
@@ -245,4 +245,14 @@ function staleFlows({ before, after }: ElementChange): readonly TranslatedFlow[]
     return [{ to, port, reached: to, reachedPort: port }];
   });
   return [...gone, ...opened];
+}
+
+/** nft 0.9.8 refuses a map whose keys and values are different concatenations. */
+function explained(problem: Problem): Problem {
+  if (!problem.message.includes("datatype mismatch, expected concatenation")) return problem;
+  return {
+    ...problem,
+    message:
+      "balance service addresses: this host's nft is too old for them; install nftables 1.0.6 or later",
+  };
 }

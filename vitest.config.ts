@@ -6,7 +6,7 @@ import { LongestFirst } from "./test/order.ts";
 export default defineConfig({
   test: {
     include: ["**/*.test.ts"],
-    exclude: ["node_modules/**"],
+    exclude: ["node_modules/**", "test/long/**"],
     pool: "forks",
     globalSetup: ["test/bundled.ts"],
     setupFiles: ["test/own-namespace.ts", "test/patience.ts", "test/property-seed.ts"],

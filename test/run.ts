@@ -1,6 +1,6 @@
 /**
  * `npm test`: installs missing packages, checks the rules, then runs every test in a sandbox. Arguments go to Vitest:
- * `npm test -- ipam/`.
+ * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the tests of `test/long` instead.
  */
 import { spawnSync } from "node:child_process";
 import { installFor } from "../setup/packages.ts";
@@ -12,14 +12,26 @@ import { runInWorld } from "./world.ts";
 function main(): number {
   installFor("test");
   buildHostRoot();
-  const filters = process.argv.slice(2);
+  const [first, ...rest] = process.argv.slice(2);
+  return first === "--long" ? runLong(rest) : runShort(process.argv.slice(2));
+}
+
+function runLong(filters: readonly string[]): number {
+  prepareDebianRoot();
+  return runVitest(["--config", "test/long.config.ts", ...filters]);
+}
+
+function runShort(filters: readonly string[]): number {
   if (filters.length === 0) {
     const check = spawnSync(process.execPath, ["test/check.ts"], { cwd: projectRoot, stdio: "inherit" });
     if (check.status !== 0) return check.status ?? 1;
   }
   if (filters.length === 0 || filters.some((filter) => filter.includes("packages"))) prepareDebianRoot();
-  const scope = filters.length > 0 ? filters : ["--exclude", "test/rules/**"];
-  return runInWorld([process.execPath, "node_modules/vitest/vitest.mjs", "run", ...scope]);
+  return runVitest(filters.length > 0 ? filters : ["--exclude", "test/rules/**"]);
+}
+
+function runVitest(args: readonly string[]): number {
+  return runInWorld([process.execPath, "node_modules/vitest/vitest.mjs", "run", ...args]);
 }
 
 process.chdir(projectRoot);

@@ -78,7 +78,7 @@ export function policyObjects(
 
 /** `hasGroups`: frames to groups pass, as they stay in their segment. */
 function forwardChain(hasGroups: boolean, serviceRanges: readonly Cidr[]): NftObject[] {
-  const name = "policy";
+  const name = "isolation";
   const each = (...rules: ((protocol: "ip" | "ip6", family: Family) => readonly unknown[])[]) =>
     rules.flatMap((make) => protocols.map(([family, protocol]) => rule(name, ...make(protocol, family))));
   return [
@@ -126,7 +126,7 @@ function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject
 }
 
 function inputChain(hasInternal: boolean): NftObject[] {
-  const name = "policy_input";
+  const name = "isolation_input";
   const transport = { meta: { key: "l4proto" } };
   return [
     chain(name, "filter", "input", filterPriority),

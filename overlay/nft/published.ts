@@ -20,7 +20,7 @@ export function publishedChains(published: readonly PublishedPort[]): NftObject[
   });
 }
 
-/** Rules for the chain `masquerade`. */
+/** Rules for the chain `source_nat`. */
 export function publishedSources(published: readonly PublishedPort[]): NftObject[] {
   const ips = [...new Set(published.map(({ ip }) => ip))];
   const families = new Set(ips.map(familyOf));
@@ -28,7 +28,7 @@ export function publishedSources(published: readonly PublishedPort[]): NftObject
     .filter(([family]) => families.has(family))
     .map(([family, loopback]) =>
       rule(
-        "masquerade",
+        "source_nat",
         match("==", { meta: { key: "oifname" } }, `${hostPrefix}*`),
         match("==", field(protocolOf(family), "saddr"), loopback),
         { masquerade: null },
@@ -46,7 +46,7 @@ const loopbacks = [
 function hairpin(ip: Ip): NftObject {
   const protocol = protocolOf(familyOf(ip));
   return rule(
-    "masquerade",
+    "source_nat",
     match("==", field(protocol, "saddr"), ip),
     match("==", field(protocol, "daddr"), ip),
     { masquerade: null },

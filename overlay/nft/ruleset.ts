@@ -7,8 +7,8 @@
  *   one rule for all containers, before conntrack. It also drops IPv4 sources in 0.0.0.0/8 (DHCP), which fib(4)
  *   lets pass, and packets to 127.0.0.0/8, because links of published ports have route_localnet. The source
  *   `::` may send ICMPv6 only, which duplicate address detection needs (RFC 4861 section 4.3).
- * - `masquerade` gives traffic that leaves the fabric the node's address, for networks that ask for it.
- * - `policy` separates networks: see policy.ts.
+ * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
+ * - `isolation` separates networks: see policy.ts.
  * - Encrypted networks fail closed: see wireguard.ts.
  *
  * An accept in this table does not overrule a drop in another. For Docker's see user-chain.ts; a host whose
@@ -79,7 +79,7 @@ export function desiredTable(
       { counter: { packets: 0, bytes: 0 } },
       drop,
     ),
-    chain("masquerade", "nat", "postrouting", srcnatPriority),
+    chain("source_nat", "nat", "postrouting", srcnatPriority),
     ...segmentSources(networks),
     masquerade("ip", 4),
     masquerade("ip6", 6),
@@ -123,7 +123,7 @@ function segmentSources(networks: NodeDesired["networks"]): NftObject[] {
   if (segments.length === 0) return [];
   const isPublished = match("in", { ct: { key: "status" } }, "dnat");
   return [
-    rule("masquerade", toGroup, { accept: null }),
+    rule("source_nat", toGroup, { accept: null }),
     ...segments
       .flatMap(({ pools }) => pools)
       .map((pool) => {
@@ -131,14 +131,14 @@ function segmentSources(networks: NodeDesired["networks"]): NftObject[] {
         const inPool = ["saddr", "daddr"].map((name) =>
           match("==", field(protocol, name), cidrElement(pool)),
         );
-        return rule("masquerade", ...inPool, isPublished, { masquerade: null });
+        return rule("source_nat", ...inPool, isPublished, { masquerade: null });
       }),
   ];
 }
 
 function masquerade(protocol: "ip" | "ip6", family: Family): NftObject {
   return rule(
-    "masquerade",
+    "source_nat",
     match("==", field(protocol, "saddr"), `@masquerade${family}`),
     match("!=", field(protocol, "daddr"), `@pools${family}`),
     { masquerade: { flags: "fully-random" } },

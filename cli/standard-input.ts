@@ -1,21 +1,37 @@
-/** Reads an argument that accepts a literal value, `@FILE` or `-`, as in Consul. Absent means standard input. */
-import { decodeText, readBytes } from "../files/index.ts";
+/**
+ * Reads what a command takes from an argument, a file or standard input. Standard input has the same limit and the same
+ * encodings as a file, and no more than the limit is read from it.
+ */
+import { readBytes, readStream, readText, textOf } from "../files/index.ts";
 
-/** A literal value that starts with @ has to come from standard input. @throws FILES_READ_FAILED */
-export async function bytesFrom(value: string | undefined): Promise<string | Buffer> {
-  if (value?.startsWith("@")) return readBytes("the value from", value.slice(1));
-  return value === undefined || value === "-" ? standardInput() : value;
+const inputName = "standard input";
+
+/**
+ * Reads an argument that accepts a literal value, `@FILE` or `-`, as in Consul. Absent means standard input.
+ * A literal value that starts with @ has to come from standard input. @throws FILES_READ_FAILED
+ */
+export async function bytesFrom(value: string | undefined, bytesMax?: number): Promise<string | Buffer> {
+  if (value?.startsWith("@")) return readBytes("the value from", value.slice(1), bytesMax);
+  return value === undefined || value === "-" ? standardInput(bytesMax) : value;
 }
 
 /** Like `bytesFrom`, for text in any encoding. @throws FILES_READ_FAILED */
-export async function textFrom(value: string | undefined): Promise<string> {
-  const content = await bytesFrom(value);
-  return typeof content === "string" ? content : decodeText(content);
+export async function textFrom(value: string | undefined, bytesMax?: number): Promise<string> {
+  const content = await bytesFrom(value, bytesMax);
+  if (typeof content === "string") return content;
+  return textOf("the value from", value?.startsWith("@") ? value.slice(1) : inputName, content);
 }
 
-async function standardInput(): Promise<Buffer> {
+/** Reads the file `path`, or standard input for `-`. `name` is for messages. @throws FILES_READ_FAILED */
+export async function fileOrInput(
+  what: string,
+  path: string,
+): Promise<{ readonly name: string; readonly text: string }> {
+  if (path !== "-") return { name: path, text: readText(what, path) };
+  return { name: inputName, text: textOf(what, inputName, await standardInput()) };
+}
+
+function standardInput(bytesMax?: number): Promise<Buffer> {
   if (process.stdin.isTTY) process.stderr.write("Type the value, then press Ctrl-D.\n");
-  const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin as AsyncIterable<Buffer>) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  return readStream(inputName, process.stdin, bytesMax);
 }

@@ -14,12 +14,16 @@ export { printable, printableJson, printableLines } from "./printable.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeText,
+  importBytesMax,
   oneValue,
   readBytes,
   readPem,
+  readStream,
   readText,
   readValue,
   textBytesMax,
+  textOf,
   withoutMark,
 } from "./text.ts";
 export { replaceFile, writeWhole } from "./write-whole.ts";
+export { parseYaml, type YamlDocument, yamlLimits } from "./yaml.ts";

@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createReadStream, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { afterAll, expect, test } from "vitest";
-import { oneValue, readBytes, readPem, readText, readValue, textBytesMax } from "./text.ts";
+import { oneValue, readBytes, readPem, readStream, readText, readValue, textBytesMax } from "./text.ts";
 
 const root = mkdtempSync(join(tmpdir(), "heddle-text-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -59,4 +60,13 @@ test("readers report unreadable files in plain words", () => {
   expect(() => readBytes("--x", "/dev/zero")).toThrow(
     failing(new RegExp(`more than ${textBytesMax >> 20} MiB`)),
   );
+});
+
+test("readStream() reads up to the limit, and closes a stream that has no end", async () => {
+  const full = Readable.from([Buffer.alloc(textBytesMax - 1), Buffer.alloc(1)]);
+  expect((await readStream("input", full)).length).toBe(textBytesMax);
+  const endless = createReadStream("/dev/zero");
+  await expect(readStream("input", endless)).rejects.toEqual(failing(/^read input: it has more than 4 MiB/));
+  expect(endless.destroyed).toBe(true);
+  await expect(readStream("input", createReadStream(root))).rejects.toEqual(failing(/is a directory/));
 });

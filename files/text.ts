@@ -13,6 +13,9 @@ import { systemReason } from "./system-reason.ts";
 /** Maximum size of a file that is read as a whole. */
 export const textBytesMax = 4 * 1024 * 1024;
 
+/** Maximum size of the JSON that `heddle kv import` reads, which may hold all keys of a fabric. */
+export const importBytesMax = 256 * 1024 * 1024;
+
 const partBytes = 64 * 1024;
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 const utf8Lenient = new TextDecoder("utf-8");
@@ -41,12 +44,12 @@ export function withoutMark(text: string): string {
 }
 
 /** `what` names the option in the error message. @throws FILES_READ_FAILED */
-export function readBytes(what: string, path: string): Buffer {
+export function readBytes(what: string, path: string, bytesMax = textBytesMax): Buffer {
   try {
     const file = openSync(path, "r");
     try {
       const parts: Buffer[] = [];
-      for (let bytes = 0; bytes <= textBytesMax; ) {
+      for (let bytes = 0; bytes <= bytesMax; ) {
         const part = Buffer.allocUnsafe(partBytes);
         const count = readSync(file, part);
         if (count === 0) return Buffer.concat(parts);
@@ -60,12 +63,37 @@ export function readBytes(what: string, path: string): Buffer {
     const code = (cause as NodeJS.ErrnoException).code ?? "";
     throw unreadable(what, path, `${systemReason(cause)}; name a file that this user may read`, code, cause);
   }
-  throw unreadable(what, path, `it has more than ${textBytesMax / 2 ** 20} MiB; name the right file`);
+  throw unreadable(what, path, `it has more than ${bytesMax / 2 ** 20} MiB; name the right file`);
+}
+
+/** Reads a stream to its end, or closes it at the limit. @throws FILES_READ_FAILED */
+export async function readStream(
+  name: string,
+  stream: AsyncIterable<Uint8Array>,
+  bytesMax = textBytesMax,
+): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const part of stream) {
+      bytes += part.length;
+      if (bytes > bytesMax) break;
+      parts.push(part);
+    }
+  } catch (cause) {
+    throw unreadable("", name, `${systemReason(cause)}; pass a file or a pipe`, "", cause);
+  }
+  if (bytes > bytesMax) throw unfit(name, `it has more than ${bytesMax / 2 ** 20} MiB; pass less at a time`);
+  return Buffer.concat(parts);
 }
 
 /** Returns the whole text, which may be empty. @throws FILES_READ_FAILED */
 export function readText(what: string, path: string): string {
-  const bytes = readBytes(what, path);
+  return textOf(what, path, readBytes(what, path));
+}
+
+/** Decodes the bytes that were read from `path`. @throws FILES_READ_FAILED */
+export function textOf(what: string, path: string, bytes: Uint8Array): string {
   try {
     return decodeText(bytes);
   } catch (cause) {

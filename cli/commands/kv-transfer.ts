@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { type ApiClient, assertDone } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
-import { printable, withoutMark } from "../../files/index.ts";
+import { importBytesMax, printable, printableJson, withoutMark } from "../../files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -24,7 +24,7 @@ export async function exportKeys(prefix: string | undefined, options: RemoteOpti
   const keys = await readKeys(connect(options), prefix ?? "");
   const entries = keys.map(
     ({ key, flags, value }) =>
-      `\t{\n\t\t"key": ${JSON.stringify(key)},\n\t\t"flags": ${flags},\n\t\t"value": ${JSON.stringify(value)}\n\t}`,
+      `\t{\n\t\t"key": ${printableJson(key)},\n\t\t"flags": ${flags},\n\t\t"value": ${JSON.stringify(value)}\n\t}`,
   );
   process.stdout.write(entries.length === 0 ? "[]\n" : `[\n${entries.join(",\n")}\n]\n`);
 }
@@ -48,7 +48,7 @@ export async function importKeys(
   const { prefix = "" } = options;
   if (data !== undefined && data !== "-" && existsSync(data))
     throw unusable("the keys to import", `${data} is a file name; write @${data}`);
-  const keys = parseKeys("the keys to import", withoutMark(await textFrom(data)));
+  const keys = parseKeys("the keys to import", withoutMark(await textFrom(data, importBytesMax)));
   const client = connect(options);
   const waiting = keys.values();
   let written = 0;

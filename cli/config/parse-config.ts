@@ -4,8 +4,9 @@
  *
  * Source: YAML 1.2.2, chapter 10.1 (failsafe schema).
  */
-import { isMap, isScalar, isSeq, LineCounter, type Node, type Pair, parseDocument } from "yaml";
+import * as yaml from "yaml";
 import { FabricError } from "../../errors/index.ts";
+import { parseYaml } from "../../files/index.ts";
 
 export interface ConfigEntry {
   /** A flag without its hyphens. */
@@ -16,34 +17,37 @@ export interface ConfigEntry {
 
 /** @throws CLI_USAGE with `path` and the line */
 export function parseConfig(path: string, text: string): readonly ConfigEntry[] {
-  const counter = new LineCounter();
   // Text copied from a web page can have non-breaking spaces.
-  const lines = text.replace(/\r\n?/g, "\n").replaceAll("\u00a0", " ");
-  const { errors, contents } = parseDocument<Node>(lines, {
+  const [document, second] = parseYaml(yaml, text.replaceAll("\u00a0", " "), {
     schema: "failsafe",
-    lineCounter: counter,
-    prettyErrors: false,
+    // Tabs matter only in nested blocks, which this file does not have.
+    tolerated: ["TAB_AS_INDENT"],
+    fail: (line, why) => configError(path, line, why),
   });
-  const lineOf = (node: unknown) => counter.linePos((node as Partial<Node> | null)?.range?.[0] ?? 0).line;
-  // Tabs matter only in nested blocks, which this file does not have.
-  const error = errors.find(({ code }) => code !== "TAB_AS_INDENT");
-  if (error) throw configError(path, counter.linePos(error.pos[0]).line, `${error.message}`);
-  if (contents === null) return [];
-  if (!isMap(contents))
+  if (second)
+    throw configError(
+      path,
+      second.lineAt(second.tree.range[0]),
+      "a second document starts here; remove the ---",
+    );
+  const contents = document?.tree.contents;
+  if (!document || !contents) return [];
+  const lineOf = (node: unknown) => document.lineAt((node as Partial<yaml.Node> | null)?.range?.[0] ?? 0);
+  if (!yaml.isMap(contents))
     throw configError(path, lineOf(contents), "expected lines such as `http: 127.0.0.1:8500`");
-  return (contents.items as Pair<Node, Node | null>[]).map(({ key, value }) => {
+  return contents.items.map(({ key, value }) => {
     const line = lineOf(key);
-    if (!isScalar(key)) throw configError(path, line, "expected the name of a flag before the colon");
+    if (!yaml.isScalar(key)) throw configError(path, line, "expected the name of a flag before the colon");
     const name = String(key.value);
-    const wanted = isSeq(value) ? value.items : [value];
+    const wanted = yaml.isSeq(value) ? value.items : [value];
     const texts = wanted.map((item) => {
-      if (isScalar(item) && typeof item.value === "string") return item.value;
+      if (yaml.isScalar(item) && typeof item.value === "string") return item.value;
       if (item === null) return "";
       throw configError(path, lineOf(item), `${name} takes text or a list of texts`);
     });
     if (texts.length === 0 || texts.includes(""))
       throw configError(path, line, `${name} has no value; give it one, or remove the line`);
-    return { key: name, line, value: isSeq(value) ? texts : (texts[0] ?? "") };
+    return { key: name, line, value: yaml.isSeq(value) ? texts : (texts[0] ?? "") };
   });
 }
 

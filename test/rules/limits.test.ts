@@ -48,7 +48,7 @@ import {
   viewCatalogLimits,
 } from "../../daemon/index.ts";
 import { dnsLimitDefaults } from "../../dns/index.ts";
-import { textBytesMax } from "../../files/index.ts";
+import { importBytesMax, textBytesMax, yamlLimits } from "../../files/index.ts";
 import { healthLimits, probeTimeoutMs, scriptTimeoutMs } from "../../health/index.ts";
 import { ipamLimits } from "../../ipam/index.ts";
 import { kernelLimits } from "../../kernel/index.ts";
@@ -124,7 +124,7 @@ const limits: Readonly<Record<string, object>> = {
     traceProbeMs,
   },
   dns: dnsLimitDefaults,
-  files: { textBytesMax },
+  files: { textBytesMax, importBytesMax, ...yamlLimits },
   health: { ...healthLimits, probeTimeoutMs, scriptTimeoutMs },
   ipam: ipamLimits,
   kernel: kernelLimits,

@@ -1,0 +1,200 @@
+/**
+ * Parses YAML within limits. The library alone needs gigabytes for a megabyte of `[`, compares each key of a mapping with
+ * all others, and returns values that aliases make huge or cyclic. Here the tokens are counted before a tree is built, and
+ * one linear pass checks keys and aliases. A document that is returned is safe to convert and to walk recursively.
+ *
+ * The caller passes the library, so that processes which read no YAML never load it.
+ * Source: YAML 1.2.2, sections 3.2.1.3 (unique keys) and 7.1 (aliases).
+ */
+import type * as Yaml from "yaml";
+import { textBytesMax } from "./text.ts";
+
+export const yamlLimits = {
+  yamlDepthMax: 100,
+  /** Per document. Each value, punctuation mark and line break is a token. */
+  yamlTokensMax: 500_000,
+  /** Anchors and aliases per text; the library searches all of them for each alias. */
+  yamlAliasesMax: 10_000,
+} as const;
+
+export interface YamlOptions {
+  /** `failsafe` reads every value as text. The default is `core`, with merge keys (`<<`). */
+  readonly schema?: "core" | "failsafe";
+  /** Errors of the library that do not matter to the caller. */
+  readonly tolerated?: readonly Yaml.ErrorCode[];
+  /** Returns the error to throw. */
+  readonly fail: (line: number, why: string) => Error;
+}
+
+export interface YamlDocument {
+  readonly tree: Yaml.Document.Parsed;
+  /** Returns the line of an offset in a node's `range`. */
+  lineAt(offset: number): number;
+  /** Returns the content as plain values. @throws the error of `fail` */
+  value(): unknown;
+}
+
+type Fail = (offset: number, why: string) => Error;
+
+const tooDeep = `values are nested deeper than ${yamlLimits.yamlDepthMax}; check the brackets and the indentation`;
+
+/** Yields one document at a time. `yaml` is `import * as yaml from "yaml"`. @throws the error of `fail` */
+export function* parseYaml(yaml: typeof Yaml, text: string, options: YamlOptions): Generator<YamlDocument> {
+  const { schema = "core", tolerated = [] } = options;
+  const lines = new yaml.LineCounter();
+  const lineAt = (offset: number) => lines.linePos(offset).line;
+  const fail: Fail = (offset, why) => options.fail(lineAt(offset), why);
+  const composer = new yaml.Composer({
+    schema,
+    merge: schema === "core",
+    uniqueKeys: false,
+    // The types of YAML 1.1 (!!omap, !!set, !!binary) have no form in JSON, and the first has its own quadratic check.
+    resolveKnownTags: false,
+  });
+  const checker = new TreeChecker(yaml, fail);
+  for (const tree of composed(composer, boundedSyntax(yaml, text.replace(/\r\n?/g, "\n"), lines, fail))) {
+    const error = tree.errors.find(({ code }) => !tolerated.includes(code));
+    if (error) throw fail(error.pos[0], error.message);
+    checker.check(tree);
+    const value = () => {
+      try {
+        return tree.toJS({ maxAliasCount: -1 });
+      } catch (cause) {
+        throw fail(tree.range[0], cause instanceof Error ? cause.message : String(cause));
+      }
+    };
+    yield { tree, lineAt, value };
+  }
+}
+
+/** The library creates an `Error` per mistake and goes on. With stack traces, a text full of mistakes takes a gigabyte. */
+function* composed(
+  composer: Yaml.Composer,
+  syntax: Iterable<Yaml.CST.Token>,
+): Generator<Yaml.Document.Parsed> {
+  for (const token of syntax) {
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    let trees: readonly Yaml.Document.Parsed[];
+    try {
+      trees = [...composer.next(token)];
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit;
+    }
+    yield* trees;
+  }
+  yield* composer.end();
+}
+
+/** Feeds the parser token by token, and stops at the first one that exceeds a limit. */
+function* boundedSyntax(
+  yaml: typeof Yaml,
+  text: string,
+  lines: Yaml.LineCounter,
+  fail: Fail,
+): Generator<Yaml.CST.Token> {
+  const { yamlDepthMax, yamlTokensMax } = yamlLimits;
+  const parser = new yaml.Parser(lines.addNewLine);
+  lines.addNewLine(0);
+  let tokens = 0;
+  for (const lexeme of new yaml.Lexer().lex(text)) {
+    if (lexeme !== yaml.CST.SCALAR && !lexeme.startsWith(" ")) tokens++;
+    if (tokens > yamlTokensMax)
+      throw fail(parser.offset, `the document has more than ${yamlTokensMax} tokens; split it with ---`);
+    for (const token of parser.next(lexeme)) {
+      if (token.type === "error") throw fail(token.offset, token.message);
+      if (token.type === "document") tokens = 0;
+      yield token;
+    }
+    // The stack also holds the document and the current scalar.
+    if (parser.stack.length > yamlDepthMax + 2) throw fail(parser.offset, tooDeep);
+  }
+  yield* parser.end();
+}
+
+/** The dimensions of a value after its aliases are replaced. */
+interface Extent {
+  readonly chars: number;
+  readonly depth: number;
+}
+
+/** Checks the documents of one text, which share the limits on aliases. */
+class TreeChecker {
+  readonly #yaml: typeof Yaml;
+  readonly #fail: Fail;
+  /** An anchor has no extent until its value ends. */
+  readonly #anchors = new Map<string, { extent?: Extent }>();
+  #references = 0;
+  #repeatedChars = 0;
+
+  constructor(yaml: typeof Yaml, fail: Fail) {
+    this.#yaml = yaml;
+    this.#fail = fail;
+  }
+
+  check(tree: Yaml.Document.Parsed): void {
+    this.#anchors.clear();
+    this.#measure(tree.contents);
+  }
+
+  #measure(node: Yaml.ParsedNode | null): Extent {
+    if (node === null) return { chars: 1, depth: 0 };
+    if (this.#yaml.isAlias(node)) return this.#alias(node);
+    const anchor: { extent?: Extent } = {};
+    if (node.anchor) {
+      this.#countReference(node);
+      this.#anchors.set(node.anchor, anchor);
+    }
+    anchor.extent = this.#yaml.isScalar(node)
+      ? { chars: 1 + node.range[1] - node.range[0], depth: 0 }
+      : this.#collection(node);
+    return anchor.extent;
+  }
+
+  #collection(node: Yaml.YAMLMap.Parsed | Yaml.YAMLSeq.Parsed): Extent {
+    const keys = new Set<unknown>();
+    let chars = 2;
+    let depth = 1;
+    for (const item of node.items) {
+      const isPair = this.#yaml.isPair<Yaml.ParsedNode, Yaml.ParsedNode | null>(item);
+      if (isPair) chars += this.#key(item.key, keys);
+      const inner = this.#measure(isPair ? item.value : item);
+      chars += inner.chars;
+      depth = Math.max(depth, inner.depth + 1);
+    }
+    if (depth > yamlLimits.yamlDepthMax) throw this.#fail(node.range[0], tooDeep);
+    return { chars, depth };
+  }
+
+  /** Returns the length of the key. */
+  #key(key: Yaml.ParsedNode, earlier: Set<unknown>): number {
+    const { chars, depth } = this.#measure(key);
+    if (depth > 0)
+      throw this.#fail(key.range[0], "a key is not text; fill in templates such as {{ … }} first");
+    if (!this.#yaml.isScalar(key)) return chars;
+    if (earlier.has(key.value))
+      throw this.#fail(key.range[0], `Map keys must be unique; remove one ${JSON.stringify(key.source)}`);
+    earlier.add(key.value);
+    return chars;
+  }
+
+  #alias(alias: Yaml.Alias.Parsed): Extent {
+    this.#countReference(alias);
+    const extent = this.#anchors.get(alias.source)?.extent;
+    if (!extent)
+      throw this.#fail(
+        alias.range[0],
+        `*${alias.source} names no earlier value; if it is text, put it in quotes`,
+      );
+    this.#repeatedChars += extent.chars;
+    if (this.#repeatedChars > textBytesMax)
+      throw this.#fail(alias.range[0], `aliases repeat more than ${textBytesMax / 2 ** 20} MiB; use fewer`);
+    return extent;
+  }
+
+  #countReference(node: Yaml.ParsedNode): void {
+    const { yamlAliasesMax } = yamlLimits;
+    if (++this.#references > yamlAliasesMax)
+      throw this.#fail(node.range[0], `there are more than ${yamlAliasesMax} anchors and aliases; use fewer`);
+  }
+}

@@ -122,11 +122,11 @@ export interface ControlClientLimits {
   readonly viewRetryMs: number;
   /** Maximum number of concurrent unary calls. */
   readonly callsMax: number;
-  /** Timeout for a TCP connection to a server before the next one is tried. */
+  /** First timeout for a TCP connection to a server; doubled after each expiry, up to 4 s. */
   readonly connectTimeoutMs: number;
   /** Hedging delay: time before the next server is tried in parallel. Up to the same time is added at random. */
   readonly hedgeMs: number;
-  /** Timeout for the handshake with a server, which may have to admit all its agents at once. */
+  /** Timeout for each step of the handshake with a server, which may have to admit all its agents at once. */
   readonly handshakeTimeoutMs: number;
   /** Timeout for the welcome, during which the server writes to the store. */
   readonly welcomeTimeoutMs: number;

@@ -7,7 +7,7 @@ import { FabricError, isFabricError } from "../../errors/index.ts";
 import { statusCode } from "../grpc/status.ts";
 import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";
-import { grpcChannels } from "./channel.ts";
+import { grpcChannels, type OpenChannel } from "./channel.ts";
 import type { ControlClientOptions } from "./client-contract.ts";
 import type { ControlClient } from "./control-client.ts";
 
@@ -15,6 +15,13 @@ export interface NodeQuestion {
   readonly target: string;
   readonly json: string;
 }
+
+/** There is one attempt per server, so the TCP connection gets as much time as the handshake. */
+const openChannel: OpenChannel = (server, tls) =>
+  grpcChannels({ ...controlClientLimits, connectTimeoutMs: controlClientLimits.handshakeTimeoutMs })(
+    server,
+    tls,
+  );
 
 /** @throws CONTROL_NODE_UNREACHED, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the other agent's error */
 export async function askOtherNode(
@@ -32,9 +39,9 @@ export async function askOtherNode(
     if (!isAbsent(error) || others.length === 0) throw explained(error, target);
     for (const server of others) {
       const tls = server.startsWith("unix:") ? undefined : await trust?.credentials(server);
-      const channel = grpcChannels(controlClientLimits)(server, tls);
+      const channel = openChannel(server, tls);
       try {
-        await channel.reached(controlClientLimits.connectTimeoutMs);
+        await channel.reached(controlClientLimits.handshakeTimeoutMs);
         return (await channel.call("askNode", request, options)).json;
       } catch (cause) {
         // A server that is away says nothing about the node.

@@ -4,6 +4,7 @@
  */
 import { controlService, type UnaryInput, type UnaryName, type UnaryOutput } from "../control-service.ts";
 import type { CalledMethod, ClientCall } from "../grpc/client-call.ts";
+import { ConnectTimeouts } from "../grpc/connect-timeouts.ts";
 import { type CallOptions, GrpcClient } from "../grpc/grpc-client.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type {
@@ -22,8 +23,10 @@ export type SessionCall = Pick<
 export type HttpStreamCall = ClientCall<HttpRequestPart, HttpResponsePart>;
 
 export interface Channel {
-  /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, at the latest after `timeoutMs` */
-  reached(timeoutMs: number): Promise<void>;
+  /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, or a step takes too long */
+  reached(handshakeTimeoutMs: number): Promise<void>;
+  /** Sets the listener for received data, parts of messages included. */
+  onData?(listener: () => void): void;
   session(): SessionCall;
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
   call<Name extends UnaryName>(
@@ -41,10 +44,14 @@ export type OpenChannel = (server: string, tls: ServerTls | undefined) => Channe
 type Limits = Pick<ControlClientLimits, "messageMaxBytes" | "connectTimeoutMs">;
 
 export function grpcChannels({ messageMaxBytes, connectTimeoutMs }: Limits): OpenChannel {
+  const connectTimeouts = new ConnectTimeouts(connectTimeoutMs);
   return (server, tls) => {
-    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeoutMs });
+    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeouts });
     return {
       reached: (timeoutMs) => client.reached(timeoutMs),
+      onData: (listener) => {
+        client.onData = listener;
+      },
       session: () => client.open(controlService.session, "keep session"),
       call: <Name extends UnaryName>(name: Name, request: UnaryInput<Name>, options: CallOptions) =>
         client.unary(

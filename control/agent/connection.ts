@@ -51,6 +51,8 @@ export class Connection {
   #isSilent = false;
   #sequence = 0n;
   #lastContactAtMs = 0;
+  /** On a slow path, a heartbeat waits behind long messages. Their parts show that the server is alive. */
+  #lastDataAtMs = 0;
   #welcomed: ((welcome: Welcome) => void) | undefined;
   #rejectOpen: ((error: FabricError) => void) | undefined;
   #lost: FabricError | undefined;
@@ -67,6 +69,9 @@ export class Connection {
     this.#clock = clock;
     this.#limits = limits;
     this.#events = events;
+    channel.onData?.(() => {
+      this.#lastDataAtMs = clock.monotonicMs();
+    });
   }
 
   /** Monotonic time of the last message; 0 if there was none. */
@@ -161,19 +166,11 @@ export class Connection {
     this.#channel.close();
   }
 
-  #reach(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const failed = (error?: unknown) => {
-        this.#lose(isFabricError(error) ? error : this.#gone("it does not answer"));
-        reject(this.#lost);
-      };
-      const { handshakeTimeoutMs } = this.#limits;
-      const timer = this.#clock.setTimer(handshakeTimeoutMs, failed);
-      this.#channel
-        .reached(handshakeTimeoutMs)
-        .finally(() => timer.cancel())
-        .then(() => (this.#lost ? reject(this.#lost) : resolve()), failed);
+  async #reach(): Promise<void> {
+    await this.#channel.reached(this.#limits.handshakeTimeoutMs).catch((error: unknown) => {
+      this.#lose(isFabricError(error) ? error : this.#gone("it does not answer"));
     });
+    if (this.#lost) throw this.#lost;
   }
 
   #receive({ kind }: ServerMessage): void {
@@ -195,7 +192,7 @@ export class Connection {
 
   /** Messages received before `sinceMs` do not count. */
   #watchSilence(timeoutMs: number, sinceMs = 0): void {
-    const dueMs = Math.max(this.#lastContactAtMs, sinceMs) + timeoutMs;
+    const dueMs = Math.max(this.#lastContactAtMs, this.#lastDataAtMs, sinceMs) + timeoutMs;
     const leftMs = dueMs - this.#clock.monotonicMs();
     if (leftMs <= 0) {
       this.#isSilent = true;

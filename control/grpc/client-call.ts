@@ -22,6 +22,7 @@ export interface ClientCallOptions<Out, In> {
   /** Operation and peer, for error messages. */
   readonly action: string;
   readonly server: string;
+  readonly onData: () => void;
 }
 
 /** Reset codes with a more specific status than UNAVAILABLE. */
@@ -93,6 +94,10 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     throw new FabricError("CONTROL_LIMIT", `${action}: ${why}; send less data per call`, {
       details: { limit: "messageMaxBytes", max: messageMaxBytes },
     });
+  }
+
+  protected override received(): void {
+    this.#options.onData();
   }
 
   protected override decode(bytes: Buffer): In {

@@ -1,14 +1,19 @@
 /** The client's behaviour towards gRPC's own server, and towards servers that misbehave. */
+import dns from "node:dns";
 import { once } from "node:events";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { type MethodDefinition, Server as ReferenceServer, ServerCredentials } from "@grpc/grpc-js";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { Deadlines, systemClock } from "../../clock/index.ts";
 import { controlService } from "../control-service.ts";
 import { ClaimBlockRequestSchema } from "../proto/gen/fabric_pb.ts";
+import { ConnectTimeouts } from "./connect-timeouts.ts";
 import { GrpcClient } from "./grpc-client.ts";
+import { GrpcServer } from "./grpc-server.ts";
+import { unary } from "./unary.ts";
 
 const cleanup: (() => void)[] = [];
 afterEach(() => {
@@ -27,10 +32,8 @@ async function listening(server: Server): Promise<string> {
 }
 
 function clientOf(server: string, limits: { readonly connectTimeoutMs?: number } = {}): GrpcClient {
-  const client = new GrpcClient({
-    ...{ server, tls: undefined, messageMaxBytes: 1024, connectTimeoutMs: 60_000 },
-    ...limits,
-  });
+  const connectTimeouts = new ConnectTimeouts(limits.connectTimeoutMs ?? 60_000);
+  const client = new GrpcClient({ server, tls: undefined, messageMaxBytes: 1024, connectTimeouts });
   cleanup.push(() => client.close());
   return client;
 }
@@ -116,6 +119,115 @@ test("a server that accepts the connection gets more time, because it may have m
   await reached;
   vi.useRealTimers();
   await expect(clientOf(address).reached(100)).rejects.toThrow(code("CONTROL_UNAVAILABLE"));
+});
+
+test("the lookup of a name takes no time from the connection and the handshake", async () => {
+  const [, port] = (await listening(createHttp2Server())).split(":");
+  const answers: (() => void)[] = [];
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation(((
+    _name: string,
+    _options: object,
+    done: (error: null, found: object) => void,
+  ) => {
+    answers.push(() => done(null, [{ address: "127.0.0.1", family: 4 }]));
+  }) as never);
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  cleanup.push(
+    () => vi.useRealTimers(),
+    () => lookup.mockRestore(),
+  );
+  const slow = clientOf(`slow.test:${port}`, { connectTimeoutMs: 1000 }).reached(5000);
+  const silent = clientOf(`silent.test:${port}`, { connectTimeoutMs: 1000 }).reached(5000);
+  vi.advanceTimersByTime(10_000);
+  answers[0]?.();
+  await slow;
+  vi.advanceTimersByTime(20_000);
+  await expect(silent).rejects.toThrow("the name servers do not answer");
+});
+
+test("a server whose connection timed out gets more time, until it accepts one", async () => {
+  const server = await listening(createHttp2Server());
+  const connectTimeouts = new ConnectTimeouts(1000);
+  const reach = () => {
+    const client = new GrpcClient({ server, tls: undefined, messageMaxBytes: 1024, connectTimeouts });
+    cleanup.push(() => client.close());
+    return client.reached(5000);
+  };
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  cleanup.push(() => vi.useRealTimers());
+  for (const timeoutMs of [1000, 2000, 4000, 4000]) {
+    expect(connectTimeouts.msFor(server)).toBe(timeoutMs);
+    const reached = reach();
+    vi.advanceTimersByTime(timeoutMs);
+    await expect(reached).rejects.toThrow("it does not answer");
+  }
+  await reach();
+  expect(connectTimeouts.msFor(server)).toBe(1000);
+});
+
+test("parts of a message are reported before it is complete", async () => {
+  const client = await answering((stream) =>
+    stream.on("error", () => undefined).write(Buffer.of(0, 0, 0, 0, 9, 1)),
+  );
+  const received = Promise.withResolvers<string>();
+  client.onData = () => received.resolve("data");
+  client
+    .open(methods.talk, "talk")
+    .read({ message: received.resolve, ended: () => undefined, gone: () => undefined });
+  expect(await received.promise).toBe("data");
+});
+
+test("a server may send a megabyte per call without waiting for the client", async () => {
+  const window = Promise.withResolvers<unknown>();
+  const client = await answering((stream) => {
+    stream.on("error", () => undefined);
+    window.resolve([
+      stream.session?.remoteSettings.initialWindowSize,
+      stream.session?.state.remoteWindowSize,
+    ]);
+  });
+  await setImmediate();
+  client.open(methods.talk, "talk");
+  expect(await window.promise).toEqual([2 ** 20, 4 * 2 ** 20]);
+});
+
+describe("Heddle's server", () => {
+  async function connected(): Promise<GrpcClient> {
+    const limits = { messageMaxBytes: 2 ** 20, callsPerConnectionMax: 1024, idleMs: 60_000 };
+    const deadlines = new Deadlines(systemClock);
+    const grpc = new GrpcServer({ ...limits, clock: systemClock, deadlines, isAuthenticated: true });
+    grpc.serve(
+      methods.shout,
+      unary(
+        async (word: string) => word,
+        () => undefined,
+      ),
+    );
+    grpc.serve(methods.talk, (call) => call.write("ready"));
+    const server = await listening(createServer((socket) => grpc.connect(socket)));
+    const client = new GrpcClient({ server, tls: undefined, messageMaxBytes: limits.messageMaxBytes });
+    cleanup.push(() => client.close());
+    await client.reached(60_000);
+    return client;
+  }
+  const echo = (client: GrpcClient, word: string) =>
+    client.unary(methods.shout, word, { action: "echo", timeoutMs: 60_000 });
+
+  test("answers 40 calls of 500 kB at once", async () => {
+    const client = await connected();
+    const replies = await Promise.all(Array.from({ length: 40 }, () => echo(client, "x".repeat(500_000))));
+    expect(new Set(replies.map(({ length }) => length))).toEqual(new Set([500_000]));
+  });
+
+  test("keeps the connection of a client that cancels thousands of calls", async () => {
+    const client = await connected();
+    for (let round = 0; round < 8; round++) {
+      const calls = Array.from({ length: 500 }, () => client.open(methods.talk, "wait"));
+      await Promise.all(calls.map((call) => call.messages().next()));
+      for (const call of calls) call.cancel();
+    }
+    expect(await echo(client, "still there")).toBe("still there");
+  });
 });
 
 test.each([

@@ -1,7 +1,8 @@
 /**
  * A gRPC client with one HTTP/2 session to one server.
  *
- * Connecting has two timeouts. A reachable machine accepts a connection within a second. The server itself may have ten
+ * Each step of connecting has its own timeout, so a slow step takes no time from the next. The resolver may wait for a
+ * silent name server. A reachable machine usually accepts a connection within a second. The server itself may have ten
  * thousand agents to admit, and an agent that gives up and retries makes that queue longer. A refused connection fails
  * immediately.
  *
@@ -9,12 +10,14 @@
  * and costs ten times as much per attempt. Thousands of agents make such attempts together when a server is down.
  */
 import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";
-import { connect as connectTcp, type Socket } from "node:net";
+import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { type ServerTls, serverName } from "../trust/server-tls.ts";
 import { isUnknownAuthority } from "../trust/unknown-authority.ts";
 import { type CalledMethod, ClientCall } from "./client-call.ts";
+import type { ConnectTimeouts } from "./connect-timeouts.ts";
+import { grpcLimits, sessionMemoryMiB } from "./limits.ts";
 
 export interface GrpcClientOptions {
   /** `unix:PATH`, or `HOST:PORT` with IPv6 in brackets. */
@@ -22,7 +25,8 @@ export interface GrpcClientOptions {
   /** Credentials for this server; undefined means plain text. */
   readonly tls: ServerTls | undefined;
   readonly messageMaxBytes: number;
-  readonly connectTimeoutMs: number;
+  /** For callers that retry. Without it, the TCP connection gets as much time as the handshake. */
+  readonly connectTimeouts?: ConnectTimeouts;
 }
 
 export interface CallOptions {
@@ -35,30 +39,34 @@ export interface CallOptions {
 export class GrpcClient {
   /** IP address of the server, once it has accepted the TCP connection. */
   remoteAddress: string | undefined;
+  /** Called whenever a call receives data, even a part of a message. On a slow path this is the only sign of life. */
+  onData: (() => void) | undefined;
   readonly #options: GrpcClientOptions;
   #socket: Socket | undefined;
   #session: ClientHttp2Session | undefined;
+  #step: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   constructor(options: GrpcClientOptions) {
     this.#options = options;
   }
 
-  /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, at the latest after `timeoutMs` */
-  async reached(timeoutMs: number): Promise<void> {
+  /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, or a step takes too long */
+  async reached(handshakeTimeoutMs: number): Promise<void> {
     const { tls } = this.#options;
-    const timer = setTimeout(() => this.close(), timeoutMs);
     try {
-      const tcp = await this.#connect();
+      const tcp = await this.#connect(handshakeTimeoutMs);
       this.remoteAddress = tcp.remoteAddress;
+      this.#beginStep(handshakeTimeoutMs, "it does not answer");
       const socket = tls ? await secured(tcp, tls) : tcp;
       this.#socket = socket;
+      this.#beginStep(handshakeTimeoutMs, "it does not answer");
       this.#session = await settled(socket);
     } catch (error) {
       this.close();
       throw this.#unreachable(error);
     } finally {
-      clearTimeout(timer);
+      clearTimeout(this.#step);
     }
     if (this.#isClosed) throw this.#unreachable();
   }
@@ -78,7 +86,7 @@ export class GrpcClient {
       te: "trailers",
       ...headers,
     });
-    return new ClientCall({ http2, method, messageMaxBytes, action, server });
+    return new ClientCall({ http2, method, messageMaxBytes, action, server, onData: () => this.onData?.() });
   }
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
@@ -116,29 +124,47 @@ export class GrpcClient {
     this.#socket?.destroy();
   }
 
-  #connect(): Promise<Socket> {
-    const { server, connectTimeoutMs } = this.#options;
+  #connect(defaultTimeoutMs: number): Promise<Socket> {
+    const { server, connectTimeouts } = this.#options;
+    const timeoutMs = connectTimeouts?.msFor(server) ?? defaultTimeoutMs;
+    const place = placeOf(server);
     return new Promise((resolve, reject) => {
-      const socket = connectTcp({ ...placeOf(server), noDelay: true });
+      // Node gives up each address of a name but the last after this time, by default 250 ms.
+      const socket = connectTcp({ ...place, noDelay: true, autoSelectFamilyAttemptTimeout: timeoutMs });
       this.#socket = socket;
-      const timer = setTimeout(() => socket.destroy(), connectTimeoutMs);
-      socket.once("error", reject);
-      socket.once("close", () => {
-        clearTimeout(timer);
-        reject(this.#unreachable());
-      });
+      const expired = () => connectTimeouts?.expired(server);
+      let addresses = 0;
+      const found = () => this.#beginStep(++addresses * timeoutMs, "it does not answer", expired);
+      if ("host" in place && isIP(place.host) === 0) {
+        this.#beginStep(grpcLimits.lookupTimeoutMs, "the name servers do not answer");
+        socket.on("lookup", found);
+      } else found();
+      socket.once("connectionAttemptTimeout", expired);
+      socket.on("error", reject);
+      socket.once("close", () => reject(this.#unreachable()));
       socket.once("connect", () => {
-        clearTimeout(timer);
+        connectTimeouts?.connected(server);
         resolve(socket);
       });
     });
+  }
+
+  /** Ends the attempt with `reason` unless the next step begins in time. */
+  #beginStep(timeoutMs: number, reason: string, onExpiry?: () => void): void {
+    clearTimeout(this.#step);
+    this.#step = setTimeout(() => {
+      onExpiry?.();
+      this.#socket?.destroy(new Error(reason));
+    }, timeoutMs);
   }
 
   #unreachable(cause?: unknown): FabricError {
     const { server } = this.#options;
     if (isFabricError(cause)) return cause;
     if (isUnknownAuthority(cause)) return ofUnknownAuthority(server, cause);
-    const why = cause instanceof Error ? cause.message : "it does not answer";
+    // Node reports the failures of a name's addresses together, without a message.
+    const last: unknown = cause instanceof AggregateError ? cause.errors.at(-1) : cause;
+    const why = last instanceof Error ? last.message : "it does not answer";
     return new FabricError(
       "CONTROL_UNAVAILABLE",
       `reach server ${server}: ${why}; the agent retries automatically`,
@@ -162,11 +188,15 @@ function settled(socket: Socket): Promise<ClientHttp2Session> {
   return new Promise((resolve, reject) => {
     const session = connectHttp2("http://heddle", {
       createConnection: () => socket,
-      settings: { enablePush: false },
+      maxSessionMemory: sessionMemoryMiB,
+      settings: { enablePush: false, initialWindowSize: grpcLimits.callWindowBytes },
     });
     session.on("error", reject);
     session.once("close", () => reject(new Error("the connection ended")));
-    session.once("remoteSettings", () => resolve(session));
+    session.once("remoteSettings", () => {
+      session.setLocalWindowSize(grpcLimits.connectionWindowBytes);
+      resolve(session);
+    });
   });
 }
 

@@ -35,6 +35,7 @@ async function setup({ idleMs = 60_000, certified }: { idleMs?: number; certifie
     messageMaxBytes: 1000,
     callsPerConnectionMax: 8,
     idleMs,
+    isAuthenticated: true,
   });
   const tcp = createServer({ noDelay: true }, (socket) => {
     sockets.add(socket);

@@ -18,6 +18,7 @@ import {
 import type { Socket } from "node:net";
 import type { Clock, Deadlines, Due } from "../../clock/index.ts";
 import type { Caller, Certified } from "./caller.ts";
+import { cancellationsPerSecond, sessionMemoryMiB } from "./limits.ts";
 import { type ServedMethod, ServerCall } from "./server-call.ts";
 import { statusCode } from "./status.ts";
 
@@ -28,12 +29,11 @@ export interface GrpcServerOptions {
   /** Maximum number of concurrent calls per connection; further calls wait at the caller. */
   readonly callsPerConnectionMax: number;
   readonly idleMs: number;
+  /** False keeps the defences of node:http2 against floods, for callers that anyone can be. */
+  readonly isAuthenticated: boolean;
 }
 
 type Serve = (http2: ServerHttp2Stream, caller: Caller) => void;
-
-/** High enough never to apply: buffered data is already limited per call, and by `messageMaxBytes`. */
-const sessionMemoryMiB = 1024;
 
 export class GrpcServer {
   readonly #options: GrpcServerOptions;
@@ -48,7 +48,11 @@ export class GrpcServer {
     this.#options = options;
     this.#http2 = createServer({
       settings: { maxConcurrentStreams: options.callsPerConnectionMax },
-      maxSessionMemory: sessionMemoryMiB,
+      ...(options.isAuthenticated && {
+        maxSessionMemory: sessionMemoryMiB,
+        streamResetBurst: cancellationsPerSecond,
+        streamResetRate: cancellationsPerSecond,
+      }),
     });
     this.#http2.on("session", (session) => this.#begin(session));
     this.#http2.on("stream", (stream, headers) => this.#route(stream, headers));

@@ -116,7 +116,11 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
   /** @throws the reason why a message is refused */
   protected abstract decode(bytes: Buffer): In;
 
+  /** Called for each piece of data, before its messages. */
+  protected received(): void {}
+
   *#messagesIn(chunk: Buffer): Generator<In, void> {
+    this.received();
     for (const bytes of this.#frames.read(chunk)) yield this.decode(bytes);
   }
 }

@@ -107,7 +107,7 @@ export class ControlServer {
       ...(options.views ?? []),
     ];
     this.#hub = new ViewHub(sources, clock, limits);
-    this.#grpc = this.#newGrpc();
+    this.#grpc = this.#newGrpc({ isAuthenticated: true });
     const log = (event: ControlServerEvent) => options.log?.(event);
     const { pools, http, httpStream } = options;
     serveCalls(this.#grpc, {
@@ -137,7 +137,8 @@ export class ControlServer {
     const shared = { grpc: this.#grpc, gate: this.#admission, clock };
     if (trust && !isSocket(address)) {
       const log = (event: ControlServerEvent) => this.#options.log?.(event);
-      const [links, strangers] = [this.#newGrpc(), this.#newGrpc()];
+      const links = this.#newGrpc({ isAuthenticated: true });
+      const strangers = this.#newGrpc({ isAuthenticated: false });
       this.#options.federation?.exporter.serve(links, strangers, (peer) => this.#admission.passed(peer));
       const listener = await listenSecurely(address, {
         ...shared,
@@ -195,7 +196,7 @@ export class ControlServer {
     ]);
   }
 
-  #newGrpc(): GrpcServer {
+  #newGrpc({ isAuthenticated }: { readonly isAuthenticated: boolean }): GrpcServer {
     const { messageMaxBytes, callsPerAgentMax, helloTimeoutMs } = this.#limits;
     return new GrpcServer({
       clock: this.#options.clock,
@@ -203,6 +204,7 @@ export class ControlServer {
       messageMaxBytes,
       callsPerConnectionMax: callsPerAgentMax + streamsBesideCalls,
       idleMs: helloTimeoutMs,
+      isAuthenticated,
     });
   }
 

@@ -74,7 +74,7 @@ export async function ask<Request, Reply>(
   request: Request,
   action: string,
 ): Promise<Reply> {
-  const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeoutMs: callMs });
+  const client = new GrpcClient({ server, tls, messageMaxBytes });
   try {
     await client.reached(callMs);
     return await client.unary(method, request, { action, timeoutMs: callMs });

@@ -28,6 +28,7 @@ import { lockLimits } from "../../cli/lock/limits.ts";
 import {
   controlClientLimits,
   controlServerLimits,
+  grpcLimits,
   linkLimits,
   tlsListenerLimits,
   trustLimits,
@@ -105,7 +106,7 @@ const limits: Readonly<Record<string, object>> = {
   bgp: bgpLimits,
   "cli: lock": lockLimits,
   "control: server": controlServerLimits,
-  "control: agent": controlClientLimits,
+  "control: agent": { ...controlClientLimits, ...grpcLimits },
   "control: links": { ...linkLimits, ...failbackLimits },
   "control: trust": { ...trustLimits, ...tlsListenerLimits },
   daemon: {

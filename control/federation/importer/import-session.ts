@@ -1,5 +1,5 @@
 /**
- * One connection to a server of another datacenter (link-protocol.ts). It ends after `linkSilenceMs` without a message,
+ * One connection to a server of another datacenter (link-protocol.ts). It ends after `linkSilenceMs` without data,
  * however long an update takes in total.
  */
 import { create } from "@bufbuild/protobuf";
@@ -40,6 +40,10 @@ export class ImportSession {
     const { replica, clock, limits } = this.#options;
     const arm = () => clock.setTimer(limits.linkSilenceMs, () => this.#giveUp());
     let silence = arm();
+    this.#client.onData = () => {
+      silence.cancel();
+      silence = arm();
+    };
     void this.barrier(replica.resume()).then(() => this.#keepConfirming());
     try {
       for await (const { kind } of this.#call.messages()) {

@@ -11,6 +11,7 @@ import type { Timer } from "../../../clock/index.ts";
 import { isFabricError } from "../../../errors/index.ts";
 import type { LinkedDatacenter, RegistryReads } from "../../../registry/index.ts";
 import { SharedRound } from "../../../store/index.ts";
+import { ConnectTimeouts } from "../../grpc/connect-timeouts.ts";
 import { GrpcClient } from "../../grpc/grpc-client.ts";
 import { controlClientLimits } from "../../limits.ts";
 import { serverTls } from "../../trust/server-tls.ts";
@@ -38,6 +39,7 @@ export class Link implements LinkedDatacenter {
   readonly #listener: LinkListener;
   readonly #ending = new AbortController();
   readonly #replica: Replica;
+  readonly #connectTimeouts: ConnectTimeouts;
   readonly #roundTrips = new RoundTrips();
   readonly #barriers = new SharedRound(async () => (await this.#session?.barrier()) ?? false);
   readonly #attempted = Promise.withResolvers<void>();
@@ -67,6 +69,7 @@ export class Link implements LinkedDatacenter {
     this.certificate = new LinkCertificate(name, record, context);
     this.#context = context;
     this.#listener = listener;
+    this.#connectTimeouts = new ConnectTimeouts(context.limits.linkConnectMs);
     this.#ranges = ranges;
     this.#border = new Border(ranges, []);
     this.#replica = new Replica({
@@ -170,7 +173,7 @@ export class Link implements LinkedDatacenter {
     const { record } = this.certificate;
     const { messageMaxBytes } = controlClientLimits;
     const tls = serverTls(record.authority, record);
-    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeoutMs: limits.linkConnectMs });
+    const client = new GrpcClient({ server, tls, messageMaxBytes, connectTimeouts: this.#connectTimeouts });
     this.#client = client;
     try {
       await client.reached(limits.linkSilenceMs).catch((error: unknown) => {

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
@@ -6,7 +7,7 @@ import { join } from "node:path";
 import { connect, createServer, getCACertificates, type Server } from "node:tls";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type TestAuthority, testAuthority } from "../test/fixtures/certificates.ts";
-import { trustHostAuthorities } from "./host-authorities.ts";
+import { tlsTrust } from "./host-authorities.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-authorities-"));
 const bundle = join(directory, "bundle.pem");
@@ -32,11 +33,10 @@ const trusted = () =>
   new Set(getCACertificates("default").map((pem) => new X509Certificate(pem).fingerprint256));
 
 /** Returns "trusted" or the code of the error. */
-function visit(): Promise<string> {
-  trustHostAuthorities();
-  const { port } = server.address() as AddressInfo;
+function visit(trust = tlsTrust(), target = server): Promise<string> {
+  const { port } = target.address() as AddressInfo;
   return new Promise((resolve) => {
-    const socket = connect({ host: "127.0.0.1", port, servername: "localhost" });
+    const socket = connect({ host: "127.0.0.1", port, servername: "localhost", ...trust });
     socket.once("secureConnect", () => resolve("trusted"));
     socket.once("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? ""));
     socket.once("close", () => socket.destroy());
@@ -54,4 +54,26 @@ it("trusts an authority as soon as it is in the host's list, in addition to Node
 it("keeps trusting its authorities after the list is deleted", async () => {
   rmSync(bundle);
   expect(await visit()).toBe("trusted");
+});
+
+it("trusts a configured intermediate authority, and no other certificate of its root", async () => {
+  const issue = (name: string, issuer?: string) => {
+    const signing = issuer ? ["-CA", join(directory, issuer)] : [];
+    const command = `req -x509 -newkey ed25519 -nodes -keyout - -subj /CN=${name} -addext subjectAltName=DNS:localhost`;
+    const pem = execFileSync("openssl", [...command.split(" "), ...signing], {
+      encoding: "utf8",
+      stdio: "pipe",
+    });
+    writeFileSync(join(directory, name), pem);
+    return { key: pem, cert: pem.slice(pem.indexOf("-----BEGIN CERT")) };
+  };
+  issue("root");
+  const issuing = issue("issuing", "root");
+  const other = issue("other", "root");
+  const { key, cert } = issue("provider", "issuing");
+  const provider = createServer({ key, cert: cert + issuing.cert }, (socket) => socket.end());
+  await new Promise<void>((resolve) => provider.listen(0, "127.0.0.1", resolve));
+  expect(await visit(tlsTrust(issuing.cert), provider)).toBe("trusted");
+  expect(await visit(tlsTrust(other.cert), provider)).not.toBe("trusted");
+  provider.close();
 });

@@ -1,5 +1,8 @@
 /**
- * Adds the host's certificate authorities for TLS clients that have none configured. Node trusts only its built-in
+ * The trust of every TLS client of a foreign server. A configured authority may be an intermediate one, as in Go's
+ * programs; Node would insist on a root.
+ *
+ * Without a configured authority, those of the host are added. Node trusts only its built-in
  * list, so a certificate signed by a company's own authority fails although curl accepts it. Node's `--use-system-ca`
  * costs every process 30 ms of CPU at startup and reads the list once. Here only the first TLS client pays, and a
  * changed list is read again.
@@ -22,8 +25,23 @@ const certificate = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 let nodeAuthorities: readonly string[] | undefined;
 let versionRead = "";
 
-/** Call before each TLS connection without a configured authority. Costs one `stat` while the list is unchanged. */
-export function trustHostAuthorities(): void {
+export interface TlsTrust {
+  readonly ca?: string | Buffer;
+  readonly allowPartialTrustChain?: true;
+}
+
+/**
+ * Returns the options of node:tls that verify a server. Call it for each connection: it costs one `stat` while the
+ * host's list is unchanged.
+ * @param authority PEM; default: the authorities of the host
+ */
+export function tlsTrust(authority?: string | Buffer): TlsTrust {
+  if (authority !== undefined) return { ca: authority, allowPartialTrustChain: true };
+  trustHostAuthorities();
+  return {};
+}
+
+function trustHostAuthorities(): void {
   const found = findBundle();
   if (!found || found.version === versionRead) return;
   // Loaded on demand because most commands need no TLS. A named import would fail in older versions, which lack the

@@ -7,7 +7,7 @@ export {
   isHclBody,
   parseHcl,
 } from "./hcl.ts";
-export { trustHostAuthorities } from "./host-authorities.ts";
+export { tlsTrust } from "./host-authorities.ts";
 export { makeDirectory } from "./make-directory.ts";
 export { isNestedDeeper } from "./nesting.ts";
 export { printable, printableJson, printableLines } from "./printable.ts";

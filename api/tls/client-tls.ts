@@ -1,7 +1,7 @@
 /** Client side of HTTPS. TLS is loaded on demand, because commands that use a socket do not need it. */
 import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
-import { trustHostAuthorities } from "../../files/index.ts";
+import { tlsTrust } from "../../files/index.ts";
 
 /** All values are PEM. Defaults are Node's: the system's root certificates, and the address as server name. */
 export interface ClientTls {
@@ -19,7 +19,6 @@ export async function tlsConnector(
   { authority, cert, key, serverName, verify = true }: ClientTls,
 ): Promise<() => Duplex> {
   const { connect } = await import("node:tls");
-  if (authority === undefined && verify) trustHostAuthorities();
   // SNI does not allow IP addresses.
   const name = serverName ?? (isIP(where.host) === 0 ? where.host : undefined);
   return () =>
@@ -28,7 +27,7 @@ export async function tlsConnector(
       ALPNProtocols: ["http/1.1"],
       rejectUnauthorized: verify,
       ...(name !== undefined && { servername: name }),
-      ...(authority !== undefined && { ca: authority }),
+      ...(verify && tlsTrust(authority)),
       ...(cert !== undefined && { cert }),
       ...(key !== undefined && { key }),
     });

@@ -7,7 +7,7 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Clock, Timer } from "../../clock/index.ts";
 import type { FabricError } from "../../errors/index.ts";
-import { trustHostAuthorities } from "../../files/index.ts";
+import { tlsTrust } from "../../files/index.ts";
 import { FrameReader, frame } from "../listen/index.ts";
 import { encodeMessage, type Message, messageBytesMax } from "../wire/index.ts";
 import { type NameServer, queryFailed, readReply } from "./exchange.ts";
@@ -75,11 +75,10 @@ export class StreamClient {
   #connect(): Socket {
     const { address: host, port, tlsName: servername } = this.#server;
     const { ca } = this.#options;
-    if (servername !== undefined && ca === undefined) trustHostAuthorities();
     const socket =
       servername === undefined
         ? connect({ host, port })
-        : connectTls({ host, port, servername, ALPNProtocols: ["dot"], ...(ca !== undefined && { ca }) });
+        : connectTls({ host, port, servername, ALPNProtocols: ["dot"], ...tlsTrust(ca) });
     const frames = new FrameReader(messageBytesMax);
     socket.setNoDelay(true);
     socket.unref();

@@ -15,7 +15,7 @@ import { lookup } from "node:dns/promises";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Timer } from "../../clock/index.ts";
-import { trustHostAuthorities } from "../../files/index.ts";
+import { tlsTrust } from "../../files/index.ts";
 import type { ProbeContext } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
 
@@ -104,7 +104,6 @@ function secure(
   signal: AbortSignal,
   protocols?: readonly string[],
 ): Promise<Socket> {
-  if (!tlsSkipVerify) trustHostAuthorities();
   // SNI must not contain an address (RFC 6066 section 3); the certificate is still verified.
   const servername = tlsServerName ?? (isIP(host) === 0 ? host : undefined);
   return new Promise((resolve, reject) => {
@@ -112,6 +111,7 @@ function secure(
       socket,
       host,
       rejectUnauthorized: !tlsSkipVerify,
+      ...(!tlsSkipVerify && tlsTrust()),
       ...(servername !== undefined && { servername }),
       ...(protocols && { ALPNProtocols: [...protocols] }),
     });

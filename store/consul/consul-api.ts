@@ -10,7 +10,7 @@ import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import Consul from "consul";
 import { FabricError, isFabricError } from "../../errors/index.ts";
-import { trustHostAuthorities } from "../../files/index.ts";
+import { tlsTrust } from "../../files/index.ts";
 import { storeClosed } from "../core/state-store.ts";
 import type { ConsulLimits } from "./limits.ts";
 
@@ -63,7 +63,6 @@ export class ConsulApi {
 
   constructor({ addresses, tls, token }: ConsulAccess, limits: ConsulLimits) {
     this.#limits = limits;
-    if (tls && !tls.ca) trustHostAuthorities();
     this.#clients = addresses.map((address) => {
       const { hostname, port } = new URL(`http://${address}`);
       // The client would resolve an IPv6 address with its brackets; an option of the socket takes precedence over the
@@ -74,7 +73,7 @@ export class ConsulApi {
         host: hostname,
         port: Number(port || 80),
         secure: tls !== undefined,
-        agent: tls ? new HttpsAgent({ ...socket, ...tls }) : new HttpAgent(socket),
+        agent: tls ? new HttpsAgent({ ...socket, ...tls, ...tlsTrust(tls.ca) }) : new HttpAgent(socket),
         defaults: { ...(token !== undefined && { token }) },
       });
     });

@@ -15,11 +15,12 @@
  * Always holds: the store contract, for any number of processes over one prefix. Source: etcd's v3 API.
  */
 import { randomUUID } from "node:crypto";
+import { createSecureContext } from "node:tls";
 import { create } from "@bufbuild/protobuf";
 import { credentials } from "@grpc/grpc-js";
 import { type Clock, systemClock } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
-import { trustHostAuthorities } from "../../files/index.ts";
+import { tlsTrust } from "../../files/index.ts";
 import { Quota } from "../../queue/index.ts";
 import { LeaseTimers } from "../core/lease-timers.ts";
 import { checkItems, checkTxn, defaultStoreLimits, newLease, type StoreLimits } from "../core/limits.ts";
@@ -130,9 +131,8 @@ export class EtcdStore implements Store {
     const times = { ...etcdLimits, ...options.etcdLimits };
     const space = new Keyspace(options.prefix);
     const { tls } = options;
-    if (tls && !tls.ca) trustHostAuthorities();
     const channel = tls
-      ? credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null)
+      ? credentials.createFromSecureContext(createSecureContext({ ...tls, ...tlsTrust(tls.ca) }))
       : credentials.createInsecure();
     const connect = () =>
       new Cluster({

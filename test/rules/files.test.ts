@@ -61,6 +61,14 @@ describe("files", () => {
     expect(others.map(({ path }) => path)).toEqual([]);
   });
 
+  it("every TLS client of a foreign server takes its trust from `tlsTrust`", () => {
+    const connects = /\b(connectTls|requestHttps|HttpsAgent|createSsl)\b|import\("node:tls"\)/;
+    // Heddle's own servers are verified by the fabric's authority. HTTP probes get their socket from connection.ts.
+    const exempt = ["control/grpc/grpc-client.ts", "health/probes/http-probe.ts"];
+    const others = productFiles().filter(({ text }) => connects.test(text) && !text.includes("tlsTrust("));
+    expect(others.map(({ path }) => path).toSorted()).toEqual(exempt);
+  });
+
   it("no file contains conflict markers, even reformatted ones", () => {
     const marks = /^[| ]*(?:<{7}|>{7}|(?:> ){6}>)(?: |$)/m;
     const found = listFiles().filter(({ text }) => marks.test(text));

@@ -7,12 +7,13 @@ import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type * as z from "zod";
 import { FabricError } from "../../../errors/index.ts";
+import { tlsTrust } from "../../../files/index.ts";
 import type { BodyFields } from "../../body/body-fields.ts";
 import { invalidMethod, loginLimits } from "./verifier.ts";
 
 export interface Provider {
   readonly url: string;
-  /** PEM. Default: the authorities that Node.js trusts. */
+  /** PEM. Default: the authorities of the host. */
   readonly ca?: string;
   readonly bearerToken?: string;
 }
@@ -57,6 +58,7 @@ export async function askProvider<Answer>(
 }
 
 async function exchange({ url, ca, bearerToken }: Provider, body: object | undefined): Promise<string> {
+  const isHttps = url.startsWith("https:");
   const options = {
     method: body ? "POST" : "GET",
     headers: {
@@ -64,9 +66,11 @@ async function exchange({ url, ca, bearerToken }: Provider, body: object | undef
       ...(bearerToken && { Authorization: `Bearer ${bearerToken}` }),
     },
     signal: AbortSignal.timeout(loginLimits.providerTimeoutMs),
-    ca,
+    // Node gives up each address of a name but the last after this time, by default 250 ms.
+    autoSelectFamilyAttemptTimeout: loginLimits.providerTimeoutMs / 8,
+    ...(isHttps && tlsTrust(ca)),
   };
-  const request = url.startsWith("https:") ? requestHttps : requestHttp;
+  const request = isHttps ? requestHttps : requestHttp;
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     request(url, options, resolve).on("error", reject).end(JSON.stringify(body));
   });

@@ -6,7 +6,8 @@ export const loginLimits = {
   bearerBytesMax: 64 * 1024,
   /** Per auth method. */
   loginsInFlightMax: 256,
-  providerTimeoutMs: 5000,
+  /** Includes the name lookup, which waits 5 s for each silent name server. */
+  providerTimeoutMs: 20_000,
   providerBytesMax: 1024 * 1024,
   signingKeysTtlMs: 600_000,
   /** Minimum age of a key set before an unknown key id causes another request. */

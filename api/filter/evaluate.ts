@@ -10,6 +10,7 @@ import { parseFilter } from "./parser.ts";
 
 export type Filter = (item: object) => boolean;
 
+type Omitted = typeof omittedValue;
 type Leaf = (value: unknown) => boolean;
 
 /** Objects whose keys are defined by users. */
@@ -22,52 +23,52 @@ const maps = new Set([
   "Services",
 ]);
 
-/** @throws API_BAD_REQUEST; the returned filter throws the same for an unknown selector */
-export function compileFilter(text: string): Filter {
-  return compile(parseFilter(text));
+/**
+ * @param omitted returns the value of a field that an item leaves out, and undefined for an unknown field
+ * @throws API_BAD_REQUEST; the returned filter throws the same for an unknown selector
+ */
+export function compileFilter(text: string, omitted: Omitted = omittedValue): Filter {
+  return compile(parseFilter(text), omitted);
 }
 
-function compile(expression: Expression): Filter {
+function compile(expression: Expression, omitted: Omitted): Filter {
   switch (expression.kind) {
     case "and": {
-      const [left, right] = [compile(expression.left), compile(expression.right)];
+      const [left, right] = [compile(expression.left, omitted), compile(expression.right, omitted)];
       return (item) => left(item) && right(item);
     }
     case "or": {
-      const [left, right] = [compile(expression.left), compile(expression.right)];
+      const [left, right] = [compile(expression.left, omitted), compile(expression.right, omitted)];
       return (item) => left(item) || right(item);
     }
     case "not": {
-      const operand = compile(expression.operand);
+      const operand = compile(expression.operand, omitted);
       return (item) => !operand(item);
     }
-    case "match": {
-      const leaf = compileLeaf(expression);
-      return (item) => some(item, expression.selector, 0, leaf, expression);
-    }
+    case "match":
+      return compileMatch(expression, omitted);
     default:
       return expression satisfies never;
   }
 }
 
-function some(
-  value: unknown,
-  selector: readonly string[],
-  depth: number,
-  leaf: Leaf,
-  expression: Extract<Expression, { kind: "match" }>,
-): boolean {
-  const name = selector[depth];
-  if (name === undefined) return leaf(value);
-  if (Array.isArray(value)) return value.some((item) => some(item, selector, depth, leaf, expression));
-  const parent = selector[depth - 1] ?? "";
-  const isObject = typeof value === "object" && value !== null;
-  if (isObject && Object.hasOwn(value, name))
-    return some((value as Record<string, unknown>)[name], selector, depth + 1, leaf, expression);
-  if (maps.has(parent)) return expression.isNegated !== (expression.comparison === "empty");
-  const empty = isObject ? omittedValue(parent, name) : undefined;
-  if (empty !== undefined) return some(empty, selector, depth + 1, leaf, expression);
-  throw invalidFilter(`Selector "${selector.join(".")}" is not valid`);
+function compileMatch(expression: Extract<Expression, { kind: "match" }>, omitted: Omitted): Filter {
+  const { selector } = expression;
+  const leaf = compileLeaf(expression);
+  const some = (value: unknown, depth: number): boolean => {
+    const name = selector[depth];
+    if (name === undefined) return leaf(value);
+    if (Array.isArray(value)) return value.some((item) => some(item, depth));
+    const parent = selector[depth - 1] ?? "";
+    const isObject = typeof value === "object" && value !== null;
+    if (isObject && Object.hasOwn(value, name))
+      return some((value as Record<string, unknown>)[name], depth + 1);
+    if (maps.has(parent)) return expression.isNegated !== (expression.comparison === "empty");
+    const empty = isObject ? omitted(parent, name) : undefined;
+    if (empty !== undefined) return some(empty, depth + 1);
+    throw invalidFilter(`Selector "${selector.join(".")}" is not valid`);
+  };
+  return (item) => some(item, 0);
 }
 
 function compileLeaf({ comparison, isNegated, value }: Extract<Expression, { kind: "match" }>): Leaf {

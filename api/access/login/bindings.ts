@@ -61,9 +61,11 @@ export function assertBindingRule(
   else if (!/^[\w/-]+$/.test(name)) throw invalid(`BindName must be the name of a ${bindType}`);
 }
 
-function selects({ selector }: BindingRule, identity: Identity): boolean {
+function selects({ selector }: BindingRule, { attributes, absent }: Identity): boolean {
+  const emptyValue = (group: string, name: string) =>
+    Object.entries(absent?.[group] ?? {}).find(([known]) => known === name)?.[1];
   try {
-    return selector === "" || compileFilter(selector)(identity);
+    return selector === "" || compileFilter(selector, emptyValue)(attributes);
   } catch {
     return false;
   }
@@ -72,7 +74,7 @@ function selects({ selector }: BindingRule, identity: Identity): boolean {
 function variablesOf(identity: Identity): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
   // Lower-casing maps some other characters to ASCII (U+212A to k), which would produce another user's name.
-  for (const [group, attributes] of Object.entries(identity))
+  for (const [group, attributes] of Object.entries(identity.attributes))
     for (const [name, value] of Object.entries(attributes))
       if (typeof value === "string" && /^[ -~]+$/.test(value))
         variables.set(`${group}.${name}`, value.toLowerCase());

@@ -31,6 +31,10 @@ export function jwtVerifier(config: BodyFields): Verifier {
   const options = readOptions(config, keys);
   const values = readMappings(config, "ClaimMappings");
   const lists = readMappings(config, "ListClaimMappings");
+  const absent = {
+    value: Object.fromEntries(values.map(([, name]) => [name, ""])),
+    list: Object.fromEntries(lists.map(([, name]) => [name, []])),
+  };
   return {
     variables: values.map(([, name]) => `value.${name}`),
     async verify(jwt, nowMs) {
@@ -39,12 +43,18 @@ export function jwtVerifier(config: BodyFields): Verifier {
       );
       if (!options.audience && claims.aud !== undefined)
         throw loginDenied("the JWT has an audience, but the auth method has no BoundAudiences");
-      const valueAt = (path: string) => textOf(claimAt(claims, path) ?? "", path);
-      const listAt = (path: string) => [claimAt(claims, path) ?? []].flat().map((item) => textOf(item, path));
-      return {
-        value: Object.fromEntries(values.map(([path, name]) => [name, valueAt(path)])),
-        list: Object.fromEntries(lists.map(([path, name]) => [name, listAt(path)])),
+      const present = (mappings: readonly [string, string][]) =>
+        mappings
+          .map(([path, name]) => ({ path, name, claim: claimAt(claims, path) ?? undefined }))
+          .filter(({ claim }) => claim !== undefined);
+      const listOf = (claim: unknown, path: string) => [claim].flat().map((item) => textOf(item, path));
+      const attributes = {
+        value: Object.fromEntries(
+          present(values).map(({ path, name, claim }) => [name, textOf(claim, path)]),
+        ),
+        list: Object.fromEntries(present(lists).map(({ path, name, claim }) => [name, listOf(claim, path)])),
       };
+      return { attributes, absent };
     },
   };
 }

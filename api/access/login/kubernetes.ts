@@ -43,7 +43,8 @@ export function kubernetesVerifier(config: BodyFields): Verifier {
         at(`/api/v1/namespaces/${namespace}/serviceaccounts/${name}`),
         accountSchema,
       );
-      return { serviceaccount: { namespace, name: metadata.annotations[nameAnnotation] ?? name, uid } };
+      const serviceaccount = { namespace, name: metadata.annotations[nameAnnotation] ?? name, uid };
+      return { attributes: { serviceaccount } };
     },
   };
 }

@@ -14,8 +14,14 @@ export const loginLimits = {
   signingKeysRetryMs: 30_000,
 } as const;
 
-/** Verified attributes by group, such as `{ value: { team: "shop" }, list: { groups: ["dev"] } }`. */
-export type Identity = Readonly<Record<string, Readonly<Record<string, string | readonly string[]>>>>;
+/** By group, such as `{ value: { team: "shop" }, list: { groups: ["dev"] } }`. */
+type Attributes = Readonly<Record<string, Readonly<Record<string, string | readonly string[]>>>>;
+
+export interface Identity {
+  readonly attributes: Attributes;
+  /** The empty values with which a selector compares attributes that the method knows and the identity lacks. */
+  readonly absent?: Attributes;
+}
 
 export interface Verifier {
   /** Attributes that binding rules may use in names, such as `value.team`. */

@@ -136,6 +136,22 @@ describe("binding rules", () => {
     });
   });
 
+  test("tell a missing claim from an empty one, as Nomad's rules do", async () => {
+    const { login } = await withMethod(config, [
+      { BindType: "service", BindName: "with", Selector: '"team" in value' },
+      { BindType: "service", BindName: "without", Selector: '"team" not in value and "groups" not in list' },
+      { BindType: "service", BindName: "empty", Selector: 'value.team == "" and dev not in list.groups' },
+      { BindType: "service", BindName: "named", Selector: 'value.team != ""' },
+    ]);
+    const names = async (claims: object) =>
+      (await login(jwt(claims))).ServiceIdentities.map(
+        (each: { ServiceName: string }) => each.ServiceName,
+      ).toSorted();
+    expect(await names({ org: { team: "shop" } })).toEqual(["named", "with"]);
+    expect(await names({ org: { team: "" } })).toEqual(["empty", "with"]);
+    expect(await names({})).toEqual(["empty", "without"]);
+  });
+
   test.each([
     ["a misspelt attribute", { Selector: "value.nmae != guest" }, {}],
     ["a missing claim in the name", { BindName: "keys${value.team}" }, {}],

@@ -105,3 +105,13 @@ test("HTTP requests are timed by method and status, except blocking queries", as
     [{ method: "GET", code: "404" }, 1],
   ]);
 });
+
+test.each([
+  ["application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5,*/*;q=0.1", "text/plain"],
+  ["text/plain;version=0.0.4;q=1,*/*;q=0.1", "text/plain"],
+  ["application/json, text/plain, */*", "application/json"],
+])("a client that accepts %s gets %s without a format", async (accept, type) => {
+  const handle = createApi({ self, clock: systemClock });
+  const request = { method: "GET", target: "/v1/agent/metrics", headers: { accept }, body: Buffer.of() };
+  expect((await handle(request)).headers["Content-Type"]).toContain(type);
+});

@@ -31,7 +31,7 @@ export function metricsRoutes(
   };
   const read = async (call: Call) => {
     call.rights().assert("agent", call.node, "read");
-    const format = call.query.get("format");
+    const format = call.query.get("format") || (isScraper(call) ? "prometheus" : "");
     if (format === "") return json(call, await summary());
     if (format !== "prometheus")
       throw badRequest(`Invalid format ${JSON.stringify(format)}: "prometheus" or nothing`);
@@ -51,6 +51,11 @@ export function metricsRoutes(
       methods: { GET: (call) => streams.open(call, "application/json", summaries) },
     },
   ];
+}
+
+/** Prometheus asks for OpenMetrics or its own text format, and accepts the latter in any case. */
+function isScraper({ request }: Call): boolean {
+  return /application\/openmetrics-text|text\/plain; ?version=/.test(String(request.headers["accept"]));
 }
 
 function memory() {

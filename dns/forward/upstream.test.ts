@@ -1,9 +1,11 @@
 /** Selection, suspension and recovery of upstream servers; zones, hedging, cookies, TLS, loops and expired answers. */
 import { execFileSync } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { parseIp } from "../../addr/index.ts";
 import type { Clock } from "../../clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -11,7 +13,14 @@ import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { type Answer, answers, nameServer } from "../../test/fixtures/name-server.ts";
 import type { NameServer } from "../client/index.ts";
 import { dnsServer, queryDns } from "../index.ts";
-import { extendedErrorOption, extendedErrors, type Message, rcodes } from "../wire/index.ts";
+import {
+  decodeMessage,
+  encodeMessage,
+  extendedErrorOption,
+  extendedErrors,
+  type Message,
+  rcodes,
+} from "../wire/index.ts";
 import {
   type ForwarderOptions,
   LoopWatch,
@@ -368,4 +377,18 @@ describe("between two of our servers", () => {
     expect([rcodes.SERVFAIL, rcodes.REFUSED]).toContain(reply.rcode);
     expect(reply.edns?.options.some(({ code }) => code === extendedErrorOption)).toBe(true);
   });
+});
+
+test("a server that always answers after the timeout is measured by a probe, and then gets more time", async () => {
+  const slow = createSocket("udp4").on("message", (bytes, { port, address }) => {
+    const reply = encodeMessage(answers("192.0.2.1")(decodeMessage(bytes)));
+    const timer = pauselessClock.setTimer(150, () => slow.send(reply, port, address));
+    stops.unshift(() => timer.cancel());
+  });
+  await once(slow.bind(0, "127.0.0.1"), "listening");
+  stops.push(() => slow.close());
+  const { ask } = forwarder([slow.address()], { triesMax: 1 });
+  await expect(ask("first.example")).rejects.toThrow();
+  let asked = 0;
+  await vi.waitFor(async () => expect((await ask(`${asked++}.example`)).ips).toEqual(["192.0.2.1"]));
 });

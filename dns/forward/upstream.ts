@@ -26,7 +26,7 @@ import { LoopCheck, type LoopCheckOptions } from "./loop-check.ts";
 
 export interface UpstreamOptions extends LoopCheckOptions {
   readonly mixCase: boolean;
-  /** Time limit of one attempt. */
+  /** Time limit of one attempt at a server that is not known to be slow. */
   readonly timeoutMs: number;
   readonly pauseMinMs: number;
   readonly pauseMaxMs: number;
@@ -47,6 +47,8 @@ const upstreamUdpBytes = 1232;
 const newest = 0.25;
 /** The assumed response time of an unused server halves in this time, so that the server is tried again. */
 const halfLifeMs = 60_000;
+/** A probe over UDP waits this many times longer than a question, and so may questions once a reply took that long. */
+const slownessMax = 3;
 const plainBits: QueryBits = { checkingDisabled: false, dnssecOk: false };
 const probe: Question = { name: "", type: typeNumbers.NS, class: classIn };
 
@@ -135,18 +137,23 @@ export class Upstream {
     this.#loop.close();
   }
 
-  async #exchange(question: Question, bits: QueryBits): Promise<Message> {
+  get #timeoutMs(): number {
+    const { timeoutMs } = this.#options;
+    return Math.min(slownessMax * timeoutMs, Math.max(timeoutMs, 2 * (this.#roundTripMs ?? 0)));
+  }
+
+  async #exchange(question: Question, bits: QueryBits, timeoutMs = this.#timeoutMs): Promise<Message> {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     const reply = await (this.server.tlsName === undefined
-      ? this.#askUdp(question, bits)
+      ? this.#askUdp(question, bits, timeoutMs)
       : this.#stream.ask(this.#query(question, bits, [])));
     this.#measured(clock.monotonicMs() - startMs);
     return reply;
   }
 
-  async #askUdp(question: Question, bits: QueryBits, again = false): Promise<Message> {
-    const { clock, timeoutMs } = this.#options;
+  async #askUdp(question: Question, bits: QueryBits, timeoutMs: number, again = false): Promise<Message> {
+    const { clock } = this.#options;
     const cookie = { code: cookieOption, data: Buffer.concat([this.#clientCookie, this.#serverCookie]) };
     const query = this.#query(question, bits, [cookie]);
     let inDoubt = false;
@@ -166,12 +173,14 @@ export class Upstream {
     });
     if (reply.truncated) return this.#stream.ask(this.#query(question, bits, []));
     if (reply.rcode === rcodes.BADCOOKIE) {
-      return again ? this.#stream.ask(this.#query(question, bits, [])) : this.#askUdp(question, bits, true);
+      return again
+        ? this.#stream.ask(this.#query(question, bits, []))
+        : this.#askUdp(question, bits, timeoutMs, true);
     }
     // RFC 6891 section 7: the server does not support EDNS.
     if (!this.#plain && !reply.edns && (reply.rcode === rcodes.FORMERR || reply.rcode === rcodes.NOTIMP)) {
       this.#plain = true;
-      return this.#askUdp(question, bits, true);
+      return this.#askUdp(question, bits, timeoutMs, true);
     }
     return reply;
   }
@@ -244,7 +253,7 @@ export class Upstream {
   async #probe(): Promise<void> {
     const probing = this.#probing;
     try {
-      await this.#exchange(probe, plainBits);
+      await this.#exchange(probe, plainBits, slownessMax * this.#options.timeoutMs);
       this.#isPaused = false;
       this.#failures = 0;
     } catch {

@@ -39,6 +39,8 @@ export interface ApiClientOptions {
   readonly timeoutMs?: number;
   readonly token?: string;
   readonly tls?: ClientTls;
+  /** Called for each response that lacks entries because of the token's rights. */
+  readonly onFiltered?: () => void;
 }
 
 export class ApiClient {
@@ -46,12 +48,14 @@ export class ApiClient {
   readonly #timeoutMs: number;
   readonly #token: string | undefined;
   readonly #tls: ClientTls;
+  readonly #onFiltered: (() => void) | undefined;
 
   constructor(address: ApiAddress, options: ApiClientOptions = {}) {
     this.#token = options.token;
     this.#address = address;
     this.#timeoutMs = options.timeoutMs ?? clientTimeoutMs;
     this.#tls = options.tls ?? {};
+    this.#onFiltered = options.onFiltered;
   }
 
   status(): Promise<ProcessStatus> {
@@ -237,6 +241,7 @@ export class ApiClient {
         response.on("error", fail);
         response.on("end", () => {
           clearTimeout(timer);
+          if (response.headers["x-consul-results-filtered-by-acls"] === "true") this.#onFiltered?.();
           resolve({
             status: response.statusCode ?? 0,
             headers: response.headers,

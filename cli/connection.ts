@@ -36,7 +36,20 @@ export function connect(options: RemoteOptions): ApiClient {
 }
 
 function client(address: ApiAddress, options: RemoteOptions): ApiClient {
-  return new ApiClient(address, { ...token(), ...(address.kind === "tls" && { tls: tls(options) }) });
+  let isReported = false;
+  // Otherwise missing rights would look like missing data, and an incomplete export would pass for a backup.
+  const onFiltered = () => {
+    if (!isReported)
+      process.stderr.write(
+        "heddle: entries that the token may not read are left out; set HEDDLE_TOKEN to one that may\n",
+      );
+    isReported = true;
+  };
+  return new ApiClient(address, {
+    onFiltered,
+    ...token(),
+    ...(address.kind === "tls" && { tls: tls(options) }),
+  });
 }
 
 /** If `CONSUL_HTTP_ADDR` has no scheme, `CONSUL_HTTP_SSL` selects it. */

@@ -33,9 +33,6 @@ export async function exportKeys(prefix: string | undefined, options: RemoteOpti
 export async function readKeys(client: ApiClient, prefix: string): Promise<readonly ExportedKey[]> {
   const path = `/v1/kv/${encodeURIComponent(prefix === "/" ? "" : prefix)}?recurse`;
   const response = await client.exchange("GET", path);
-  // Otherwise an incomplete export would pass for a backup.
-  if (response.headers["x-consul-results-filtered-by-acls"] === "true")
-    process.stderr.write("heddle: keys that the token may not read are left out\n");
   if (response.status !== 404) return parseKeys("the API's answer", assertDone(response).body.toString());
   return prefix.startsWith("/") ? readKeys(client, prefix.slice(1)) : [];
 }

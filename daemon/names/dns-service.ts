@@ -30,6 +30,8 @@ export interface DnsServiceOptions {
   readonly catalog: CatalogReader;
   /** Number of names that the node follows. */
   readonly heldNames: () => number;
+  /** Returns the reason while ACLs hide the names of all services. */
+  readonly whyAllHidden: () => string | undefined;
   readonly node: string;
   readonly answers: AnswerOptions;
   /** Servers of the fabric, the connected one first. */
@@ -88,6 +90,7 @@ export class DnsService {
     const others = circle
       ? `; other names fail: ${upstreams[0]?.server} forwards them back to this server`
       : "";
+    const hidden = this.#options.whyAllHidden();
     const gateway = this.#gateway ? `, ${printHostPort(gatewayListen)} for containers` : "";
     return [
       {
@@ -96,6 +99,10 @@ export class DnsService {
         summary: `${printHostPort(listen)}${gateway}${this.#gateway ? "" : `; not for containers: ${this.#gatewayProblem}`}${others}`,
         details: { names: heldNames(), host, containers: this.#gateway?.stats() },
       },
+      // A component of its own, because the node is ready for containers all the same.
+      ...(hidden
+        ? [{ name: "names", state: "degraded" as const, summary: `no service has a name: ${hidden}` }]
+        : []),
     ];
   }
 

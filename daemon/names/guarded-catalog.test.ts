@@ -4,7 +4,7 @@ import { parseIp } from "../../addr/index.ts";
 import type { CatalogReader, ServiceInstance } from "../../dns/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { allRights, Rights } from "../../registry/index.ts";
-import { GuardedCatalog, type RightsNow } from "./guarded-catalog.ts";
+import { GuardedCatalog, type RightsNow, whyAllHidden } from "./guarded-catalog.ts";
 
 const instance = { node: "n1" } as ServiceInstance;
 const held = {
@@ -15,6 +15,7 @@ const held = {
   keys: () => ({ values: new Map([["k", "v"]]), complete: true }),
   reverse: () => [{ kind: "node", name: "n1" }],
   container: () => [parseIp("10.0.0.1")],
+  datacenters: () => ["dc1"],
   linked: {
     service: () => ({ found: [instance] }),
     node: () => ({ found: { name: "n1" } }),
@@ -59,4 +60,32 @@ test("the same rights apply to linked datacenters and to failover", () => {
   const none = new Rights({ accessor: "", defaultAccess: "deny", rules: [] });
   expect(read(guarded(allRights))).toEqual([{ found: [instance] }, { found: { name: "n1" } }, "dc2"]);
   expect(read(guarded(none))).toEqual([{ found: [] }, { found: undefined }, undefined]);
+});
+
+const reading = (...resources: readonly ("service" | "node")[]) =>
+  new Rights({
+    accessor: "",
+    defaultAccess: "deny",
+    rules: resources.map((resource) => ({ resource, match: "prefix", name: "", access: "read" })),
+  });
+
+test.each([
+  ["service/web", reading(), 'may not read service "web"'],
+  ["service-address/web", reading(), 'may not read service "web"'],
+  ["remote/dc2/service/web", reading(), 'may not read service "web"'],
+  ["node/n1", reading("service"), 'may not read node "n1"'],
+  ["service/web", reading("service"), 'may not read the nodes of some instances of "web"'],
+  ["query/web", reading("service"), "may not read all of query/web"],
+  ["keys/k", reading("service", "node"), "may not read all of keys/k"],
+  ["reverse/10.0.0.1", reading(), "may not read all of reverse/10.0.0.1"],
+])("whyHidden() names the missing right for %s", async (source, rights, reason) => {
+  expect(await guarded(rights).whyHidden(source)).toContain(reason);
+  expect(await guarded(allRights).whyHidden(source)).toBeUndefined();
+});
+
+test("whyAllHidden() reports a token that can resolve no service", () => {
+  expect(whyAllHidden(reading())).toContain("may not read any service");
+  expect(whyAllHidden(reading("service"))).toContain("may not read any node");
+  expect(whyAllHidden(reading("service", "node"))).toBeUndefined();
+  expect(whyAllHidden(allRights)).toBeUndefined();
 });

@@ -6,7 +6,7 @@
  * Always holds: while the rights are unknown, no name is reported as existing or missing. A node that never reached a
  * server must not return NXDOMAIN, because clients would cache it.
  */
-import type { Ip } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../addr/index.ts";
 import type {
   CatalogChange,
   CatalogReader,
@@ -18,7 +18,7 @@ import type {
   ReverseTarget,
   ServiceInstance,
 } from "../../dns/index.ts";
-import { Rights } from "../../registry/index.ts";
+import { allRights, Rights } from "../../registry/index.ts";
 
 export interface RightsNow {
   /** A promise while the rights are unknown; it rejects when no server sends them in time. */
@@ -104,6 +104,28 @@ export class GuardedCatalog implements CatalogReader {
     return this.#held.ageMs?.(source);
   }
 
+  /** Reveals no more than Consul's `X-Consul-Results-Filtered-By-ACLs`: neither names nor numbers of hidden entries. */
+  async whyHidden(source: string): Promise<string | undefined> {
+    const [, kind, name = ""] = /^(?:remote\/[^/]+\/)?([^/]+)\/?(.*)$/s.exec(source) ?? [];
+    if (kind === "container") return undefined;
+    const rights = await this.#rights.own;
+    const resource = kind === "service-address" ? "service" : kind;
+    if ((resource === "service" || resource === "node") && !sees(rights, resource, name))
+      return mayNotRead(`${resource} ${JSON.stringify(name)}`);
+    if (rights === allRights || source.startsWith("remote/")) return undefined;
+    const [datacenter = ""] = this.#held.datacenters();
+    const count = async (catalog: CatalogReader) => {
+      if (kind === "service") return (await catalog.service(name, datacenter))?.length;
+      if (kind === "query") return (await catalog.query(name, datacenter))?.instances.length;
+      if (kind === "keys") return (await catalog.keys(name)).values.size;
+      return kind === "reverse" ? (await catalog.reverse(parseIp(name))).length : undefined;
+    };
+    if ((await count(this)) === (await count(this.#held))) return undefined;
+    return mayNotRead(
+      kind === "service" ? `the nodes of some instances of ${JSON.stringify(name)}` : `all of ${source}`,
+    );
+  }
+
   onChange(listener: (change: CatalogChange) => void): () => void {
     const stops = [this.#held.onChange(listener), this.#rights.onChange(() => listener({ kind: "all" }))];
     return () => {
@@ -114,6 +136,19 @@ export class GuardedCatalog implements CatalogReader {
   #filtered<T, R>(found: MaybePromise<T>, filter: (found: T, rights: Rights) => R): MaybePromise<R> {
     return then(found, (held) => then(this.#rights.own, (rights) => filter(held, rights)));
   }
+}
+
+/** Returns the reason if these rights hide the names of all services. Instances need the right to their node as well. */
+export function whyAllHidden({ spec }: Rights): string | undefined {
+  const readsSome = (resource: string) =>
+    spec.defaultAccess !== "deny" ||
+    spec.rules.some((rule) => rule.resource === resource && rule.access !== "deny");
+  const unreadable = ["service", "node"].find((resource) => !readsSome(resource));
+  return unreadable && mayNotRead(`any ${unreadable}`);
+}
+
+function mayNotRead(what: string): string {
+  return `the agent's token may not read ${what}; give --acl-token-file a token with the templated policy builtin/dns`;
 }
 
 /** The rules of this datacenter apply to the names of all others. */

@@ -6,17 +6,18 @@ import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../dns/inde
 import { knownServers } from "../link/server-link.ts";
 import type { Dataplane } from "../node/dataplane.ts";
 import type { NodeUnderlay } from "../node/underlay.ts";
+import type { Log } from "../process/log.ts";
 import type { AgentOptions } from "../process/options.ts";
 import type { Teardown } from "../process/teardown.ts";
 import { ClientLocations } from "./client-locations.ts";
 import { DnsService } from "./dns-service.ts";
-import { GuardedCatalog } from "./guarded-catalog.ts";
+import { GuardedCatalog, type RightsNow, whyAllHidden } from "./guarded-catalog.ts";
 import type { ViewCatalog } from "./view-catalog.ts";
 
 interface DnsParts {
   readonly node: string;
   readonly views: ViewCatalog;
-  readonly rights: ConstructorParameters<typeof GuardedCatalog>[1];
+  readonly rights: RightsNow;
   readonly client: ControlClient;
   readonly dataplane: Dataplane;
   readonly underlay: NodeUnderlay;
@@ -43,6 +44,7 @@ export function wireDns(
   return DnsService.start(
     {
       catalog,
+      whyAllHidden: watchHiddenNames(rights, log, teardown),
       heldNames: () => views.size,
       clock,
       datacenter,
@@ -60,4 +62,19 @@ export function wireDns(
     },
     teardown,
   );
+}
+
+/** Logs when the agent's token starts to hide all services. Returns a function that gives the current reason. */
+function watchHiddenNames(rights: RightsNow, log: Log, teardown: Teardown): () => string | undefined {
+  let reason: string | undefined;
+  const update = async () => {
+    const previous = reason;
+    reason = whyAllHidden(await rights.own);
+    if (reason && reason !== previous) log.warn({}, `dns: no service has a name: ${reason}`);
+  };
+  // Unknown rights hide nothing: queries fail, and a change follows.
+  const refresh = () => void update().catch(() => undefined);
+  teardown.add("hidden names", rights.onChange(refresh));
+  refresh();
+  return () => reason;
 }

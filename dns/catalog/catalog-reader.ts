@@ -164,6 +164,8 @@ export interface CatalogReader {
   staleSinceMs?(): number | undefined;
   /** Milliseconds since the reader last confirmed that its data of the source (changeKey) is current. */
   ageMs?(source: string): number | undefined;
+  /** Explains why the reader withholds the source (changeKey) or a part of it; undefined if it withholds nothing. */
+  whyHidden?(source: string): MaybePromise<string | undefined>;
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: (change: CatalogChange) => void): () => void;
 }

@@ -115,6 +115,10 @@ export class DampedCatalog implements CatalogReader {
     return this.#inner.ageMs?.(source);
   }
 
+  whyHidden(source: string): MaybePromise<string | undefined> {
+    return this.#inner.whyHidden?.(source);
+  }
+
   onChange(listener: (change: CatalogChange) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);

@@ -109,6 +109,14 @@ describe("instances", () => {
 });
 
 describe("negative replies", () => {
+  test("a name that ACLs hide is not called unknown", async () => {
+    const { catalog, explain } = world();
+    Object.assign(catalog, { whyHidden: (source: string) => `the token may not read ${source}` });
+    expect((await explain("db.service.consul")).reply.meaning).toBe(
+      "there is no such name: ACLs hide it, if it exists; the token may not read service/db",
+    );
+  });
+
   test("distinguishes NXDOMAIN, NODATA, SERVFAIL and REFUSED in words", async () => {
     const { catalog, explain } = world();
     catalog.setService("web", [instance(1)]);

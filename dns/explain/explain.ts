@@ -5,7 +5,7 @@
  * queries and are left out.
  */
 import type { Clock } from "../../clock/index.ts";
-import { type Choice, isNamed, placeOf, type ServiceInstance } from "../catalog/index.ts";
+import { type CatalogReader, type Choice, isNamed, placeOf, type ServiceInstance } from "../catalog/index.ts";
 import { Resolver, type ResolverOptions } from "../resolver/index.ts";
 import {
   Exchange,
@@ -68,7 +68,16 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
   const { parsed, ttlReason } = parseName(asked.name, resolver);
   const isForwarded = forwards.length > 0 && !whole.authoritative;
   const since = parts.exchange.staleSinceMs();
-  const facts = { typeName: typeName(asked.type), parsed, lookups, choices, failure, forwarded: isForwarded };
+  const hidden = await hiddenIn(lookups, parts.resolver.catalog);
+  const facts = {
+    typeName: typeName(asked.type),
+    parsed,
+    lookups,
+    choices,
+    failure,
+    hidden,
+    forwarded: isForwarded,
+  };
   return {
     question: {
       name: asked.name,
@@ -98,12 +107,19 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
     reply: {
       rcode: rcodeName(sent.rcode),
       outcome: outcomeOf(whole),
-      meaning: [meaningOf(whole, facts), ...ignored].join("; "),
+      meaning: [meaningOf(whole, facts), ...hidden, ...ignored].join("; "),
       answers: sent.answers.map(recordText),
       authorities: sent.authorities.map(recordText),
       additionals: sent.additionals.map(recordText),
     },
   };
+}
+
+/** Returns the reasons why the catalog withheld results of these lookups. */
+async function hiddenIn(lookups: readonly Lookup[], catalog: CatalogReader): Promise<readonly string[]> {
+  const answered = lookups.filter(({ found }) => found !== undefined);
+  const reasons = await Promise.all(answered.map(async ({ source }) => catalog.whyHidden?.(source)));
+  return [...new Set(reasons.filter((reason) => reason !== undefined))];
 }
 
 function queryOf({ name, type, ednsBytes }: ExplainQuestion): Message {

@@ -10,6 +10,8 @@ export interface MeaningFacts {
   readonly lookups: readonly Lookup[];
   readonly choices: readonly ExplainedChoice[];
   readonly failure: string | undefined;
+  /** Reasons why results were withheld. */
+  readonly hidden: readonly string[];
   readonly forwarded: boolean;
 }
 
@@ -68,7 +70,7 @@ export function meaningOf(reply: Message, facts: MeaningFacts): string {
 }
 
 /** Explains a missing name in one of our domains. */
-function whyAbsent({ parsed, lookups, choices }: MeaningFacts): string {
+function whyAbsent({ parsed, lookups, choices, hidden }: MeaningFacts): string {
   if (lookups.length === 0) return `nothing can be called so (${parsed.dialect}: ${parsed.kind})`;
   const counts = new Map<string, number>();
   for (const { verdict } of choices.flatMap(({ instances }) => instances))
@@ -77,6 +79,7 @@ function whyAbsent({ parsed, lookups, choices }: MeaningFacts): string {
     const list = [...counts].map(([verdict, count]) => `${count} ${verdict}`).join(", ");
     return `of the instances none may be named (${list})`;
   }
+  if (hidden.length > 0) return "ACLs hide it, if it exists";
   const empty = lookups.filter(({ found }) => found === 0).map(({ source }) => source);
   return empty.length > 0
     ? `nothing is known of ${empty.join(", ")}`

@@ -10,7 +10,7 @@ import {
 } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { type ErrorCode, errorCodes, FabricError } from "../errors/index.ts";
-import type { AddressLease, NetworkRecord, NetworkSpec, PoolUse } from "../ipam/index.ts";
+import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../ipam/index.ts";
 import type {
   AuthorityStatus,
   FabricNode,
@@ -76,6 +76,10 @@ export class ApiClient {
 
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord> {
     return this.json("POST", "/v1/heddle/networks", spec);
+  }
+
+  labelNetwork(name: string, labels: LabelChanges): Promise<NetworkRecord> {
+    return this.json("PUT", `/v1/heddle/networks/${encodeURIComponent(name)}`, { labels });
   }
 
   async deleteNetwork(name: string, options: { readonly force?: boolean } = {}): Promise<void> {

@@ -120,6 +120,7 @@ describe("/v1/heddle", () => {
       asked.push(spec);
       return network;
     },
+    labelNetwork: async () => network,
     deleteNetwork: async (name, options) => {
       asked.push([name, options]);
       throw new FabricError("IPAM_NETWORK_IN_USE", "in use", { details: { name } });

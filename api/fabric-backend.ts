@@ -3,7 +3,7 @@
  * own state.
  */
 import type { ExplainQuestion, Explanation } from "../dns/index.ts";
-import type { AddressLease, NetworkRecord, NetworkSpec, PoolUse } from "../ipam/index.ts";
+import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../ipam/index.ts";
 import type { SnapshotRecord } from "../registry/index.ts";
 import type { Trace, TraceRequest } from "./heddle/trace.ts";
 
@@ -12,6 +12,8 @@ export interface FabricBackend {
   networks(): Promise<readonly NetworkRecord[]>;
   /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
+  /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
+  labelNetwork(name: string, changes: LabelChanges): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE */
   deleteNetwork(name: string, options: { readonly force: boolean }): Promise<void>;
   /** Usage of one network's pools, or of all. @throws IPAM_NETWORK_NOT_FOUND */

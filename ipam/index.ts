@@ -33,6 +33,7 @@ export {
   familiesOf,
   ipamKeys,
   isDefaultRoute,
+  type LabelChanges,
   type LeaseOwner,
   type NetworkPolicy,
   type NetworkRecord,

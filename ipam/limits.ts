@@ -13,13 +13,14 @@ import {
   tickIntervalMs,
   waitingStepsMax,
 } from "./node/index.ts";
-import { attemptsMax, blockAddressesMax, excludesMax, poolsMax } from "./plan/index.ts";
+import { attemptsMax, blockAddressesMax, excludesMax, networkLabelsMax, poolsMax } from "./plan/index.ts";
 import { inventoryBytesMax, peersMax } from "./recovery/index.ts";
 
 export const ipamLimits = {
   networksMax,
   poolsMax,
   excludesMax,
+  networkLabelsMax,
   blockAddressesMax,
   ownerTextMax,
   waitingStepsMax,

@@ -8,12 +8,13 @@
 import { cidrContains, type Ip } from "../addr/index.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { Labels, NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
-import { isMember, peerGroup } from "./peer-group.ts";
+import { peerGroup, selectsNetwork } from "./peer-group.ts";
 
 /** One end of a connection. Without a network it is outside of the fabric. */
 export interface PolicyEnd {
   readonly ip: Ip;
   readonly network?: string;
+  readonly networkLabels?: Labels | undefined;
   readonly labels?: Labels;
   /** Ids of the peer groups to which an endpoint of another node belongs, in place of its labels. */
   readonly groups?: ReadonlySet<string>;
@@ -89,10 +90,14 @@ function ruleAllows(
 function isPeer(
   ownNetwork: string,
   peer: PolicyPeer,
-  { ip, network, labels = {}, groups }: PolicyEnd,
+  { ip, network, networkLabels, labels = {}, groups }: PolicyEnd,
 ): boolean {
   if (peer.kind === "block")
     return cidrContains(peer.cidr, ip) && !peer.except.some((block) => cidrContains(block, ip));
   if (groups && peer.endpoints.length > 0) return groups.has(peerGroup(ownNetwork, peer).id);
-  return isMember(ownNetwork, peer, network, labels);
+  if (network === undefined) return false;
+  return (
+    selectsNetwork(ownNetwork, peer, { name: network, labels: networkLabels }) &&
+    matchesLabels(peer.endpoints, labels)
+  );
 }

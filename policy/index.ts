@@ -11,18 +11,27 @@ export {
   policyShape,
 } from "./kubernetes-form.ts";
 export { type LabelRequirement, type LabelSelector, labelSelector, matchesLabels } from "./label-selector.ts";
+export { isLabelKey, isLabelValue, labelSyntax } from "./label-syntax.ts";
 export {
   allPorts,
+  type LabelledNetwork,
   type Labels,
   type NetworkPolicy,
-  networkLabels,
   networkNameLabel,
   type PolicyPeer,
   type PolicyProtocol,
   type PolicyRule,
   type PortRange,
 } from "./network-policy.ts";
-export { isGroupMember, type PeerGroup, peerGroup, peerGroupsOf } from "./peer-group.ts";
+export {
+  isGroupMember,
+  isGroupNetwork,
+  type PeerGroup,
+  peerGroup,
+  peerGroupsOf,
+  selectsNetwork,
+} from "./peer-group.ts";
+export { policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */

@@ -54,8 +54,14 @@ export const allPorts = { first: 0, last: 65_535 } as const;
 /** Kubernetes gives every namespace this label; here every network has it. */
 export const networkNameLabel = "kubernetes.io/metadata.name";
 
-export function networkLabels(network: string): Labels {
-  return { [networkNameLabel]: network };
+export interface LabelledNetwork {
+  readonly name: string;
+  /** Labels that the operator gave it. */
+  readonly labels?: Labels | undefined;
+}
+
+export function networkLabels({ name, labels }: LabelledNetwork): Labels {
+  return { ...labels, [networkNameLabel]: name };
 }
 
 export type Labels = Readonly<Record<string, string>>;

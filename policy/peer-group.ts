@@ -4,7 +4,13 @@
  */
 import { hash } from "node:crypto";
 import { matchesLabels } from "./label-selector.ts";
-import { type Labels, type NetworkPolicy, networkLabels, type PolicyPeer } from "./network-policy.ts";
+import {
+  type LabelledNetwork,
+  type Labels,
+  type NetworkPolicy,
+  networkLabels,
+  type PolicyPeer,
+} from "./network-policy.ts";
 
 type EndpointsPeer = Extract<PolicyPeer, { kind: "endpoints" }>;
 
@@ -39,18 +45,20 @@ function groupsOf({ network, ingress = [], egress = [] }: NetworkPolicy): readon
   );
 }
 
-export function isGroupMember({ network = "", peer }: PeerGroup, of: string, labels: Labels): boolean {
-  return isMember(network, peer, of, labels);
+export function isGroupMember(group: PeerGroup, of: LabelledNetwork, labels: Labels): boolean {
+  return isGroupNetwork(group, of) && matchesLabels(group.peer.endpoints, labels);
 }
 
-/** Whether a peer of a policy in `ownNetwork` selects an endpoint with these labels. */
-export function isMember(
+/** Whether the group can have members in this network. */
+export function isGroupNetwork({ network = "", peer }: PeerGroup, of: LabelledNetwork): boolean {
+  return selectsNetwork(network, peer, of);
+}
+
+/** Whether a peer of a policy in `ownNetwork` selects this network. */
+export function selectsNetwork(
   ownNetwork: string,
-  { networks, endpoints }: EndpointsPeer,
-  network: string | undefined,
-  labels: Labels,
+  { networks }: EndpointsPeer,
+  network: LabelledNetwork,
 ): boolean {
-  if (network === undefined) return false;
-  const isNetwork = networks ? matchesLabels(networks, networkLabels(network)) : network === ownNetwork;
-  return isNetwork && matchesLabels(endpoints, labels);
+  return networks ? matchesLabels(networks, networkLabels(network)) : network.name === ownNetwork;
 }

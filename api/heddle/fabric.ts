@@ -16,6 +16,8 @@ const poolSpec = z.strictObject({
   exclude: z.array(z.string().max(64)).max(64).exactOptional(),
 });
 
+const labelText = z.string().max(317);
+
 /** Checks the format only; the address plan validates the content. */
 const networkSpec = z
   .strictObject({
@@ -31,6 +33,10 @@ const networkSpec = z
         "Allowed traffic of its containers. `isolated`: with each other and with the outside. `open`: also with all other open networks. `internal`: only with each other.",
       ),
     advertise: z.boolean().exactOptional().describe("Announce its blocks to BGP peers."),
+    labels: z
+      .record(labelText, labelText)
+      .exactOptional()
+      .describe("Labels that a `namespaceSelector` selects."),
   })
   .register(models, { id: "NetworkSpec" });
 
@@ -41,6 +47,7 @@ const network = z
     backend: z.enum(backendNames),
     masquerade: z.boolean(),
     createdAtMs: z.int(),
+    generation: z.int().exactOptional().describe("Number of changes since its creation."),
     deleting: z.literal(true).exactOptional(),
   })
   .register(models, { id: "Network" });
@@ -112,6 +119,17 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       body: networkSpec,
       answers: { 201: { description: "The network.", schema: network } },
       handle: async (call, { body }) => json(call, await fabric.createNetwork(body), {}, 201),
+    }),
+    operation({
+      id: "updateNetwork",
+      needs: "operator:write",
+      method: "PUT",
+      path: "/v1/heddle/networks/{name}",
+      summary: "Sets labels of a network. `null` removes a label, and labels that are not named stay.",
+      argument: { description: "Name of the network." },
+      body: z.strictObject({ labels: z.record(labelText, labelText.nullable()) }),
+      answers: { 200: { description: "The network.", schema: network } },
+      handle: async (call, { body }) => json(call, await fabric.labelNetwork(call.rest, body.labels)),
     }),
     operation({
       id: "deleteNetwork",

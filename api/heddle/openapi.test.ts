@@ -52,6 +52,7 @@ async function start() {
   const fabric = {
     networks: async () => [network],
     createNetwork: async () => network,
+    labelNetwork: async () => ({ ...network, labels: { stage: "dev" }, generation: 1 }),
     deleteNetwork: async () => undefined,
     poolUse: async () => [use],
     nodes: async () => (held.api?.registry.nodes() ?? []).map((node) => nodeOf(node, true)),
@@ -143,6 +144,7 @@ describe("responses", () => {
     ["GET", "/v1/heddle/networks", "", 200, undefined],
     ["POST", "/v1/heddle/networks", "", 201, { name: "web", pools: [{ cidr: "10.0.0.0/16" }] }],
     ["POST", "/v1/heddle/networks", "", 400, { name: "web", pools: [] }],
+    ["PUT", "/v1/heddle/networks/{name}", "", 200, { labels: { stage: "dev", team: null } }],
     ["GET", "/v1/heddle/ipam", "?network=web", 200, undefined],
     ["GET", "/v1/heddle/nodes", "?pretty", 200, undefined],
     ["GET", "/v1/heddle/status", "", 200, undefined],

@@ -1,10 +1,12 @@
-/** `heddle network create | ls | rm`. */
+/** `heddle network create | update | ls | rm`. */
 
 import { poolWarnings } from "../../daemon/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import type { NetworkSpec } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
+import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
+import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
@@ -18,6 +20,7 @@ interface CreateOptions extends RemoteOptions {
   readonly policy: "isolated" | "open" | "internal";
   readonly advertise?: boolean;
   readonly encrypt?: boolean;
+  readonly label?: readonly string[];
 }
 
 export async function create(name: string, options: CreateOptions): Promise<void> {
@@ -32,12 +35,42 @@ export async function create(name: string, options: CreateOptions): Promise<void
   );
 }
 
+interface UpdateOptions extends RemoteOptions {
+  readonly label?: readonly string[];
+  readonly removeLabel?: readonly string[];
+}
+
+export async function update(name: string, options: UpdateOptions): Promise<void> {
+  const { label = [], removeLabel = [] } = options;
+  const fail = (why: string) =>
+    new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
+  if (label.length + removeLabel.length === 0)
+    throw fail("nothing to change; give --label or --remove-label");
+  const added = keyValues("--label", label);
+  for (const key of removeLabel) {
+    if (!isLabelKey(key))
+      throw fail(`${JSON.stringify(key)} is no label name; give --remove-label the name alone`);
+    if (Object.hasOwn(added, key)) throw fail(`label ${key} is both set and removed; omit one`);
+  }
+  const removed = Object.fromEntries(removeLabel.map((key) => [key, null]));
+  const network = await connect(options).labelNetwork(name, { ...added, ...removed });
+  print(options, network, () => `updated network ${name}: ${showLabels(network.labels) ?? "no labels"}`);
+}
+
+function showLabels(labels: Labels = {}): string | undefined {
+  return (
+    Object.entries(labels)
+      .map(([key, value]) => `${key}=${value}`)
+      .join(",") || undefined
+  );
+}
+
 export async function list(options: RemoteOptions): Promise<void> {
   const networks = await connect(options).networks();
   print(options, networks, () =>
     table(
-      ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED"],
-      networks.map(({ name, pools, backend, mtu, masquerade, policy, advertise }) => [
+      ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED", "LABELS"],
+      networks.map(({ name, pools, backend, mtu, masquerade, policy, advertise, labels }) => [
         name,
         pools.map(({ cidr }) => cidr).join(" "),
         pools.map(({ blockPrefix }) => `/${blockPrefix}`).join(" "),
@@ -46,6 +79,7 @@ export async function list(options: RemoteOptions): Promise<void> {
         masquerade ? "yes" : "no",
         policy,
         advertise || backendOf({ backend })?.usesBgp ? "yes" : "no",
+        showLabels(labels),
       ]),
     ),
   );
@@ -62,7 +96,7 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
 
 function specOf(
   name: string,
-  { pool, backend, blockPrefix = [], mtu, masquerade, policy, advertise, encrypt }: CreateOptions,
+  { pool, backend, blockPrefix = [], mtu, masquerade, policy, advertise, encrypt, label }: CreateOptions,
 ): NetworkSpec {
   if (encrypt && backend !== "auto" && backend !== "wireguard") {
     throw new FabricError(
@@ -89,6 +123,7 @@ function specOf(
     masquerade,
     policy,
     ...(advertise && { advertise }),
+    ...(label && { labels: keyValues("--label", label) }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),
   };
 }

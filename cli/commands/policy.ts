@@ -1,11 +1,13 @@
 /** `heddle policy apply | ls | rm`. */
 import { text as readAll } from "node:stream/consumers";
-import { readText } from "../../files/index.ts";
+import type { ApiClient } from "../../api/index.ts";
+import { printableLines, readText } from "../../files/index.ts";
 import {
   defaultPolicyNetwork,
   type KubernetesPolicy,
   loadPolicyReader,
   policyOf,
+  policyWarnings,
 } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -24,11 +26,14 @@ export async function apply(file: string, options: RemoteOptions): Promise<void>
   const agent = connect(options);
   for (const part of parts(policies)) await agent.send("POST", path, `[${part.join()}]`);
   const names = policies.map(nameOf);
+  warn(await warningsOf(agent, policies));
   print(options, { applied: names }, () => names.map((name) => `applied policy ${name}`).join("\n"));
 }
 
 export async function list(options: RemoteOptions): Promise<void> {
-  const policies = await connect(options).json<readonly KubernetesPolicy[]>("GET", path);
+  const agent = connect(options);
+  const policies = await agent.json<readonly KubernetesPolicy[]>("GET", path);
+  warn(await warningsOf(agent, policies));
   print(options, policies, () =>
     table(
       ["NETWORK", "NAME", "SELECTS", "INGRESS", "EGRESS"],
@@ -47,6 +52,15 @@ export async function remove(name: string, options: RemoteOptions): Promise<void
   const whole = name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
   await connect(options).send("DELETE", `${path}/${whole.split("/").map(encodeURIComponent).join("/")}`);
   print(options, { removed: whole }, () => `deleted policy ${whole}`);
+}
+
+async function warningsOf(agent: ApiClient, policies: readonly KubernetesPolicy[]): Promise<string[]> {
+  const networks = await agent.networks();
+  return policies.flatMap((policy) => policyWarnings(policy, networks));
+}
+
+function warn(warnings: readonly string[]): void {
+  for (const warning of warnings) process.stderr.write(`heddle: ${printableLines(warning)}\n`);
 }
 
 /** JSON of the policies, in parts that fit into a request. */

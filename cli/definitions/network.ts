@@ -22,6 +22,7 @@ export function defineNetwork(program: Command): void {
       "heddle network create shop --pool 10.20.0.0/16 fd00:20::/48 --policy open",
       "heddle network create shop --pool 10.20.0.0/16 --advertise",
       "heddle network create vault --pool 10.21.0.0/16 --encrypt",
+      "heddle network create lab --pool 10.22.0.0/16 --policy open --label stage=dev",
     ),
   )
     .argument("<name>")
@@ -47,7 +48,20 @@ export function defineNetwork(program: Command): void {
         .default("isolated"),
     )
     .option("--advertise", "announce its addresses to BGP peers, see `heddle bgp peer`")
+    .option("--label <key=value...>", "labels that the namespaceSelector of a policy selects")
     .action(async (name, options) => (await import("../commands/network.ts")).create(name, options));
+  remote(
+    define(
+      network,
+      "update",
+      "change the labels of a network",
+      "heddle network update shop --label stage=prod --remove-label team",
+    ),
+  )
+    .argument("<name>")
+    .option("--label <key=value...>", "labels to add or replace")
+    .option("--remove-label <key...>", "labels to remove")
+    .action(async (name, options) => (await import("../commands/network.ts")).update(name, options));
   remote(define(network, "ls", "list networks", "heddle network ls")).action(async (options) =>
     (await import("../commands/network.ts")).list(options),
   );

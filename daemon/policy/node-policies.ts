@@ -8,6 +8,7 @@ import type { Ip } from "../../addr/index.ts";
 import type { ComponentStatus } from "../../api/index.ts";
 import type { Clock } from "../../clock/index.ts";
 import type { ControlClient, ViewChange, ViewHandle } from "../../control/index.ts";
+import { ipamKeys } from "../../ipam/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import {
   type EndpointSpec,
@@ -20,7 +21,14 @@ import {
   PolicyFilter,
 } from "../../overlay/index.ts";
 import type { Endpoint } from "../../plugins/index.ts";
-import { type KubernetesPolicy, type NetworkPolicy, policyOf, policyShape } from "../../policy/index.ts";
+import {
+  type KubernetesPolicy,
+  type NetworkPolicy,
+  type PeerGroup,
+  peerGroupsOf,
+  policyOf,
+  policyShape,
+} from "../../policy/index.ts";
 import { networkPoliciesPrefix } from "../../registry/index.ts";
 import type { Dataplane } from "../node/dataplane.ts";
 import type { Log } from "../process/log.ts";
@@ -55,6 +63,7 @@ export class NodePolicies {
   readonly #parsed = new WeakMap<object, NetworkPolicy>();
   #policies: readonly NetworkPolicy[] = [];
   #groups = indexGroups([]);
+  #groupsById: ReadonlyMap<string, PeerGroup> = new Map();
   #damaged = 0;
   #isStarted = false;
   /** Addresses of endpoints that are being attached, which the journal does not have yet. */
@@ -67,6 +76,7 @@ export class NodePolicies {
       node,
       client,
       view: () => dataplane.view,
+      group: (id) => this.#groupsById.get(id),
       onChange: () => this.#changed(),
     });
     this.#filter = new PolicyFilter({ kernel, clock, input: () => this.#input() });
@@ -115,9 +125,14 @@ export class NodePolicies {
 
   /** Nothing while there are no policies. */
   components(): readonly ComponentStatus[] {
-    const { ingress, egress, problem } = this.#filter.status;
+    const { problem } = this.#filter.status;
     if (this.#policies.length === 0 && this.#damaged === 0 && !problem) return [];
-    const unknown = this.#endpoints().filter(({ labels }) => labels === undefined).length;
+    const endpoints = this.#endpoints();
+    const restricted = (direction: "ingress" | "egress") =>
+      endpoints.filter(({ ips }) => ips.some((ip) => this.#filter.restricts(direction, ip))).length;
+    const ingress = restricted("ingress");
+    const egress = restricted("egress");
+    const unknown = endpoints.filter(({ labels }) => labels === undefined).length;
     const flaws = [
       ...(problem ? [`the packet filter is not up to date: ${problem.message}`] : []),
       ...(this.#damaged > 0
@@ -130,7 +145,7 @@ export class NodePolicies {
         name: "policies",
         state: problem || this.#damaged > 0 ? "degraded" : "ok",
         summary: [
-          `${this.#policies.length} policies; they restrict ingress of ${ingress} endpoints and egress of ${egress}`,
+          `${counted(this.#policies.length, "policy restricts", "policies restrict")} ingress of ${counted(ingress, "endpoint", "endpoints")} and egress of ${egress}`,
           ...flaws,
         ].join("; "),
         details: {
@@ -159,11 +174,11 @@ export class NodePolicies {
   }
 
   #follow({ puts, deletes }: ViewChange): void {
-    const isPolicy = (key: string) => key.startsWith(networkPoliciesPrefix);
-    if (puts.keys().some(isPolicy) || deletes.some(isPolicy)) {
-      this.#read();
-      this.#publish();
-    }
+    const keys = [...puts.keys(), ...deletes];
+    const hasPolicy = keys.some((key) => key.startsWith(networkPoliciesPrefix));
+    if (hasPolicy) this.#read();
+    // Labels of a network decide to which groups its endpoints belong.
+    if (hasPolicy || keys.some((key) => key.startsWith(ipamKeys.networks))) this.#publish();
     this.#changed();
   }
 
@@ -193,6 +208,7 @@ export class NodePolicies {
     }
     this.#policies = policies;
     this.#groups = indexGroups(policies);
+    this.#groupsById = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
   }
 
   #parse(record: unknown): NetworkPolicy | undefined {
@@ -215,8 +231,9 @@ export class NodePolicies {
     this.#members.next();
     return {
       policies: this.#policies,
-      networks: [...view.networks.values()].map(({ name, pools, backend }) => ({
+      networks: [...view.networks.values()].map(({ name, labels, pools, backend }) => ({
         name,
+        labels,
         hasSegment: hasSegment({ backend }),
         pools: pools.map(({ cidr }) => cidr),
       })),
@@ -237,7 +254,10 @@ export class NodePolicies {
       const held = phase === "attaching" ? this.#arriving.get(key) : undefined;
       if (held) arriving.set(key, held);
       const ips = phase === "attaching" ? (held ?? []) : endpoint.addresses.map(({ ip }) => ip);
-      return [{ network: request.network, ips, labels: this.#labelsOf(endpoint), ...(port && { port }) }];
+      const labels = this.#labelsOf(endpoint);
+      return [
+        { network: request.network, networkLabels: network?.labels, ips, labels, ...(port && { port }) },
+      ];
     });
     this.#arriving = arriving;
     return endpoints;
@@ -258,4 +278,8 @@ export class NodePolicies {
       ),
     );
   }
+}
+
+function counted(count: number, one: string, several: string): string {
+  return `${count} ${count === 1 ? one : several}`;
 }

@@ -1,10 +1,12 @@
 /**
  * The members of peer groups on other nodes. A node receives only the groups that policies of its own endpoints name. An
  * address counts only if its node holds it by the address plan, so that neither a stale record nor a node that lies can
- * open an endpoint to other addresses.
+ * open an endpoint to other addresses. Its network must be one that the group selects, so a changed label of a network
+ * takes effect even while the member's node is disconnected.
  */
 import { cidrContains, type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
+import { isGroupNetwork, type PeerGroup } from "../../policy/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 import { groupService } from "./peer-registrations.ts";
 
@@ -12,6 +14,7 @@ export interface PeerMembersOptions {
   readonly node: string;
   readonly client: Pick<ControlClient, "subscribe">;
   readonly view: () => FabricView;
+  readonly group: (id: string) => PeerGroup | undefined;
   readonly onChange: () => void;
 }
 
@@ -30,14 +33,21 @@ export class PeerMembers {
   of(group: string): readonly Ip[] {
     this.#used.add(group);
     const { node: self, view } = this.#options;
-    const { prefixes } = view();
+    const { prefixes, networks } = view();
     const known = this.#known.get(group);
     if (known?.prefixes === prefixes) return known.ips;
+    const selector = this.#options.group(group);
+    const isSelected = (name: string) =>
+      selector !== undefined && isGroupNetwork(selector, networks.get(name) ?? { name });
     const ips = [...this.#open(group).items.values()].flatMap((item) => {
       const { node, service } = item as ServiceViewItem;
       if (node.name === self || !isIp(service.address)) return [];
       const ip = parseIp(service.address);
-      return prefixes.get(node.name)?.some(({ cidr }) => cidrContains(cidr, ip)) ? [ip] : [];
+      return prefixes
+        .get(node.name)
+        ?.some(({ cidr, network }) => cidrContains(cidr, ip) && isSelected(network))
+        ? [ip]
+        : [];
     });
     this.#known.set(group, { prefixes, ips });
     return ips;

@@ -17,6 +17,7 @@ export function fabricBackend(
       assertNoServiceRange(spec, registry.serviceRanges);
       return pools.createNetwork(spec);
     },
+    labelNetwork: (name, changes) => pools.labelNetwork(name, changes),
     deleteNetwork: (name, options) => pools.deleteNetwork(name, options),
     async poolUse(network) {
       if (network !== undefined) return pools.poolUse(network);

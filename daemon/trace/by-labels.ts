@@ -30,13 +30,13 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
     const endpoint = endpoints.find(({ ips }) => ips.includes(own.ip));
     // A container and its own node always reach each other.
     if (!endpoint || (other.kind === "node" && other.node === own.node)) return undefined;
-    const { network, labels = {} } = endpoint;
+    const { network, networkLabels, labels = {} } = endpoint;
     const groups = policies
       .filter((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
       .flatMap(peerGroupsOf)
       .filter(({ id }) => remoteMembers(id).includes(other.ip));
     const ends = [
-      { ip: own.ip, network, labels },
+      { ip: own.ip, network, networkLabels, labels },
       peerOf(other, endpoints, new Set(groups.map(({ id }) => id))),
     ] as const;
     const [source, target] = side === "sender" ? ends : ends.toReversed();
@@ -80,8 +80,9 @@ function peerOf(
   groups: ReadonlySet<string>,
 ): PolicyEnd {
   const here = endpoints.find(({ ips }) => ips.includes(ip));
-  if (here) return { ip, network: here.network, labels: here.labels ?? {} };
-  return { ip, ...(network && { network: network.name }), groups };
+  if (here)
+    return { ip, network: here.network, networkLabels: here.networkLabels, labels: here.labels ?? {} };
+  return { ip, ...(network && { network: network.name, networkLabels: network.labels }), groups };
 }
 
 function nameOf({ network, name }: NetworkPolicy): string {

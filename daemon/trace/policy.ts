@@ -4,12 +4,16 @@
  */
 import type { Ip } from "../../addr/index.ts";
 import type { FabricNetwork } from "../../overlay/index.ts";
+import type { Labels } from "../../policy/index.ts";
 
 export interface PolicyParty {
   readonly kind: "container" | "node" | "outside";
   readonly ip: Ip;
   readonly node?: string;
-  readonly network?: Pick<FabricNetwork, "name" | "policy"> & { readonly backend?: string };
+  readonly network?: Pick<FabricNetwork, "name" | "policy"> & {
+    readonly backend?: string;
+    readonly labels?: Labels;
+  };
 }
 
 export interface PolicyQuestion {

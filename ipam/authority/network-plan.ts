@@ -1,5 +1,5 @@
 /**
- * Creates and deletes networks.
+ * Creates, labels and deletes networks.
  *
  * Invariants:
  * - Pools of different networks do not overlap, because every creation compares and rewrites `ipam/plan`.
@@ -7,14 +7,17 @@
  *   that record (`deleting`) before it looks for claims.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import type { RangeResult, Store, Write } from "../../store/index.ts";
 import {
+  changeLabels,
   checkPlan,
   decide,
   decodeRecord,
   encodeRecord,
   ipamKeys,
+  type LabelChanges,
   type NetworkRecord,
   networkNotFound,
   readAll,
@@ -87,6 +90,26 @@ export async function listNetworks(store: Store): Promise<readonly NetworkRecord
   const networks: NetworkRecord[] = [];
   for await (const item of readAll(store, ipamKeys.networks)) networks.push(decodeRecord(item));
   return networks;
+}
+
+/** Sets and removes labels of a network. @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
+export function labelNetwork(store: Store, name: string, changes: LabelChanges): Promise<NetworkRecord> {
+  const key = ipamKeys.network(name);
+  const operation = `update network ${JSON.stringify(name)}`;
+  const fail = (why: string) => new FabricError("IPAM_NETWORK_INVALID", `${operation}: ${why}`);
+  return decide(store, operation, async () => {
+    const snapshot = await readTogether(store, [key]);
+    const record = snapshot.get<NetworkRecord>(key);
+    if (!record) throw networkNotFound("update", name);
+    const labels = changeLabels(record.labels ?? {}, changes, fail);
+    if (isDeepStrictEqual(labels, record.labels ?? {})) return { kind: "answer", answer: record };
+    const next: NetworkRecord = { ...record, labels, generation: (record.generation ?? 0) + 1 };
+    return {
+      kind: "write",
+      txn: transaction([snapshot.unchanged(key)], [{ op: "put", key, value: encodeRecord(next) }]),
+      answer: () => next,
+    };
+  });
 }
 
 /**

@@ -13,6 +13,7 @@ import { reclaimAfterDefaultMs } from "../fence.ts";
 import {
   type BlockClaim,
   ipamKeys,
+  type LabelChanges,
   type NetworkRecord,
   type NetworkSpec,
   type NodeLease,
@@ -22,7 +23,7 @@ import {
 import { isGathering, Recovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
 import { NetworkCreations } from "./network-creations.ts";
-import { deleteNetwork, listNetworks } from "./network-plan.ts";
+import { deleteNetwork, labelNetwork, listNetworks } from "./network-plan.ts";
 import {
   confirmNodeLease,
   joinNode,
@@ -79,6 +80,11 @@ export class PoolAuthority {
   /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, IPAM_LIMIT */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord> {
     return this.#creations.create(spec);
+  }
+
+  /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
+  labelNetwork(name: string, changes: LabelChanges): Promise<NetworkRecord> {
+    return labelNetwork(this.#store, name, changes);
   }
 
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE unless `force` */

@@ -25,6 +25,7 @@ export {
   poolsOfFamily,
   reservedRanges,
 } from "./network.ts";
+export { changeLabels, type LabelChanges, networkLabelsMax } from "./network-labels.ts";
 export {
   attemptsMax,
   type Decision,

@@ -24,6 +24,8 @@ import {
   parseIp,
 } from "../../addr/index.ts";
 import { FabricError } from "../../errors/index.ts";
+import type { Labels } from "../../policy/index.ts";
+import { changeLabels } from "./network-labels.ts";
 
 /**
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
@@ -51,6 +53,9 @@ export interface NetworkRecord {
   readonly policy: NetworkPolicy;
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
+  readonly labels?: Labels;
+  /** Number of changes since its creation. A recovery keeps the copy with the highest. */
+  readonly generation?: number;
   /** Increases with every created network, which distinguishes two with the same name and pools. */
   readonly createdAtMs: number;
   /** The network is being deleted: no further claim succeeds. */
@@ -74,6 +79,7 @@ export interface NetworkSpec {
   /** Default `isolated`. */
   readonly policy?: NetworkPolicy;
   readonly advertise?: boolean;
+  readonly labels?: Labels;
 }
 
 export const poolsMax = 8;
@@ -124,6 +130,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",
     ...(spec.advertise && { advertise: spec.advertise }),
+    ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     createdAtMs,
   };
 }

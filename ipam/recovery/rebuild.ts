@@ -117,7 +117,7 @@ function chooseNetworks(sources: readonly (readonly NetworkRecord[])[]) {
   const chosen = new Map<string, NetworkRecord>();
   for (const network of sources.flat()) {
     const known = chosen.get(network.name);
-    if (!known || known.createdAtMs < network.createdAtMs) chosen.set(network.name, network);
+    if (!known || isLater(network, known)) chosen.set(network.name, network);
   }
   const pools = [...chosen.values()].flatMap(({ name, pools: all }) =>
     all.map(({ cidr }) => ({ name, cidr })),
@@ -131,6 +131,10 @@ function chooseNetworks(sources: readonly (readonly NetworkRecord[])[]) {
     }
   }
   return { chosen, conflicts };
+}
+
+function isLater(one: NetworkRecord, other: NetworkRecord): boolean {
+  return (one.createdAtMs - other.createdAtMs || (one.generation ?? 0) - (other.generation ?? 0)) > 0;
 }
 
 function isOf(claim: BlockClaim | StaticClaim, network: NetworkRecord | undefined): boolean {

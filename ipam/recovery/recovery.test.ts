@@ -224,6 +224,15 @@ describe("a recovery", () => {
     assertUnique(nodes);
   });
 
+  it("keeps labels that a network got after the copy", async () => {
+    const { nodes, fabric } = await setUp();
+    const backup = await copyOf(fabric.store);
+    const labelled = await fabric.servers.labelNetwork("web", { stage: "dev" });
+    const { after, recovery } = await recover(nodes, backup, [labelled]);
+    await recovery.finish([], async () => undefined);
+    expect(await after.servers.networks()).toEqual([labelled]);
+  });
+
   it("keeps every reported address, and assigns none of them twice, from any copy of the store or none", async () => {
     let kept = 0;
     await fc.assert(

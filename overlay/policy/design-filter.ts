@@ -26,6 +26,7 @@ import { type PolicyChain, type PolicyNetwork, policyChain, type Selection } fro
 /** An endpoint of this node. */
 export interface PolicyEndpoint {
   readonly network: string;
+  readonly networkLabels?: Labels | undefined;
   readonly ips: readonly Ip[];
   /** Undefined while they are unknown: the endpoint is closed if they matter. */
   readonly labels: Labels | undefined;
@@ -88,7 +89,7 @@ export class FilterDesigner {
   /** Undefined when there is no policy. */
   design({ policies, networks, endpoints, remoteMembers }: FilterInput): FilterTable | undefined {
     if (policies.length === 0) return undefined;
-    const pools = JSON.stringify(networks.map(({ name, pools: each }) => [name, each]));
+    const pools = JSON.stringify(networks.map(({ name, pools: each, labels }) => [name, each, labels]));
     if (pools !== this.#networks) this.#chains = newChains();
     if (policies !== this.#policies || pools !== this.#networks) this.#prepared = prepare(policies);
     this.#policies = policies;
@@ -193,10 +194,10 @@ export class FilterDesigner {
     remoteMembers: FilterInput["remoteMembers"],
   ): FilterTable["selections"] {
     const local = new Map<string, Ip[]>();
-    for (const { network, ips, labels } of endpoints) {
+    for (const { network, networkLabels, ips, labels } of endpoints) {
       if (!labels) continue;
       for (const group of this.#prepared.groups.candidates(labels)) {
-        if (!isGroupMember(group, network, labels)) continue;
+        if (!isGroupMember(group, { name: network, labels: networkLabels }, labels)) continue;
         const known = local.get(group.id);
         if (known) known.push(...ips);
         else local.set(group.id, [...ips]);
@@ -220,9 +221,10 @@ export class FilterDesigner {
 /** Returns the groups to which an endpoint belongs, for the other nodes. */
 export function groupsOf(
   groups: SelectorIndex<PeerGroup>,
-  { network, labels }: Pick<PolicyEndpoint, "network" | "labels">,
+  { network: name, networkLabels, labels }: Pick<PolicyEndpoint, "network" | "networkLabels" | "labels">,
 ): readonly string[] {
   if (!labels) return [];
+  const network = { name, labels: networkLabels };
   const found = groups.candidates(labels).filter((group) => isGroupMember(group, network, labels));
   return [...new Set(found.map(({ id }) => id))];
 }

@@ -6,18 +6,17 @@ import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
 import {
   allPorts,
-  matchesLabels,
+  type LabelledNetwork,
   type NetworkPolicy,
-  networkLabels,
   type PolicyPeer,
   type PortRange,
   peerGroup,
+  selectsNetwork,
 } from "../../policy/index.ts";
 import type { Direction } from "./filter-table.ts";
 import { families, quoted } from "./script.ts";
 
-export interface PolicyNetwork {
-  readonly name: string;
+export interface PolicyNetwork extends LabelledNetwork {
   readonly pools: readonly Cidr[];
   /** Its containers are ports of a bridge. */
   readonly hasSegment?: boolean;
@@ -108,12 +107,10 @@ function rangeMatches(
 
 function poolsOf(
   ownNetwork: string,
-  { networks: selector }: Extract<PolicyPeer, { kind: "endpoints" }>,
+  peer: Extract<PolicyPeer, { kind: "endpoints" }>,
   networks: readonly PolicyNetwork[],
 ): readonly Cidr[] {
-  const chosen = networks.filter(({ name }) =>
-    selector ? matchesLabels(selector, networkLabels(name)) : name === ownNetwork,
-  );
+  const chosen = networks.filter((network) => selectsNetwork(ownNetwork, peer, network));
   return chosen.flatMap(({ pools }) => pools);
 }
 

@@ -5,6 +5,7 @@
  *
  * Nothing here removes the table when the agent ends, so that the policies outlive a crash and a restart.
  */
+import type { Ip } from "../../addr/index.ts";
 import type { Clock, Timer } from "../../clock/index.ts";
 import { isFabricError } from "../../errors/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
@@ -12,7 +13,7 @@ import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { FilterDesigner, type FilterInput } from "./design-filter.ts";
 import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
-import { type FilterTable, policyTableName } from "./filter-table.ts";
+import { type Direction, type FilterTable, open, policyTableName } from "./filter-table.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
 export const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
@@ -31,9 +32,6 @@ export interface PolicyFilterOptions {
 }
 
 export interface PolicyFilterStatus {
-  /** Endpoints of this node that a policy restricts, by direction. */
-  readonly ingress: number;
-  readonly egress: number;
   /** A policy applies to a layer-2 network with containers on this node. */
   readonly hasSegments: boolean;
   readonly problem?: Problem;
@@ -62,14 +60,15 @@ export class PolicyFilter {
 
   get status(): PolicyFilterStatus {
     const table = this.#applied?.table;
-    const restricted = (verdicts: ReadonlyMap<unknown, string> = new Map()) =>
-      [...verdicts.values()].filter((chain) => chain !== "").length;
     return {
-      ingress: restricted(table?.ingress.verdicts),
-      egress: restricted(table?.egress.verdicts),
       hasSegments: table?.segments !== undefined,
       ...(this.#problem && { problem: this.#problem }),
     };
+  }
+
+  /** Whether the kernel's table restricts an address of this node. */
+  restricts(direction: Direction, ip: Ip): boolean {
+    return (this.#applied?.table?.[direction].verdicts.get(ip) ?? open) !== open;
   }
 
   /** Asks for everything that a pass needs, and changes nothing. */

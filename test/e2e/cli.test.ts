@@ -11,7 +11,18 @@ import { difference } from "../lab/stage.ts";
 import { joined } from "./conditions.ts";
 
 const commands = [
-  ...["up", "server", "agent", "down", "status", "network create", "network ls", "network rm", "ipam show"],
+  ...[
+    "up",
+    "server",
+    "agent",
+    "down",
+    "status",
+    "network create",
+    "network update",
+    "network ls",
+    "network rm",
+    "ipam show",
+  ],
   ...["policy apply", "policy ls", "policy rm"],
   ...[
     "node ls",

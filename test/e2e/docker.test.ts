@@ -270,7 +270,16 @@ describe("networks are isolated", () => {
       ["open1", "10.97.0.0/16", "open"],
       ["open2", "10.98.0.0/16", "open"],
     ] as const)
-      lab.createNetwork(name, "--subnet", subnet, "-o", `heddle.policy=${policy}`);
+      lab.createNetwork(
+        name,
+        "--subnet",
+        subnet,
+        "-o",
+        `heddle.policy=${policy}`,
+        "-o",
+        `heddle.label.name=${name}`,
+      );
+    expect(h2.run(h2.heddle("network", "ls"))).toMatch(/10\.97\.0\.0\/16 .* name=open1$/m);
     const web = serve(h1, "web3", "-p", "8084:80");
     const apart = lab.run(h1, "apart", "c1");
     const open1 = lab.run(h1, "open1", "c2");
@@ -331,6 +340,11 @@ describe("docker network create", () => {
       "as internal, on a network that is not",
       ["--ipam-driver", "heddle", "--internal", "--subnet", "10.90.0.0/16"],
       "exists with policy isolated, not internal",
+    ],
+    [
+      "with a label that the network lacks",
+      ["--ipam-driver", "heddle", "--subnet", "10.90.0.0/16", "-o", "heddle.label.stage=dev"],
+      "exists without label stage=dev",
     ],
     [
       "with an option that is unknown",

@@ -151,6 +151,24 @@ it("a new container is closed, or admitted, from its first packet on", async () 
   expect(arrived("late")).toEqual([]);
 });
 
+it.each([
+  ["whole networks", ""],
+  ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
+])("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
+  const label = (...options: string[]) => stage.fabric.ask(h2, "network", "update", "demo", ...options);
+  const allButDev = "namespaceSelector: {matchExpressions: [{key: stage, operator: NotIn, values: [dev]}]}";
+  label("--label", "stage=prod");
+  apply(`from: [{${allButDev}${containers}}]`, "from: [{podSelector: {matchLabels: {app: late}}}]");
+  for (const name of ["near", "far", "late"]) await arrives(name);
+  expect(h1.tryRun(h1.heddle("policy", "ls")).stderr).toContain('no network has the label "stage=dev"');
+  label("--label", "stage=dev");
+  for (const name of ["near", "far"]) await stops(name, "late");
+  expect(h1.run(h1.heddle("network", "ls"))).toMatch(/^demo .* stage=dev$/m);
+  label("--remove-label", "stage");
+  for (const name of ["near", "far"]) await arrives(name);
+  apply(fromWeb);
+});
+
 it("a changed policy applies at once, and without it everybody gets through again", async () => {
   apply(fromWeb, "from: [{podSelector: {matchLabels: {app: late}}}]");
   await arrives("late");

@@ -15,6 +15,7 @@ export interface PlannedNetwork {
   readonly mtu?: number;
   readonly masquerade: boolean;
   readonly policy: NetworkPolicy;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly deleting?: true;
 }
 
@@ -29,6 +30,7 @@ export interface PlannedSpec {
   readonly mtu?: number;
   readonly masquerade?: boolean;
   readonly policy?: NetworkPolicy;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 /** This node's view of the address plan, and methods to change it. */

@@ -105,10 +105,17 @@ function requireSuits(
         `network "${network.name}" exists with ${key} ${network[key]}, not ${asked}; omit the option, or use another network name`,
       );
   }
+  for (const [key, value] of Object.entries(options.labels ?? {})) {
+    if (network.labels?.[key] !== value)
+      throw invalid(
+        id,
+        `network "${network.name}" exists without label ${key}=${value}; set it with \`heddle network update\``,
+      );
+  }
 }
 
 function specOf(name: string, options: NetworkOptions, pools: readonly DockerPool[]) {
-  const { backend, mtu, masquerade, policy } = options;
+  const { backend, mtu, masquerade, policy, labels } = options;
   return {
     name,
     pools: pools.map(({ cidr, gateway, reserved }) => ({
@@ -120,6 +127,7 @@ function specOf(name: string, options: NetworkOptions, pools: readonly DockerPoo
     ...(mtu !== undefined && { mtu }),
     masquerade: masquerade ?? policy !== "internal",
     ...(policy && { policy }),
+    ...(labels && { labels }),
   };
 }
 

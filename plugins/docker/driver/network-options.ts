@@ -10,6 +10,8 @@ import { backendNames } from "../../../overlay/index.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
 export const networkOption = "heddle.network";
+/** Docker does not pass the labels of a network to its driver. */
+const labelPrefix = "heddle.label.";
 const genericKey = "com.docker.network.generic";
 
 export interface NetworkOptions {
@@ -19,6 +21,7 @@ export interface NetworkOptions {
   readonly mtu?: number;
   /** `--internal` sets `internal`. */
   readonly policy?: NetworkPolicy;
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 const size = z
@@ -35,12 +38,12 @@ const schema = z
   })
   .check((context) => {
     for (const key of Object.keys(context.value)) {
-      if (key.startsWith("heddle.") && !known.has(key)) {
+      if (key.startsWith("heddle.") && !key.startsWith(labelPrefix) && !known.has(key)) {
         context.issues.push({
           code: "custom",
           input: key,
           path: [key],
-          message: `is not an option; use one of ${[...known].join(", ")}`,
+          message: `is not an option; use one of ${[...known].join(", ")}, ${labelPrefix}KEY`,
         });
       }
     }
@@ -64,7 +67,11 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
   const masquerade = given["heddle.masquerade"];
   const mtu = given["com.docker.network.driver.mtu"];
   const policy = policyOf(given["heddle.policy"], options["com.docker.network.internal"] === true);
+  const labels = Object.entries(given)
+    .filter(([key]) => key.startsWith(labelPrefix))
+    .map(([key, value]) => [key.slice(labelPrefix.length), String(value)] as const);
   return {
+    ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
     ...(network !== undefined && { network }),
     ...(given["heddle.backend"] && { backend: given["heddle.backend"] }),
     ...(masquerade && { masquerade: masquerade === "true" }),

@@ -1,0 +1,95 @@
+import { describe, expect, it } from "vitest";
+import type { KubernetesPolicy } from "./kubernetes-form.ts";
+import { policyWarnings } from "./policy-warnings.ts";
+
+type Spec = KubernetesPolicy["spec"];
+type Selector = NonNullable<Spec["podSelector"]>;
+
+const networks = [
+  { name: "shop", policy: "open", labels: { stage: "prod" } },
+  { name: "lab", policy: "open", labels: { stage: "dev", owner: "qa" } },
+  { name: "vault", policy: "isolated", labels: { owner: "security" } },
+];
+
+function warnings(spec: Spec, namespace = "shop"): readonly string[] {
+  const metadata = { name: "db", namespace };
+  return policyWarnings(
+    { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec },
+    networks,
+  );
+}
+
+const from = (namespaceSelector: Selector): Spec => ({ ingress: [{ from: [{ namespaceSelector }] }] });
+const allBut = (key: string, ...values: string[]): Selector => ({
+  matchExpressions: [{ key, operator: "NotIn", values }],
+});
+
+describe("policyWarnings()", () => {
+  it("names a label that no network has, and its effect", () => {
+    expect(warnings(from(allBut("env", "dev")))).toEqual([
+      'policy shop/db, ingress rule 1: no network has the label "env=dev", so namespaceSelector excludes none; correct it, or add it with `heddle network update`',
+    ]);
+  });
+
+  it.each<[string, Selector]>([
+    ['"team=ops", so namespaceSelector selects none', { matchLabels: { team: "ops" } }],
+    ['"stage=dve", so namespaceSelector excludes none', allBut("stage", "dve")],
+    ['"stage=test"; correct it', allBut("stage", "dev", "test")],
+    [
+      '"constructor", so namespaceSelector excludes',
+      { matchExpressions: [{ key: "constructor", operator: "DoesNotExist" }] },
+    ],
+    ['no network is named "kube-system"', { matchLabels: { "kubernetes.io/metadata.name": "kube-system" } }],
+    ["selects no network", { matchLabels: { stage: "prod", owner: "qa" } }],
+    ["network vault is isolated", { matchLabels: { owner: "security" } }],
+  ])("says of a namespaceSelector: %s", (text, selector) => {
+    expect(warnings(from(selector))).toEqual([expect.stringContaining(text)]);
+  });
+
+  it("warns when the policy's own network reaches no other", () => {
+    expect(warnings(from({ matchLabels: { stage: "dev" } }), "vault")).toEqual([
+      expect.stringContaining("network vault is isolated"),
+    ]);
+  });
+
+  it.each([
+    ["{{ .Values.app }}", "fill in the template"],
+    ["$APP", "fill in the template"],
+    ["*", "Exists"],
+    ["web, api", "operator In"],
+    ["web ", 'text "web "; check its spelling'],
+  ])("warns of the value %j in either podSelector", (app, fix) => {
+    const podSelector = { matchLabels: { app } };
+    expect(warnings({ podSelector, egress: [{ to: [{ podSelector }] }] })).toEqual([
+      expect.stringMatching(`spec.podSelector: .*${fix}`),
+      expect.stringMatching(`egress rule 1: .*${fix}`),
+    ]);
+  });
+
+  it.each<[string, Spec]>([
+    ['label name "app=web"', { podSelector: { matchLabels: { "app=web": "" } } }],
+    ["exclude each other", { podSelector: { matchLabels: { app: "web" }, ...allBut("app", "web") } }],
+    [
+      "exclude each other",
+      {
+        podSelector: {
+          matchLabels: { app: "web" },
+          matchExpressions: [{ key: "app", operator: "In", values: ["db"] }],
+        },
+      },
+    ],
+    ["add Egress to policyTypes", { policyTypes: ["Ingress"], egress: [{}] }],
+  ])("says %s", (text, spec) => {
+    expect(warnings(spec)).toEqual([expect.stringContaining(text)]);
+  });
+
+  it("is silent about selectors that can match", () => {
+    for (const selector of [{}, allBut("stage", "dev"), { matchLabels: { stage: "dev" } }])
+      expect(
+        warnings({
+          ...from(selector),
+          podSelector: { matchLabels: { "com.docker.compose.service": "web_1" } },
+        }),
+      ).toEqual([]);
+  });
+});

@@ -31,6 +31,8 @@ export interface FabricNode {
   readonly zone?: string;
   readonly underlay: readonly string[];
   readonly epoch?: number;
+  readonly version?: string;
+  readonly capabilities?: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
 }
 

@@ -33,6 +33,7 @@ export {
   controlClientLimits,
   controlServerLimits,
 } from "./limits.ts";
+export * from "./release/index.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {
   ControlServer,

@@ -60,6 +60,7 @@ import { requestFailureLog } from "./process/request-failure-log.ts";
 import { startWhole, type Teardown } from "./process/teardown.ts";
 import { version } from "./process/version.ts";
 import { WriteWatch } from "./process/write-watch.ts";
+import { nodeReleaseComponent } from "./release-component.ts";
 import { watchHost } from "./surroundings/watch.ts";
 import { openTracer } from "./trace/index.ts";
 import { NodeWireguard } from "./wireguard/node-wireguard.ts";
@@ -267,6 +268,13 @@ export async function wireAgent(
     underlay.component(isAlone),
     ...dataplane.components(),
     ...policies.components(),
+    nodeReleaseComponent({
+      view: dataplane.view,
+      policies: policies.facts().policies,
+      welcome: client.state.welcome,
+      hasServiceAddresses: services.byName.size > 0,
+      hasLinks: held.links().length > 0,
+    }),
     docker.component(),
     ...names.components(),
     ...registrations.components(),

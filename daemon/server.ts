@@ -15,7 +15,7 @@ import {
 } from "../api/index.ts";
 import { PeerBook } from "../bgp/index.ts";
 import { systemClock } from "../clock/index.ts";
-import { CertificateIssuer, ControlServer, Federation } from "../control/index.ts";
+import { CertificateIssuer, ControlServer, capabilities, Federation } from "../control/index.ts";
 import { gatheringMark, isGathering, PoolAuthority, Recovery } from "../ipam/index.ts";
 import {
   AutopilotSettings,
@@ -49,6 +49,7 @@ import { fabricBackend } from "./servers/fabric-backend.ts";
 import { mesosBackend } from "./servers/mesos-backend.ts";
 import { policyBackend } from "./servers/policy-backend.ts";
 import { recoveryBackend, watchRecovery } from "./servers/recovery.ts";
+import { guardedBgp, serverReleaseComponents } from "./servers/releases.ts";
 import { type ServerIdentity, serverIdentity } from "./servers/server-identity.ts";
 import { chooseServiceRanges } from "./servers/service-ranges.ts";
 import { runSingletons, type Singletons } from "./servers/singletons.ts";
@@ -73,6 +74,7 @@ export interface ServerCore {
   /** Lists this server in the service `consul` until it stops. */
   announce(identity: ServerIdentity): Promise<void>;
   components(): readonly ComponentStatus[];
+  releaseComponents(): Promise<readonly ComponentStatus[]>;
 }
 
 /** Starts everything except the HTTP listeners, which `up` shares with its agent. For `onRolledBack` see `startServer`. */
@@ -128,7 +130,7 @@ export async function openServerCore(
     registry,
     writer,
     fabric,
-    bgp: new PeerBook(store, (node) => fabricNodeName(registry, node)),
+    bgp: guardedBgp(new PeerBook(store, (node) => fabricNodeName(registry, node)), registry),
     autopilot: new AutopilotSettings(store),
     datacenters: federation,
     links: federation.book,
@@ -187,7 +189,14 @@ export async function openServerCore(
   const port = grpc?.port ?? consulServerPort;
   return {
     announce: (identity) =>
-      presence.announce({ ...identity, port, datacenter, version, startedAtMs: clock.wallMs() }),
+      presence.announce({
+        ...identity,
+        port,
+        datacenter,
+        version,
+        capabilities,
+        startedAtMs: clock.wallMs(),
+      }),
     store,
     registry,
     writer,
@@ -199,6 +208,7 @@ export async function openServerCore(
     containerPools,
     meter: () =>
       serverMetrics({ ...{ datacenter, clock, registry, control, singletons }, ...api, store: storeTimes }),
+    releaseComponents: () => serverReleaseComponents({ registry, pools, bgp: api.bgp, federation, clock }),
     components: () => {
       const gathering = recovering.component();
       const links = federation.linked().map((link) => link.status());
@@ -245,7 +255,7 @@ export function startServer(options: ServerOptions, onRolledBack?: () => void): 
           node: self.node,
           datacenter: options.datacenter,
           startedAtMs,
-          components: core.components(),
+          components: [...core.components(), ...(await core.releaseComponents())],
         }),
       },
       onWarning: (warning) => options.log.warn({}, warning),

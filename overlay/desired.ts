@@ -69,6 +69,8 @@ export interface RemoteNode {
   /** Blocks and static addresses that the node holds. */
   readonly prefixes: readonly RemotePrefix[];
   readonly tunnel?: RemoteTunnel;
+  /** Its release routes directly on a common link, and may have no VXLAN device there. */
+  readonly lacksProbes?: true;
 }
 
 /** A port of the host that leads to a container of this node. */

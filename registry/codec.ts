@@ -57,6 +57,7 @@ export const nodeSchema = z.object({
       vtepMac: mac,
       vxlanPort: port,
       wireguard: wireguardSchema.exactOptional(),
+      release: z.object({ version: z.string(), capabilities: texts }).exactOptional(),
       epoch: z.int(),
     })
     .exactOptional(),
@@ -186,6 +187,7 @@ export function encodeNode(node: NodeRecord): Uint8Array {
         vtepMac: fabric.vtepMac,
         vxlanPort: fabric.vxlanPort,
         ...(fabric.wireguard && { wireguard: fabric.wireguard }),
+        ...(fabric.release && { release: fabric.release }),
         epoch: fabric.epoch,
       },
     }),

@@ -115,6 +115,7 @@ export {
   type QueryEntry,
   type QueryRecord,
   type QueryTemplate,
+  type Release,
   type ServiceEntry,
   type ServiceInstance,
   type ServiceRecord,

@@ -12,6 +12,12 @@ import type { WireguardIdentity } from "./wireguard-identity.ts";
 
 export type CheckStatus = "passing" | "warning" | "critical";
 
+/** A version of Heddle and the features that it has. Names of later releases pass unchanged. */
+export interface Release {
+  readonly version: string;
+  readonly capabilities: readonly string[];
+}
+
 /** Data that other nodes need to reach this node's containers. Absent for nodes outside the fabric. */
 export interface FabricIdentity {
   readonly zone: string;
@@ -21,6 +27,8 @@ export interface FabricIdentity {
   readonly vxlanPort: number;
   /** Absent for agents of earlier releases. */
   readonly wireguard?: WireguardIdentity;
+  /** Release of the agent. Absent if the node joined through a server of release 0.2.0 or earlier. */
+  readonly release?: Release;
   /** Epoch of the node lease; a writer with a lower epoch is an outdated process of the same node. */
   readonly epoch: number;
 }

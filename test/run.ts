@@ -5,6 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { installFor } from "../setup/packages.ts";
 import { prepareDebianRoot } from "./lab/debian-root.ts";
+import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
 import { projectRoot } from "./rules/source-files.ts";
 import { runInWorld } from "./world.ts";
@@ -18,6 +19,7 @@ function main(): number {
 
 function runLong(filters: readonly string[]): number {
   prepareDebianRoot();
+  buildEarlierReleases();
   return runVitest(["--config", "test/long.config.ts", ...filters]);
 }
 

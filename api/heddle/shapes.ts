@@ -43,6 +43,11 @@ export const nodeShape = z
     zone: z.string().exactOptional(),
     underlay: z.array(z.string()),
     epoch: z.int().exactOptional(),
+    version: z
+      .string()
+      .exactOptional()
+      .describe("Release of its agent; absent if it joined through a server before 0.3.0."),
+    capabilities: z.array(z.string()).exactOptional().describe("Features of that release."),
     meta: texts,
   })
   .register(models, { id: "Node" });
@@ -106,6 +111,10 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
     meta,
     underlay: fabric?.underlay ?? [],
     ...(fabric && { zone: fabric.zone, epoch: fabric.epoch }),
+    ...(fabric?.release && {
+      version: fabric.release.version,
+      capabilities: [...fabric.release.capabilities],
+    }),
   };
 }
 

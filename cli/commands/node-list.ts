@@ -1,4 +1,4 @@
-/** `heddle node ls [--history]`: the nodes, each with the path to it from the node that is asked. */
+/** `heddle node ls [--history]`: the nodes, each with its version and the path to it from the node that is asked. */
 import type { NodePath } from "../../daemon/index.ts";
 import { isFabricError } from "../../errors/index.ts";
 import type { PathChoice } from "../../overlay/index.ts";
@@ -15,13 +15,14 @@ export async function list(options: RemoteOptions & { readonly history?: boolean
     options.history
       ? historyTable(paths)
       : table(
-          ["NODE", "ALIVE", "ADDRESS", "ZONE", "EPOCH", "PATH", "REASON"],
-          rows.map(({ name, alive, underlay, address, zone, epoch, path }) => [
+          ["NODE", "ALIVE", "ADDRESS", "ZONE", "EPOCH", "VERSION", "PATH", "REASON"],
+          rows.map(({ name, alive, underlay, address, zone, epoch, version, path }) => [
             name,
             alive ? "yes" : "no",
             underlay.join(" ") || address,
             zone,
             epoch,
+            version,
             path && showWay(path),
             path?.reason,
           ]),

@@ -2,6 +2,7 @@
 import type { Clock } from "../../clock/index.ts";
 import type { FabricError } from "../../errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
+import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { AgentTrust } from "../trust/index.ts";
@@ -16,9 +17,8 @@ export interface JoinedNodeLease {
   readonly sentAtMs: number;
 }
 
-export interface ServerWelcome extends JoinedNodeLease {
+export interface ServerWelcome extends JoinedNodeLease, Release {
   readonly server: string;
-  readonly version: string;
   readonly datacenter: string;
   readonly storeId: string;
   readonly revision: number;

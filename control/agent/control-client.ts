@@ -320,7 +320,7 @@ export class ControlClient {
     this.#error = undefined;
     this.#sinceMs = this.#clock.monotonicMs();
     this.#views.heard();
-    this.#views.connected(welcome.storeId, (request) => connection.send(viewMessageOf(request)));
+    this.#views.connected(welcome, (request) => connection.send(viewMessageOf(request)));
     this.#sync?.connected((sequence, body) => {
       connection.send({
         case: "registrations",

@@ -2,6 +2,8 @@
 import { create } from "@bufbuild/protobuf";
 import { protocolVersion } from "../control-service.ts";
 import { type AgentMessage, type Hello, HelloSchema, type Welcome } from "../proto/gen/fabric_pb.ts";
+import { capabilities } from "../release/capabilities.ts";
+import { releaseOfServer } from "../release/peer-release.ts";
 import type { ControlClientOptions, ServerWelcome } from "./client-contract.ts";
 import type { ViewRequest } from "./view-table.ts";
 
@@ -16,6 +18,7 @@ export function helloOf(
     protocol: protocolVersion,
     node: name,
     answers: onQuestion !== undefined,
+    capabilities: [...capabilities],
     underlay: [...underlay],
     meta: { ...meta },
     taggedAddresses: { ...taggedAddresses },
@@ -25,10 +28,10 @@ export function helloOf(
 }
 
 export function readWelcome(welcome: Welcome, sentAtMs: number): ServerWelcome {
-  const { server, version, datacenter, storeId } = welcome;
+  const { server, datacenter, storeId } = welcome;
   return {
     server,
-    version,
+    ...releaseOfServer(welcome),
     datacenter,
     storeId,
     revision: Number(welcome.revision),

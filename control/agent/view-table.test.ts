@@ -17,7 +17,7 @@ it.each([
   views.open("fabric");
   await clock.advance(0);
   const asked: string[] = [];
-  views.connected("store", (request) => asked.push(request.case));
+  views.connected({ storeId: "store", capabilities: [] }, (request) => asked.push(request.case));
   const value = encodeError(new FabricError(code, "subscribe to view: no"));
   views.receive(create(ViewUpdateSchema, { view: "fabric", last: true, body: { case: "refused", value } }));
   await clock.advance(limits.viewRetryMs);

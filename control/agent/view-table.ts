@@ -6,10 +6,13 @@ import type { Clock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
+import { fabricRetention } from "../release/retention.ts";
 import { fabricView } from "../view-items.ts";
 import { decodeError } from "../wire-error.ts";
+import type { ServerWelcome } from "./client-contract.ts";
 import type { ViewCache } from "./view-cache.ts";
 import { MirroredView, type ViewHandle } from "./view-handle.ts";
+import type { Retention } from "./view-mirror.ts";
 
 type Message<T> = Omit<T, "$typeName" | "$unknown">;
 
@@ -32,6 +35,7 @@ export class ViewTable {
   readonly #caching = new Map<string, Promise<void>>();
   #send: ((request: ViewRequest) => void) | undefined;
   #storeId: string | undefined;
+  #fabricRetention: Retention | undefined;
   #heardAtMs = 0;
   #stampedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -67,7 +71,12 @@ export class ViewTable {
     return view.handle();
   }
 
-  connected(storeId: string, send: (request: ViewRequest) => void): void {
+  connected(
+    server: Pick<ServerWelcome, "storeId" | "capabilities">,
+    send: (request: ViewRequest) => void,
+  ): void {
+    const { storeId } = server;
+    this.#fabricRetention = fabricRetention(server);
     this.#send = send;
     this.#storeId = storeId;
     for (const view of this.#views.values()) {
@@ -105,7 +114,8 @@ export class ViewTable {
       if (error.code.startsWith("STORE_")) this.#askLater(view);
       return;
     }
-    if (view.receive(update) === "diverged") this.#ask(view);
+    const retention = view.name === fabricView ? this.#fabricRetention : undefined;
+    if (view.receive(update, retention) === "diverged") this.#ask(view);
   }
 
   async close(): Promise<void> {

@@ -61,6 +61,7 @@ test("a node whose node lease expired leaves the fabric, and returns as soon as 
     storeId: "s1",
     revision: 1,
     takenOver: false,
+    capabilities: [],
   };
   await dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
   expect(peers()).toEqual(["n2"]);

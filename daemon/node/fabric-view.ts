@@ -5,6 +5,7 @@
  */
 import { type Cidr, hostCidr } from "../../addr/index.ts";
 import { type BgpPeer, peersPrefix } from "../../bgp/index.ts";
+import { offers, releaseOfNode } from "../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../ipam/index.ts";
 import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../overlay/index.ts";
 import { type NodeRecord, nodesPrefix } from "../../registry/index.ts";
@@ -93,7 +94,8 @@ export function desiredOf(
     const fabric = view.nodes.get(name)?.fabric;
     if (name === self.name || !fabric) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
-    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes });
+    const lacksProbes = !offers(releaseOfNode(fabric), "path-probes");
+    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...(lacksProbes && { lacksProbes }) });
   }
   const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
   return { self: { ...self, blocks }, networks, remotes, endpoints };

@@ -87,6 +87,7 @@ async function welcome(storeId = "s1", heldEpoch = nodeLease.held?.epoch): Promi
     storeId,
     revision: 1,
     takenOver: false,
+    capabilities: [],
     epoch,
     reclaimAfterMs,
     sentAtMs,

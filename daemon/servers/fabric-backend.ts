@@ -3,6 +3,7 @@ import { type FabricBackend, nodeOf } from "../../api/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
+import { assertFabricOffers } from "./releases.ts";
 import { assertNoServiceRange } from "./service-ranges.ts";
 
 export function fabricBackend(
@@ -15,6 +16,7 @@ export function fabricBackend(
     networks: () => pools.networks(),
     async createNetwork(spec) {
       assertNoServiceRange(spec, registry.serviceRanges);
+      assertFabricOffers(registry, `create network "${spec.name}"`, { networks: [spec] });
       return pools.createNetwork(spec);
     },
     labelNetwork: (name, changes) => pools.labelNetwork(name, changes),

@@ -2,7 +2,9 @@
 import type { PolicyBackend } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
+import { policyOf } from "../../policy/index.ts";
 import type { NetworkPolicyWriter, RegistryReads } from "../../registry/index.ts";
+import { assertFabricOffers } from "./releases.ts";
 
 export function policyBackend(
   writer: NetworkPolicyWriter,
@@ -26,6 +28,7 @@ export function policyBackend(
           { details: { network: namespace } },
         );
       }
+      assertFabricOffers(registry, "apply policies", { policies: policies.map(policyOf) });
       await writer.put(policies);
     },
     removePolicy: (network, name) => writer.delete(network, name),

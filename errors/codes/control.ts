@@ -4,6 +4,7 @@ export const controlCodes = {
   CONTROL_TIMEOUT: "A server or an agent did not answer in time.",
   CONTROL_LIMIT: "A limit of the control protocol is reached.",
   CONTROL_PROTOCOL: "The other side broke the control protocol or speaks another version of it.",
+  CONTROL_CAPABILITY_MISSING: "A node or server runs a release that lacks a feature.",
   CONTROL_INVALID_NODE: "An agent described its node in a way that cannot be.",
   CONTROL_NODE_NAME_TAKEN: "A live node of another identity has this name.",
   CONTROL_NODE_UNREACHED: "A server cannot pass a question to the agent of a node.",

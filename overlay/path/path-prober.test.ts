@@ -113,6 +113,20 @@ describe("PathProber", () => {
     );
   });
 
+  it("keeps the direct path to a node of an earlier release until its upgraded agent answers in the tunnel", async () => {
+    segment.passes = ownSourceOnly;
+    const node = segment.node(1, []);
+    node.prober.follow(selfOf(1), [{ ...candidate(1, 2), lacksProbes: true }], links);
+    await segment.clock.advance(10_000);
+    expect(reasons(node)).toEqual(["direct: its release routes directly without probes"]);
+    node.prober.follow(selfOf(1), [candidate(1, 2)], links);
+    await segment.clock.advance(10_000);
+    expect(isDirect(node)).toBe(true);
+    segment.node(2, [1]);
+    await segment.clock.advance(2000);
+    expect(isDirect(node)).toBe(false);
+  });
+
   it("never proves a path on which the network drops foreign sources", async () => {
     segment.passes = ownSourceOnly;
     const nodes = [segment.node(1, [2]), segment.node(2, [1])];

@@ -51,6 +51,7 @@ export const pathDefaults: PathLimits = {
 };
 
 const unproven: PathChoice = { way: "vxlan", reason: "the direct path is not proven yet" };
+const assumed: PathChoice = { way: "direct", reason: "its release routes directly without probes" };
 const protocol = { sourcePort: 7273, port: 7272, encode: encodeProbe, decode: decodeProbe };
 
 /** Minimum time between two turns, because a wake-up costs more than a packet. */
@@ -71,6 +72,8 @@ export interface DirectCandidate {
   readonly link: string;
   /** The other node's IPv4 underlay address, which is its neighbour entry on the VXLAN device. */
   readonly tunnelHop: Ip;
+  /** The other node's release uses this path without proof, so this node must too. */
+  readonly lacksProbes?: true;
 }
 
 /** The path to a node on a common link, and the reason for it. */
@@ -93,6 +96,8 @@ interface Target {
   readonly nonce: string;
   readonly startedAtMs: number;
   way: PathState;
+  /** In use without proof: while the node lacks probes, and after its upgrade until its VXLAN device works. */
+  isAssumed: boolean;
   turns: number;
   recorded: PathWithHistory;
   /** Why the last probe was not sent. */
@@ -158,7 +163,8 @@ export class PathProber {
     });
   }
 
-  #reason({ candidate, way, failure }: Target): string {
+  #reason({ candidate, way, failure, isAssumed }: Target): string {
+    if (isAssumed) return assumed.reason;
     if (way.isProven) return "packets between fabric addresses pass in both directions";
     if (firstOf(candidate.family, this.#self?.fabric ?? []) === undefined)
       return "this node has no fabric address for the check of the direct path";
@@ -179,8 +185,9 @@ export class PathProber {
       if (known && isDeepStrictEqual(known, candidate)) continue;
       const nonce = randomBytes(8).toString("hex");
       const way = newPathState(this.#limits, nowMs);
-      const recorded = recordPath(undefined, unproven, this.#options.clock.wallMs());
-      this.#targets.set(key, { candidate, nonce, startedAtMs: nowMs, way, turns: 0, recorded });
+      const isAssumed = candidate.lacksProbes ?? this.#targets.get(key)?.isAssumed ?? false;
+      const recorded = recordPath(undefined, isAssumed ? assumed : unproven, this.#options.clock.wallMs());
+      this.#targets.set(key, { candidate, nonce, startedAtMs: nowMs, way, isAssumed, turns: 0, recorded });
     }
     const nodes = new Set(this.#candidates.map(addressKey));
     for (const key of this.#addresses.keys()) if (!nodes.has(key)) this.#addresses.delete(key);
@@ -192,10 +199,23 @@ export class PathProber {
     if (message.to !== this.#self?.name) return;
     if (this.#candidates.some((candidate) => candidate.node === node))
       for (const ip of message.addresses) this.#addresses.set(addressKey({ node, family: familyOf(ip) }), ip);
-    if (message.kind === "greeting") return;
+    if (message.kind === "greeting") {
+      this.#endAssumption(node);
+      return;
+    }
     const target = this.#targets.get(pathKey({ node, network: message.network, family }));
     if (!target) return;
     this.#update(target, afterPacket(target.way, message, target.nonce, this.#limits, this.#nowMs()));
+  }
+
+  /** A greeting comes through the tunnel, so the tunnel to that node works. */
+  #endAssumption(node: string): void {
+    for (const target of this.#targets.values()) {
+      if (!target.isAssumed || target.candidate.node !== node || target.candidate.lacksProbes) continue;
+      target.isAssumed = false;
+      target.recorded = recordPath(target.recorded, unproven, this.#options.clock.wallMs());
+      this.#settle();
+    }
   }
 
   /** Pauses while this process is suspended or busy, because the silence is then its own. */
@@ -259,7 +279,8 @@ export class PathProber {
   #update(target: Target, way: PathState): void {
     const isNews = way.isProven !== target.way.isProven;
     target.way = way;
-    if (!isNews) return;
+    if (!isNews || target.candidate.lacksProbes) return;
+    target.isAssumed = false;
     const choice: PathChoice = { way: way.isProven ? "direct" : "vxlan", reason: this.#reason(target) };
     target.recorded = recordPath(target.recorded, choice, this.#options.clock.wallMs());
     this.#settle();
@@ -267,7 +288,9 @@ export class PathProber {
 
   /** Notifies when the set of proven paths has changed. */
   #settle(): void {
-    const proven = [...this.#targets].filter(([, { way }]) => way.isProven).map(([key]) => key);
+    const proven = [...this.#targets]
+      .filter(([, { way, isAssumed }]) => way.isProven || isAssumed)
+      .map(([key]) => key);
     if (proven.length === this.#proven.size && proven.every((key) => this.#proven.has(key))) return;
     this.#proven = new Set(proven);
     this.#options.onChange();

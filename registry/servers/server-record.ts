@@ -19,14 +19,19 @@ export interface ServerRecord {
   readonly datacenter: string;
   /** Heddle's release. */
   readonly version: string;
+  /** Absent for release 0.2.0. */
+  readonly capabilities?: readonly string[];
   readonly startedAtMs: number;
 }
 
 export type ServerEntry = ServerRecord & Indexes;
 
-const serverSchema = nodeSchema
-  .pick({ id: true, name: true, address: true, datacenter: true })
-  .extend({ port: z.int(), version: z.string(), startedAtMs: z.number() });
+const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, datacenter: true }).extend({
+  port: z.int(),
+  version: z.string(),
+  capabilities: z.array(z.string()).exactOptional(),
+  startedAtMs: z.number(),
+});
 
 export function encodeServer(server: ServerRecord): Uint8Array {
   return Buffer.from(JSON.stringify(server));

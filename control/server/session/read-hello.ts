@@ -5,18 +5,26 @@
 
 import { isHostLabel, parseFqdn, parseIp, parseMac } from "../../../addr/index.ts";
 import { FabricError } from "../../../errors/index.ts";
-import type { NodeRecord } from "../../../registry/index.ts";
+import type { NodeRecord, Release } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";
 import type { Hello } from "../../proto/gen/fabric_pb.ts";
+import { releaseOfHello } from "../../release/peer-release.ts";
 import { readWireguard } from "./read-wireguard.ts";
 
 const uuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const textMax = 512;
 const metaEntriesMax = 64;
+const capabilitiesMax = 128;
+const capabilityName = /^[a-z0-9-]{1,32}$/;
+
+/** A node as its hello describes it. */
+export interface GreetingNode extends AgentIdentity {
+  readonly release: Release;
+}
 
 /** @throws CONTROL_PROTOCOL, CONTROL_INVALID_NODE */
-export function readHello(hello: Hello): AgentIdentity {
+export function readHello(hello: Hello): GreetingNode {
   if (hello.protocol !== protocolVersion) {
     throw new FabricError(
       "CONTROL_PROTOCOL",
@@ -28,6 +36,11 @@ export function readHello(hello: Hello): AgentIdentity {
   if (!uuid.test(hello.id)) refuse(name, "its id is not a UUID");
   if ([hello.version, hello.zone, hello.kernel].some((text) => text.length > textMax))
     refuse(name, "its version, zone or kernel is too long");
+  if (
+    hello.capabilities.length > capabilitiesMax ||
+    !hello.capabilities.every((each) => capabilityName.test(each))
+  )
+    refuse(name, `its capabilities are not at most ${capabilitiesMax} short names`);
   if (hello.vxlanPort < 1 || hello.vxlanPort > 65_535) refuse(name, "its VXLAN port is outside of 1-65535");
   if (hello.underlay.length < 1 || hello.underlay.length > 2)
     refuse(name, "it must have one or two underlay addresses");
@@ -36,6 +49,7 @@ export function readHello(hello: Hello): AgentIdentity {
       name,
       id: hello.id.toLowerCase(),
       version: hello.version,
+      release: releaseOfHello(hello),
       address: parseIp(hello.address),
       zone: hello.zone,
       underlay: hello.underlay.map((text) => parseIp(text)),
@@ -52,9 +66,17 @@ export function readHello(hello: Hello): AgentIdentity {
   }
 }
 
-export function nodeRecordOf(agent: AgentIdentity, datacenter: string, epoch: number): NodeRecord {
+export function nodeRecordOf(agent: GreetingNode, datacenter: string, epoch: number): NodeRecord {
   const { name, id, address, meta, taggedAddresses, zone, underlay, vtepMac, vxlanPort, wireguard } = agent;
-  const fabric = { zone, underlay, vtepMac, vxlanPort, epoch, ...(wireguard && { wireguard }) };
+  const fabric = {
+    zone,
+    underlay,
+    vtepMac,
+    vxlanPort,
+    release: agent.release,
+    epoch,
+    ...(wireguard && { wireguard }),
+  };
   return { name, id, address, datacenter, meta, taggedAddresses, fabric };
 }
 

@@ -26,6 +26,7 @@ import {
   StoreLostSchema,
   WelcomeSchema,
 } from "../../proto/gen/fabric_pb.ts";
+import { capabilities } from "../../release/capabilities.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
@@ -304,6 +305,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       deadAfterMs: limits.deadAfterMs,
       reclaimAfterMs: BigInt(reclaimAfterMs),
       takenOver,
+      capabilities: [...capabilities],
     });
     this.#sendQueue.send("welcome", { case: "welcome", value });
   }

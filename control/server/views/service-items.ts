@@ -4,6 +4,7 @@ import {
   type Coordinate,
   type Indexes,
   livenessCheckId,
+  type NodeRecord,
   type RegistryReads,
   type ServiceEntry,
   type ServiceInstance,
@@ -80,12 +81,19 @@ export function servicesIn(topics: ReadonlySet<string>): readonly string[] {
 
 function itemJson({ node, service, checks }: ServiceInstance, coordinate: Coordinate | undefined): string {
   const item: ServiceViewItem = {
-    node: withoutIndexes(node),
+    node: withoutRelease(withoutIndexes(node)),
     service: withoutIndexes(service),
     checks: checks.map(checkBrief),
     ...(coordinate && { coordinate }),
   };
   return JSON.stringify(item);
+}
+
+/** The release would enlarge every instance of every view, and no reader needs it. */
+function withoutRelease(node: NodeRecord): NodeRecord {
+  if (!node.fabric?.release) return node;
+  const { release: _release, ...fabric } = node.fabric;
+  return { ...node, fabric };
 }
 
 export function nodeItems(registry: RegistryReads, name: string): Items {

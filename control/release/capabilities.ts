@@ -1,0 +1,64 @@
+/**
+ * The features that not every release has. Agents and servers exchange these names when they meet, so released names
+ * stay. A new feature is one entry here: requests that need it are then refused while a node or server lacks it, and
+ * `heddle status` names those that lack it later.
+ */
+import type { NetworkRecord } from "../../ipam/index.ts";
+import type { NetworkPolicy } from "../../policy/index.ts";
+import { isPublic, type NodeRecord } from "../../registry/index.ts";
+
+/** What a fabric contains, or what a request would add to it. */
+export interface FabricUse {
+  readonly networks?: readonly Partial<Pick<NetworkRecord, "backend"> & { readonly advertise: boolean }>[];
+  readonly policies?: readonly NetworkPolicy[];
+  readonly nodes?: readonly NodeRecord[];
+  readonly hasBgpPeers?: boolean;
+  readonly hasServiceAddresses?: boolean;
+  readonly hasLinks?: boolean;
+}
+
+interface Feature {
+  /** Completes "node h2 lacks …". */
+  readonly title: string;
+  /** Version of the first release that has it. */
+  readonly since: string;
+  /** Absent if nodes adapt to a peer that lacks it. */
+  readonly isUsed?: (use: FabricUse) => boolean | undefined;
+  /** Agents need not have it. */
+  readonly isOfServers?: true;
+}
+
+const features = {
+  "path-probes": { title: "path probes", since: "0.2.0" },
+  policies: { title: "network policies", since: "0.2.0", isUsed: ({ policies = [] }) => policies.length > 0 },
+  services: { title: "service addresses", since: "0.2.0", isUsed: (use) => use.hasServiceAddresses },
+  bridge: { title: "the backend bridge", since: "0.2.0", isUsed: (use) => hasBackend(use, "bridge") },
+  bgp: { title: "BGP", since: "0.2.0", isUsed: usesBgp },
+  wireguard: { title: "WireGuard", since: "0.2.0", isUsed: usesWireguard },
+  links: { title: "links to datacenters", since: "0.2.0", isUsed: (use) => use.hasLinks },
+} as const satisfies Readonly<Record<string, Feature>>;
+
+export type Capability = keyof typeof features;
+
+/** The capabilities of this release. */
+export const capabilities = Object.keys(features) as readonly Capability[];
+
+export function featureOf(capability: Capability): Feature {
+  return features[capability];
+}
+
+export function capabilitiesInUse(use: FabricUse): Capability[] {
+  return capabilities.filter((capability) => featureOf(capability).isUsed?.(use));
+}
+
+function hasBackend({ networks = [] }: FabricUse, name: string): boolean {
+  return networks.some(({ backend }) => backend === name);
+}
+
+function usesBgp(use: FabricUse): boolean | undefined {
+  return use.hasBgpPeers || hasBackend(use, "bgp") || use.networks?.some(({ advertise }) => advertise);
+}
+
+function usesWireguard(use: FabricUse): boolean | undefined {
+  return hasBackend(use, "wireguard") || use.nodes?.some(({ fabric }) => isPublic(fabric?.wireguard));
+}

@@ -1,0 +1,11 @@
+/** What each release can do, and how this one works beside others: docs/decisions/041-capabilities.md. */
+export {
+  type Capability,
+  capabilities,
+  capabilitiesInUse,
+  type FabricUse,
+  featureOf,
+} from "./capabilities.ts";
+export { capabilitiesOfVersion, offers, releaseOfNode, unknownVersion } from "./peer-release.ts";
+export { withheldBy } from "./retention.ts";
+export { assertOffered, describeShortfall, findShortfalls, type Member, membersOf } from "./shortfalls.ts";

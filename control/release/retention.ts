@@ -1,0 +1,40 @@
+/**
+ * Keeps what an earlier server cannot send in the `fabric` view, so that "not offered" never reads as "empty". Whole
+ * views need no rule: a server refuses one that it does not know, and the agent's copy stays.
+ */
+import { peersPrefix } from "../../bgp/index.ts";
+import { type NodeRecord, networkPoliciesPrefix, nodesPrefix, type Release } from "../../registry/index.ts";
+import type { Retention } from "../agent/view-mirror.ts";
+import type { Capability } from "./capabilities.ts";
+import { offers, releaseOfNode } from "./peer-release.ts";
+
+/** Key prefixes of the view, with the capability of the servers that send them. */
+const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
+  [networkPoliciesPrefix, "policies"],
+  [peersPrefix, "bgp"],
+];
+
+/** Returns the features whose records the server leaves out of the view. */
+export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
+  return parts.map(([, capability]) => capability).filter((capability) => !offers(server, capability));
+}
+
+export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
+  const withheld = parts.filter(([, capability]) => !offers(server, capability));
+  return {
+    keeps: (key) => withheld.some(([prefix]) => key.startsWith(prefix)),
+    complete: (key, next, previous) =>
+      key.startsWith(nodesPrefix)
+        ? withKnownKey(next as NodeRecord | null, previous as NodeRecord | null)
+        : next,
+  };
+}
+
+/** A server of 0.1.0 drops the WireGuard key from the record of each node that joins through it. */
+function withKnownKey(next: NodeRecord | null, previous: NodeRecord | null): NodeRecord | null {
+  const wireguard = previous?.fabric?.wireguard;
+  if (!next?.fabric || next.fabric.release || next.fabric.wireguard) return next;
+  if (!wireguard || previous.id !== next.id) return next;
+  // The explicit release prevents the key from counting as a sign of capabilities.
+  return { ...next, fabric: { ...next.fabric, wireguard, release: releaseOfNode(next.fabric) } };
+}

@@ -1,0 +1,61 @@
+/**
+ * Earlier releases, built from the history of this repository with their own locked dependencies. They are built once
+ * per machine, online, before the sandbox starts.
+ */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { projectRoot } from "../rules/source-files.ts";
+
+export interface EarlierRelease {
+  readonly version: string;
+  readonly commit: string;
+}
+
+export const earlierReleases = {
+  first: { version: "0.1.0", commit: "67fe7eb7b81cf47bbe6025b6349fc26de81bb536" },
+  previous: { version: "0.2.0", commit: "947fd897cec180eff94e2a70c260b21164b0b1b2" },
+} as const satisfies Readonly<Record<string, EarlierRelease>>;
+
+/** Returns the path of the release's `heddle` command. */
+export function programOf(release: EarlierRelease): string {
+  return join(directoryOf(release), "cli/heddle");
+}
+
+/** Takes about a minute per release the first time. */
+export function buildEarlierReleases(): void {
+  for (const release of Object.values(earlierReleases)) if (!existsSync(directoryOf(release))) build(release);
+}
+
+function directoryOf({ commit }: EarlierRelease): string {
+  return `/var/cache/heddle-test/release-${commit.slice(0, 7)}`;
+}
+
+function build(release: EarlierRelease): void {
+  const { version, commit } = release;
+  if (spawnSync("git", ["cat-file", "-e", commit], { cwd: projectRoot }).status !== 0) {
+    throw new Error(
+      `build release ${version}: this checkout lacks commit ${commit.slice(0, 7)}; clone the repository, or run "git fetch --unshallow"`,
+    );
+  }
+  const directory = directoryOf(release);
+  const staging = `${directory}.${process.pid}`;
+  process.stderr.write(`building release ${version} for the upgrade tests: ${directory}\n`);
+  mkdirSync(staging, { recursive: true });
+  try {
+    run(projectRoot, "git", "archive", "--output", join(staging, "source.tar"), commit);
+    run(staging, "tar", "--extract", "--file", "source.tar");
+    run(staging, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund");
+    run(staging, process.execPath, "cli/bundle/build.ts");
+    rmSync(join(staging, "source.tar"));
+    renameSync(staging, directory);
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
+}
+
+function run(cwd: string, program: string, ...args: readonly string[]): void {
+  const { status, stderr, error } = spawnSync(program, args, { cwd, encoding: "utf8" });
+  if (status !== 0)
+    throw new Error(`run "${program} ${args.join(" ")}" in ${cwd}: ${error?.message ?? stderr}`);
+}

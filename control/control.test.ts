@@ -197,6 +197,17 @@ describe("views", () => {
     expect(view.ageMs()).toBeLessThan(5000);
   });
 
+  it("of a selector's members omit services that clients registered through an earlier release", async () => {
+    const server = await fabric.server();
+    const agent = await joined(server);
+    const name = "0123456789abcdef.policy-peers";
+    const node = agent.client.node.name;
+    await server.writer.registerService(service(node, "planted", { name }));
+    await server.writer.registerService(service(node, "member", { name, kind: "container" }));
+    const view = agent.client.subscribe(`service/${name}`);
+    await vi.waitFor(() => expect([...view.items.keys()]).toEqual([`${node}/member`]));
+  });
+
   it("of service, node and address turn critical when the node is lost", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 500 } });
     const reader = await joined(server);

@@ -68,6 +68,14 @@ export {
 export { HistoryPruner, type HistoryPrunerOptions } from "./history/history-pruner.ts";
 export { kvAt } from "./history/history-writer.ts";
 export {
+  assertNoRegistrarMeta,
+  assertNotReserved,
+  isInternal,
+  peerGroupService,
+  registrarMeta,
+  reservedUse,
+} from "./internal-records.ts";
+export {
   catalogPrefix,
   checkKey,
   checksPrefix,

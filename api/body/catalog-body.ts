@@ -48,6 +48,11 @@ export function readCatalogService(body: BodyFields, node: string): ServiceRecor
   return isUnset ? { ...service, weights: { passing: 1, warning: 1 } } : service;
 }
 
+/** Returns the record for an operation that needs only the ID. A reserved ID passes, so that it can be read and deleted. */
+export function serviceWithId(node: string, id: string, name: string): ServiceRecord {
+  return { ...planService(node, { name: "-" }, defaultAgentLimits).service, id, name };
+}
+
 /** Reads a check that an external program runs. @throws API_BAD_REQUEST, REGISTRY_INVALID */
 export function readCatalogCheck(body: BodyFields, node: string): CheckRecord {
   const id = body.text("checkid", "id") || body.text("name") || "";

@@ -15,7 +15,7 @@ import { checkJson, nodeJson, orNull, serviceJson } from "../json/consul-json.ts
 import { kvEntryJson } from "../json/kv-json.ts";
 import { badRequest } from "../query.ts";
 import { BodyFields } from "./body-fields.ts";
-import { readCatalogCheck, readCatalogService, readNode } from "./catalog-body.ts";
+import { readCatalogCheck, readCatalogService, readNode, serviceWithId } from "./catalog-body.ts";
 
 /** @throws API_BAD_REQUEST, API_UNSUPPORTED, REGISTRY_INVALID */
 export function readTxn(body: Uint8Array, registry: ContentReads): TxnOperation[] {
@@ -52,10 +52,11 @@ function readOperation(operation: BodyFields, registry: ContentReads): TxnOperat
     const body = service.object("service") ?? BodyFields.of({}, "service");
     const verb = readCatalogVerb(service, "Service");
     const name = service.name("node") || body.name("node");
-    const named = isWriting(verb)
-      ? body
-      : BodyFields.of({ ID: body.text("id") ?? "", Service: body.text("service") || "-" }, "");
-    return { kind: "service", verb, record: readCatalogService(named, name), index: indexOf(body, service) };
+    const called = body.name("service") || "-";
+    const record = isWriting(verb)
+      ? readCatalogService(body, name)
+      : serviceWithId(name, body.text("id") || called, called);
+    return { kind: "service", verb, record, index: indexOf(body, service) };
   }
   const body = check?.object("check") ?? BodyFields.of({}, "check");
   const verb = readCatalogVerb(check ?? operation, "Check");

@@ -3,7 +3,13 @@
  * it (python-consul sets and deregisters checks that way).
  */
 import { isFabricError } from "../../errors/index.ts";
-import { type CheckStatus, cleanName, containerNameKind } from "../../registry/index.ts";
+import {
+  assertNoRegistrarMeta,
+  assertNotReserved,
+  type CheckStatus,
+  cleanName,
+  containerNameKind,
+} from "../../registry/index.ts";
 import { filteredHeader } from "../access/guarded-agent.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
 import { type AgentWaitContext, contentHash, waitForOtherHash } from "../agent/agent-wait.ts";
@@ -62,13 +68,17 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
       "Invalid value for ?replace-existing-checks",
     );
     const definition = readService(unwrapped(BodyFields.parse(call.request.body), "service"));
+    assertNoRegistrarMeta(definition, (id) => agentOf(call).service(id));
     await agentOf(call).registerService(definition, { replaceChecks });
     return empty(200, context.warnings.onServices([definition.name]));
   };
 
   const deregisterService = async (call: Call) => {
     const id = argument(call, "Missing service ID");
-    return known("service", id, (held) => agentOf(call).deregisterService(held));
+    return known("service", id, (held) => {
+      assertNotReserved("deregister service", held);
+      return agentOf(call).deregisterService(held);
+    });
   };
 
   const registerCheck = async (call: Call) => {

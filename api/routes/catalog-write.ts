@@ -13,7 +13,7 @@ import {
 } from "../../registry/index.ts";
 import type { ReadContext } from "../blocking.ts";
 import { BodyFields } from "../body/body-fields.ts";
-import { readCatalogCheck, readCatalogService, readNode } from "../body/catalog-body.ts";
+import { readCatalogCheck, readCatalogService, readNode, serviceWithId } from "../body/catalog-body.ts";
 import { consulNodeMeta } from "../json/node-meta.ts";
 import { badRequest } from "../query.ts";
 import { assertDatacenter, assertDatacenterNamed, refuseUnsupported } from "../read-mode.ts";
@@ -74,10 +74,8 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
     const serviceId = body.text("serviceid") ?? "";
     const checkId = body.text("checkid") ?? "";
     const common = { verb: "delete", index: 0 } as const;
-    if (serviceId !== "") {
-      const named = BodyFields.of({ ID: serviceId, Service: serviceId }, "");
-      return run(call, [{ kind: "service", ...common, record: readCatalogService(named, node) }]);
-    }
+    if (serviceId !== "")
+      return run(call, [{ kind: "service", ...common, record: serviceWithId(node, serviceId, serviceId) }]);
     if (checkId !== "") {
       const named = BodyFields.of({ CheckID: checkId }, "");
       return run(call, [{ kind: "check", ...common, record: readCatalogCheck(named, node) }]);

@@ -192,3 +192,12 @@ test("files behind a link that is swapped, as in a ConfigMap, are followed", asy
   publish("two");
   await noticed(() => ids().join() === "two");
 });
+
+test("a file cannot define an internal record", async () => {
+  const { start, write } = host();
+  write("member.json", '{"service": {"name": "0123456789abcdef.policy-peers"}}');
+  write("marked.json", '{"service": {"name": "web", "meta": {"heddle-source": "docker:engine"}}}');
+  const { ids, components } = await start();
+  expect(ids()).toEqual([]);
+  expect(JSON.stringify(components())).toContain("is reserved");
+});

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { type FileDefinition, locatedError } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { defaultAgentLimits, planCheck, planService } from "../../registry/index.ts";
+import { assertNoRegistrarMeta, defaultAgentLimits, planCheck, planService } from "../../registry/index.ts";
 import type { ReadFile } from "./read-folder.ts";
 
 /** `service ID` or `check ID`. */
@@ -110,6 +110,7 @@ export function planDefinitions({
 function subjectsOf(definition: FileDefinition): readonly Subject[] {
   if (definition.kind === "check")
     return [`check ${planCheck("", definition.check, undefined, defaultAgentLimits).record.id}`];
+  assertNoRegistrarMeta(definition.service);
   const { service, checks } = planService("", definition.service, defaultAgentLimits);
   return [`service ${service.id}`, ...checks.map(({ record }) => `check ${record.id}` as const)];
 }

@@ -18,6 +18,7 @@ import { defendedRegistrations } from "../definitions/defended-registrations.ts"
 import { DefinitionFolder } from "../definitions/definition-folder.ts";
 import type { Log } from "../process/log.ts";
 import { aliasSource } from "./aliases.ts";
+import { removePlantedRecords } from "./planted-records.ts";
 
 export interface RegistrationsOptions {
   readonly node: string;
@@ -54,6 +55,9 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     onJournalError: (error) => log.error({ error }, "write the status of a check to the journal"),
   });
   for (const { summary } of unusableComponents(state)) log.error({}, summary);
+  await removePlantedRecords(state, log).catch((error: unknown) =>
+    log.error({ error }, "remove reserved registrations"),
+  );
   const sink: StatusSink = {
     report: (checkId, status, output) => state.setStatus(checkId, status, output),
     deregister: (serviceId) => {

@@ -19,8 +19,8 @@ function openMembers(...registered: readonly string[]) {
   const labels = { stage: "prod" };
   const items = new Map(
     registered.map((text) => {
-      const [name, address] = text.split(" ");
-      return [text, { node: { name }, service: { address } }];
+      const [name, address, kind = "container"] = text.split(" ");
+      return [text, { node: { name }, service: { address, kind } }];
     }),
   );
   const members = new PeerMembers({
@@ -48,6 +48,11 @@ function openMembers(...registered: readonly string[]) {
 
 test("members are the addresses that other nodes have registered and hold", () => {
   const { members } = openMembers("n2 10.1.2.3", "n2 10.1.9.9", "n3 10.1.2.4", "n1 10.1.2.5", "n2 ");
+  expect(members.of("0123")).toEqual(["10.1.2.3"]);
+});
+
+test("a service that a client registered through an earlier release is no member", () => {
+  const { members } = openMembers("n2 10.1.2.3", "n2 10.1.2.4 ", "n2 10.1.2.5 connect-proxy");
   expect(members.of("0123")).toEqual(["10.1.2.3"]);
 });
 

@@ -1,14 +1,14 @@
 /**
  * The members of peer groups on other nodes. A node receives only the groups that policies of its own endpoints name. An
- * address counts only if its node holds it by the address plan, so that neither a stale record nor a node that lies can
+ * address counts only if an agent registered it and its node holds it by the address plan, so that neither a stale record nor a node that lies can
  * open an endpoint to other addresses. Its network must be one that the group selects, so a changed label of a network
  * takes effect even while the member's node is disconnected.
  */
 import { cidrContains, type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
 import { isGroupNetwork, type PeerGroup } from "../../policy/index.ts";
+import { isInternal, peerGroupService } from "../../registry/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
-import { groupService } from "./peer-registrations.ts";
 
 export interface PeerMembersOptions {
   readonly node: string;
@@ -41,7 +41,7 @@ export class PeerMembers {
       selector !== undefined && isGroupNetwork(selector, networks.get(name) ?? { name });
     const ips = [...this.#open(group).items.values()].flatMap((item) => {
       const { node, service } = item as ServiceViewItem;
-      if (node.name === self || !isIp(service.address)) return [];
+      if (node.name === self || !isInternal(service) || !isIp(service.address)) return [];
       const ip = parseIp(service.address);
       return prefixes
         .get(node.name)
@@ -79,7 +79,7 @@ export class PeerMembers {
     const known = this.#views.get(group);
     if (known) return known;
     const { client, onChange } = this.#options;
-    const handle = client.subscribe(`service/${groupService(group)}`);
+    const handle = client.subscribe(`service/${peerGroupService(group)}`);
     handle.onChange(() => {
       this.#known.delete(group);
       onChange();

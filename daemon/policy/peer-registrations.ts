@@ -5,12 +5,7 @@
  */
 import type { Ip } from "../../addr/index.ts";
 import type { RegistrationSource } from "../../control/index.ts";
-import { containerNameKind, type ServiceRecord } from "../../registry/index.ts";
-
-/** The service whose instances are the members of a group. Its dot keeps it apart from names that DNS can query. */
-export function groupService(group: string): string {
-  return `${group}.policy-peers`;
-}
+import { containerNameKind, peerGroupService, type ServiceRecord } from "../../registry/index.ts";
 
 export class PeerRegistrations {
   readonly #node: string;
@@ -56,7 +51,7 @@ export class PeerRegistrations {
     return {
       node: this.#node,
       id,
-      name: groupService(group),
+      name: peerGroupService(group),
       kind: containerNameKind,
       tags: [],
       address,

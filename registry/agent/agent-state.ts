@@ -25,7 +25,8 @@ import {
   type RegisteredCheck,
 } from "../catalog/plan-registration.ts";
 import { encodeCheck, encodeService } from "../codec.ts";
-import type { CheckStatus, ServiceRecord } from "../model.ts";
+import { assertNotReserved } from "../internal-records.ts";
+import { type CheckStatus, livenessCheckId, type ServiceRecord } from "../model.ts";
 import { writeQueue } from "../write-queue.ts";
 import type { NodeSync } from "../writes.ts";
 import { full, notFound } from "./agent-errors.ts";
@@ -188,6 +189,7 @@ export class AgentState {
       const service = this.#services.get(serviceId);
       if (serviceId !== "" && !service)
         throw notFound("REGISTRY_SERVICE_NOT_FOUND", "register check", serviceId);
+      assertNotReserved("add a check to service", serviceId);
       const check = this.#keepStatus(planCheck(this.node, definition, service, this.#limits));
       const others = this.#checksOf(serviceId).filter(({ record }) => record.id !== check.record.id);
       if (service && others.length >= this.#limits.checksPerServiceMax)
@@ -253,6 +255,11 @@ export class AgentState {
 
   async #commit(change: JournalChange, started: readonly RegisteredCheck[]): Promise<void> {
     for (const { record } of started) {
+      if (record.id === livenessCheckId)
+        throw new FabricError(
+          "REGISTRY_INVALID",
+          `register check "${record.id}": the ID is reserved for the node's liveness; choose another ID`,
+        );
       const conflict = checkConflict(this.#checks.get(record.id)?.record, record);
       if (conflict) throw new FabricError("REGISTRY_INVALID", conflict);
     }

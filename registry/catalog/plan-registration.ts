@@ -6,6 +6,7 @@ import { FabricError } from "../../errors/index.ts";
 import { isNestedDeeper } from "../../files/index.ts";
 import type { AgentLimits, CheckDefinition, CheckProbe, ServiceDefinition } from "../agent/definition.ts";
 import { formatGoDuration } from "../go-duration.ts";
+import { reservedUse } from "../internal-records.ts";
 import type { CheckRecord, ServiceRecord } from "../model.ts";
 import { providesMeta, readProvides } from "../resource/resource-paths.ts";
 import { assertPort, planPorts } from "./plan-ports.ts";
@@ -77,6 +78,8 @@ export function planService(
     ...(locality && { locality }),
     ...(socketPath !== "" && { socketPath }),
   };
+  const reserved = reservedUse(service);
+  if (reserved) throw invalid(what, reserved);
   assertBytes(what, "JSON form", JSON.stringify(service), limits.serviceBytesMax);
   const planned = checks.map((check, at) => {
     const number = checks.length > 1 ? `:${at + 1}` : "";

@@ -18,6 +18,7 @@ import {
   encodeService,
 } from "../codec.ts";
 import { decodeRule, encodeJson } from "../history/history-model.ts";
+import { isInternal } from "../internal-records.ts";
 import {
   checkKey,
   historyCutsPrefix,
@@ -100,8 +101,10 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
       const node = decodeNode(value);
       return node !== undefined && node.fabric === undefined;
     }
-    case "service":
-      return decodeService(value) !== undefined;
+    case "service": {
+      const service = decodeService(value);
+      return service !== undefined && !isInternal(service);
+    }
     case "check":
       return decodeCheck(value) !== undefined;
     case "live":

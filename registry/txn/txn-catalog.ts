@@ -4,6 +4,7 @@
  */
 import { checkConflict } from "../catalog/plan-registration.ts";
 import { decodeCheck, decodeNode, decodeService, encodeCheck, encodeNode, encodeService } from "../codec.ts";
+import { internalRefusal, isInternal } from "../internal-records.ts";
 import {
   checkKey,
   liveKey,
@@ -54,6 +55,8 @@ export function stepService(registry: RegistryReads, draft: TxnDraft, operation:
   const name = node ?? record.node;
   const key = serviceKey(name, record.id);
   const held = draft.see(key, registry.serviceOfNode(name, record.id));
+  if (operation.verb !== "get" && isInternal(held))
+    return { refused: internalRefusal("change service", record.id) };
   if (node === undefined && (operation.verb === "set" || operation.verb === "cas"))
     return { refused: missingNode };
   return step(
@@ -92,6 +95,8 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   const service = registry.serviceOfNode(name, record.serviceId);
   const known = record.serviceId === "" ? undefined : draft.see(serviceKey(name, record.serviceId), service);
   if (writes && record.serviceId !== "" && !known) return { refused: "Missing service registration" };
+  if (writes && isInternal(known))
+    return { refused: internalRefusal("add a check to service", record.serviceId) };
   const conflict = writes && checkConflict(held, record);
   if (conflict) return { refused: conflict };
   const written = {

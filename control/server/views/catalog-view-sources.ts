@@ -7,7 +7,13 @@
 import { isIp, parseIp } from "../../../addr/index.ts";
 import type { Clock } from "../../../clock/index.ts";
 import { FabricError } from "../../../errors/index.ts";
-import { containerNameKind, primaryNameTag, type RegistryReads, topicKey } from "../../../registry/index.ts";
+import {
+  containerNameKind,
+  primaryNameTag,
+  type RegistryReads,
+  reservedUse,
+  topicKey,
+} from "../../../registry/index.ts";
 import type { Federation } from "../../federation/federation.ts";
 import { datacentersReader, datacenterViews, remoteReader } from "../../federation/federation-views.ts";
 import type { ReverseViewItem } from "../../view-items.ts";
@@ -72,7 +78,10 @@ export function catalogViewSources(
   const readers: Record<string, (rest: string) => ViewReader | undefined> = {
     "service/": (name) => {
       const read = serviceItems();
-      return () => ({ topics: [{ kind: "service", name }], items: read(registry.service(name)) });
+      // Agents of earlier releases take every instance of a peer group for a member.
+      const instances = () =>
+        registry.service(name).filter(({ service }) => reservedUse(service) === undefined);
+      return () => ({ topics: [{ kind: "service", name }], items: read(instances()) });
     },
     "node/": (name) => () => ({
       topics: [

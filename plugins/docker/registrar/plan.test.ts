@@ -316,3 +316,13 @@ describe("a port that is exposed and not published", () => {
     expect(places).toEqual(["pub-22 10.1.0.5:22", "pub-80 10.1.0.5:80"]);
   });
 });
+
+test.each<Partial<ContainerFacts>>([
+  { labels: { "heddle.service": "0123456789abcdef.policy-peers" } },
+  { environment: { SERVICE_NAME: "0123456789abcdef.policy-peers" } },
+  { environment: { SERVICE_NAME: "web", SERVICE_ID: "container:0123456789ab:10.1.0.6:db" } },
+])("a container cannot register an internal record by %j", (facts) => {
+  const { shown, problems } = services({ ...facts, exposed: [tcp(80)], attachments: [shop] });
+  expect(shown).toEqual([]);
+  expect(problems).toEqual([expect.stringContaining("is reserved")]);
+});

@@ -12,19 +12,14 @@ import {
   containerNameKind,
   containerServiceName,
   primaryNameTag,
+  registrarMeta,
+  reservedUse,
   type ServiceDefinition,
 } from "../../../registry/index.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
 import { type Fields, readFields, type ServiceFields } from "./fields.ts";
-
-/** Meta keys that mark the registrar's own registrations, and no others. */
-export const ownership = {
-  source: "heddle-source",
-  container: "heddle-container",
-  digest: "heddle-digest",
-} as const;
 
 export interface PlanOptions {
   /** Name of this node, as in service ids. */
@@ -177,6 +172,9 @@ function planService(
   const protocol = port?.protocol === "udp" ? ":udp" : "";
   const made = port ? `${node}:${facts.name}:${port.number}${protocol}` : `${node}:${facts.name}`;
   const serviceId = fields.get("id") || made;
+  // Refused here, because the container's end would otherwise deregister the record that has this ID.
+  const reserved = reservedUse({ id: serviceId, name, kind: "" });
+  if (reserved) throw new FabricError("REGISTRAR_LABEL_INVALID", `register service "${name}": ${reserved}`);
   truth(fields, "check.docker");
   const checks = checksOf(
     serviceId,
@@ -227,14 +225,14 @@ function seal(
   kind: Registration["kind"],
   { healthCheck, ...wanted }: ServiceDefinition & { readonly id: string; readonly healthCheck?: string },
 ): Registration {
-  const mark = { [ownership.source]: `docker:${engineId}`, [ownership.container]: facts.id };
+  const mark = { [registrarMeta.source]: `docker:${engineId}`, [registrarMeta.container]: facts.id };
   const definition = { ...wanted, meta: { ...wanted.meta, ...mark } };
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
   return {
     serviceId: wanted.id,
     kind,
     digest,
-    definition: { ...definition, meta: { ...definition.meta, [ownership.digest]: digest } },
+    definition: { ...definition, meta: { ...definition.meta, [registrarMeta.digest]: digest } },
     ...(healthCheck !== undefined && { healthCheck }),
   };
 }

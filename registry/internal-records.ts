@@ -1,0 +1,70 @@
+/**
+ * Internal records are the service records that agents write for themselves: names of containers, and members of the
+ * selectors of network policies (docs/decisions/044-internal-records.md). Two rules protect them:
+ *
+ * - Readers trust the kind, which no client of any release can set. So a record that a client wrote through an earlier
+ *   release has no effect.
+ * - Writers refuse the reserved names and IDs, so that a client can neither replace a record nor take its place.
+ */
+import { FabricError } from "../errors/index.ts";
+import type { ServiceDefinition } from "./agent/definition.ts";
+import { containerNameKind, type ServiceRecord } from "./model.ts";
+
+type Identity = Pick<ServiceRecord, "id" | "name" | "kind">;
+
+const peerGroupName = /^[0-9a-f]{16}\.policy-peers$/i;
+const reservedId = /^(policy-peers:[0-9a-f]{16}|container:[0-9a-f]{12}):/;
+
+/** Metadata with which the Docker registrar marks its registrations. */
+export const registrarMeta = {
+  source: "heddle-source",
+  container: "heddle-container",
+  digest: "heddle-digest",
+} as const;
+
+/** The service whose instances are the members of a peer group. Its dot keeps it apart from names that DNS can query. */
+export function peerGroupService(group: string): string {
+  return `${group}.policy-peers`;
+}
+
+export function isInternal(service: Pick<ServiceRecord, "kind"> | undefined): boolean {
+  return service?.kind === containerNameKind;
+}
+
+/** Returns why a client's service cannot have this name or ID; undefined if it can, and for an internal record. */
+export function reservedUse(service: Identity): string | undefined {
+  if (isInternal(service)) return undefined;
+  if (peerGroupName.test(service.name))
+    return "its name is reserved for network policies; choose another name";
+  return reservedId.test(service.id)
+    ? "its ID is reserved for Heddle's own records; choose another ID"
+    : undefined;
+}
+
+/** Returns the refusal of a client's change to an internal record. */
+export function internalRefusal(action: string, id: string): string {
+  return `${action} ${JSON.stringify(id)}: it is an internal record that only its agent changes; name another service`;
+}
+
+/** @throws REGISTRY_INVALID if the ID is that of an internal record */
+export function assertNotReserved(action: string, id: string): void {
+  if (reservedId.test(id)) throw new FabricError("REGISTRY_INVALID", internalRefusal(action, id));
+}
+
+/**
+ * Refuses the registrar's marks in a registration that is not the registrar's. A client may repeat those of the service
+ * that it replaces, as when it reads a service and writes it back. @throws REGISTRY_INVALID
+ */
+export function assertNoRegistrarMeta(
+  { name, id = name, meta = {} }: ServiceDefinition,
+  replaced: (id: string) => ServiceRecord | undefined = () => undefined,
+): void {
+  const key = Object.values(registrarMeta).find(
+    (each) => meta[each] !== undefined && meta[each] !== replaced(id)?.meta[each],
+  );
+  if (key === undefined) return;
+  throw new FabricError(
+    "REGISTRY_INVALID",
+    `register service ${JSON.stringify(name.slice(0, 64))}: meta key ${key} is reserved for the Docker registrar; remove it`,
+  );
+}

@@ -8,6 +8,7 @@ export {
   parseHcl,
 } from "./hcl.ts";
 export { tlsTrust } from "./host-authorities.ts";
+export { losslessBytes, losslessText } from "./lossless-text.ts";
 export { makeDirectory } from "./make-directory.ts";
 export { isNestedDeeper } from "./nesting.ts";
 export { printable, printableJson, printableLines } from "./printable.ts";

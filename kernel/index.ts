@@ -5,6 +5,7 @@ export { describeOperation } from "./describe-operation.ts";
 export { addressKey, fdbKey, isFloodMac, neighbourKey, normalRoute, routeKey, ruleKey } from "./entries.ts";
 export type * from "./kernel.ts";
 export { applyAll } from "./kernel.ts";
+export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
 export { kernelLimits } from "./limits.ts";
 export { type OpenKernelOptions, openKernel } from "./netlink/index.ts";
 export type * from "./operation.ts";

@@ -28,7 +28,10 @@ export interface Fabric {
   service(name: string, options?: ServiceOptions): readonly Instance[];
   /** Returns all services that have an instance (with `tag`), sorted by name, each with the instances that `service` returns. */
   services(options?: ServiceOptions): readonly Service[];
-  /** Returns the value of a key. Without `fallback`, rendering waits until the key exists. */
+  /**
+   * Returns the value of a key. Without `fallback`, rendering waits until the key exists. Bytes that are not UTF-8 appear as
+   * U+DC80 to U+DCFF, and are written to files unchanged.
+   */
   key(name: string, fallback?: string): string;
   /** Returns the values of all keys below a prefix, by the rest of their names: `keys("app/")` has `color` for `app/color`. */
   keys(prefix: string): Readonly<Record<string, string>>;
@@ -36,9 +39,11 @@ export interface Fabric {
   nodes(): readonly Node[];
   /** Returns the name of this datacenter, then those of all links sorted by name, also while a link is down. */
   datacenters(): readonly string[];
+  /** Logs a warning, for example about an instance that the module leaves out. It is logged once while it lasts. */
+  warn(message: string): void;
   /**
    * Makes one word of a text from other people, such as a tag or the value of a key, so that it cannot add directives. Throws if
-   * the format has no such word, for example for a text with several lines.
+   * the format has no such word, for example for a text with several lines, or in HAProxy for an empty text and `}`.
    */
   readonly quote: {
     readonly haproxy: (text: string) => string;
@@ -57,6 +62,10 @@ export interface ServiceOptions {
   readonly status?: readonly Status[];
   /** Returns an empty list if no instance is healthy. */
   readonly allowNone?: boolean;
+  /** Leaves out and logs instances that have no port or no valid address. */
+  readonly usable?: boolean;
+  /** Returns an instance with a host name once per IP address of that name. Leaves it out and logs it if there is none. */
+  readonly resolve?: boolean;
 }
 
 export type Status = "passing" | "warning" | "critical";

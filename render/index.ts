@@ -8,4 +8,4 @@ export { type PublishCommands, type Published, publishFiles } from "./publish/pu
 export { Renderer, type RendererOptions, type Template } from "./renderer.ts";
 export { parseFrontends } from "./templates/frontend.ts";
 export { haproxy } from "./templates/haproxy.ts";
-export { nginx } from "./templates/nginx.ts";
+export { nginx, publishNginx } from "./templates/nginx.ts";

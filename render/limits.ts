@@ -13,6 +13,14 @@ export const renderLimits = {
   linkGraceMs: 5000,
   /** Interval at which a link that is down is read again. */
   linkRetryMs: 1000,
+  /** Host names of instances that are resolved. */
+  hostNamesMax: 1024,
+  /** Time for which a rendering waits for the first look-up of a host name. */
+  hostWaitMs: 10_000,
+  /** Interval at which a host name is resolved again. */
+  hostRefreshMs: 30_000,
+  /** Warnings of one rendering that are logged. */
+  renderWarningsMax: 100,
   /** Time for a module to load and to return. */
   moduleTimeoutMs: 10_000,
   /** Interval at which the files of a module are checked for changes. */

@@ -54,6 +54,7 @@ export class Renderer {
   #failure: unknown;
   /** The last message about each subject, so that the log has each state once. */
   readonly #reported = new Map<string, string>();
+  #warned: readonly string[] = [];
 
   constructor(options: RendererOptions) {
     this.#options = options;
@@ -152,12 +153,13 @@ export class Renderer {
 
   async #step(): Promise<Step> {
     this.#agenda = begin(this.#agenda);
-    const { queries, result } = await this.#template.evaluate({
+    const { queries, result, warnings } = await this.#template.evaluate({
       views: this.#follower.views,
       unreachable: this.#follower.unreachable,
       last: this.#last,
     });
     if (queries) this.#follower.follow(queries);
+    if (warnings) this.#warn(warnings);
     switch (result.kind) {
       case "waiting":
         return result;
@@ -197,6 +199,11 @@ export class Renderer {
     if (changed.length > 0 || isReloaded) log.info({ files: changed, reloaded: isReloaded }, "rendered");
     else if (!this.#reported.has("published")) log.info({}, "the files are up to date");
     this.#reported.set("published", "");
+  }
+
+  #warn(warnings: readonly string[]): void {
+    for (const warning of warnings) if (!this.#warned.includes(warning)) this.#options.log.warn({}, warning);
+    this.#warned = warnings;
   }
 
   #reached(error: unknown): void {

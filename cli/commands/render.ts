@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { systemClock as clock } from "../../clock/index.ts";
 import { type LogLevel, openLog } from "../../daemon/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { readText } from "../../files/index.ts";
+import { losslessBytes, losslessText, readBytes, readText } from "../../files/index.ts";
 import {
   authorTypes,
   evaluate,
@@ -17,8 +17,10 @@ import {
   type PublishCommands,
   parseFrontends,
   publishFiles,
+  publishNginx,
   Renderer,
   type RendererOptions,
+  renderLimits,
   UserModule,
 } from "../../render/index.ts";
 import { connect } from "../connection.ts";
@@ -58,7 +60,15 @@ export async function render(name: string | undefined, flags: RenderFlags): Prom
   const quiet = { minMs: duration("--quiet", flags.quiet), maxMs: duration("--quiet-max", flags.quietMax) };
   const timeoutMs = duration("--timeout", flags.timeout);
   const log = openLog(flags.logLevel, "render");
-  const publish = (files: Files) => publishFiles(placed(name, files, output), commands);
+  const write = (files: Files) => publishFiles(placed(name, files, output), commands);
+  const publish = (files: Files) =>
+    name === "nginx" && output !== undefined
+      ? publishNginx(files[""] ?? "", {
+          previous: currentText(output) ?? "",
+          publish: (text) => write({ "": text }),
+          warn: (message) => log.warn({}, message),
+        })
+      : write(files);
   const options = { name, client: connect(flags), clock, log, quiet, template, publish };
   // Clock timers do not keep a process alive.
   const alive = setInterval(() => undefined, 60_000);
@@ -88,10 +98,10 @@ async function preview(
   const single = files[""];
   if (flags.json)
     print(flags, { files: single === undefined ? files : { [flags.output ?? ""]: single } }, () => "");
-  else if (single !== undefined) process.stdout.write(single);
+  else if (single !== undefined) process.stdout.write(losslessBytes(single));
   else
     for (const [path, text] of Object.entries(files))
-      process.stdout.write(`==> ${path} <==\n${text}${text.endsWith("\n") ? "" : "\n"}`);
+      process.stdout.write(losslessBytes(`==> ${path} <==\n${text}${text.endsWith("\n") ? "" : "\n"}`));
 }
 
 async function keepRendering(
@@ -149,7 +159,7 @@ function planOf(name: string, flags: RenderFlags): Plan {
   const output =
     flags.output ?? { haproxy: "/etc/haproxy/haproxy.cfg", nginx: "/etc/nginx/conf.d/heddle.conf" }[name];
   const frontends = parseFrontends(service);
-  const current = () => (existsSync(output) ? readText("configuration", output) : undefined);
+  const current = () => currentText(output);
   const module =
     name === "haproxy" ? haproxy(frontends, { allowNone }, current) : nginx(frontends, { allowNone });
   return {
@@ -160,6 +170,12 @@ function planOf(name: string, flags: RenderFlags): Plan {
       reload: flags.reload ?? `systemctl try-reload-or-restart ${name}`,
     }),
   };
+}
+
+/** The file belongs to another program, so it may have any encoding. @throws FILES_READ_FAILED */
+function currentText(path: string): string | undefined {
+  if (!existsSync(path)) return undefined;
+  return losslessText(readBytes("configuration", path, renderLimits.renderedBytesMax));
 }
 
 /** An empty command means none. */

@@ -6,8 +6,16 @@
  */
 import type { Render } from "./heddle.d.ts";
 
-const render: Render = ({ services, quote }) => {
-  const sites = services({ tag: "http" }).map(({ instances }, at) => {
+const hostName = /^\w[\w.-]{0,252}$/;
+
+const render: Render = ({ services, quote, warn }) => {
+  // Other teams register the instances. A wrong one is left out, so that it cannot stop the updates for all.
+  const sites = services({ tag: "http", usable: true }).map((service, at) => {
+    const instances = service.instances.filter(({ id, meta: { host } }) => {
+      const isValid = !host || hostName.test(host);
+      if (!isValid) warn(`instance ${id} is left out: ${JSON.stringify(host)} is no host name`);
+      return isValid;
+    });
     const host = instances.find(({ meta }) => meta["host"])?.meta["host"];
     return { backend: `site${at}`, host, instances };
   });
@@ -19,6 +27,7 @@ const render: Render = ({ services, quote }) => {
   const backends = sites.map(
     ({ backend, instances }) => `backend ${backend}
   option redispatch
+  default-server init-addr last,libc,none
 ${instances.map(({ hostPort }, at) => `  server s${at} ${hostPort} check`).join("\n")}`,
   );
   return `defaults

@@ -53,6 +53,34 @@ describe("evaluate()", () => {
     });
   });
 
+  it("leaves out and names instances that a load balancer cannot use", async () => {
+    const render: Render = ({ service }) =>
+      service("web", { usable: true, resolve: true })
+        .map(({ hostPort }) => hostPort)
+        .join(" ");
+    const wrong = [
+      instance("1", { port: 0 }),
+      instance("2", { address: "x; }" }),
+      instance("3", { address: "gone" }),
+    ];
+    const web = [...wrong, instance("4", { address: "db" })];
+    const loading = await evaluate(render, data({ "service web": web }));
+    expect([loading.result.kind, loading.warnings]).toEqual(["waiting", undefined]);
+    const hosts = { "host gone": [], "host db": ["10.0.0.4", "fd00::4"] };
+    const { result, warnings } = await evaluate(render, data({ "service web": web, ...hosts }));
+    expect(warnings).toEqual([
+      'instance "1" of service web on node n1 is left out: it has no port',
+      expect.stringContaining('"x; }" is no address'),
+      expect.stringContaining("gone does not resolve"),
+    ]);
+    const files = { "": "10.0.0.4:80 [fd00::4]:80" };
+    expect(result).toMatchObject({ files });
+    const onlyWrong = { "service web": wrong, ...hosts };
+    const last = result.kind === "rendered" ? result.last : {};
+    expect(await resultOf(render, data(onlyWrong, last))).toMatchObject({ files, kept: ["web"] });
+    expect(await resultOf(render, data(onlyWrong))).toMatchObject({ code: "RENDER_NO_SERVER" });
+  });
+
   it("discards an error that an empty value caused", async () => {
     const render: Render = ({ service }) => (service("web")[0] as { address: string }).address;
     expect(await resultOf(render, data({ "service web": [] }))).toMatchObject({ kind: "waiting" });

@@ -13,6 +13,8 @@ export interface Outcome {
   /** The module's queries; undefined if it could not start. */
   readonly queries: readonly Query[] | undefined;
   readonly result: Result;
+  /** For the log; absent while data is loading. */
+  readonly warnings?: readonly string[];
 }
 
 export type Result =
@@ -63,7 +65,8 @@ export async function evaluate(
   // Values were made up for missing data, so neither a result nor an error counts.
   if (reads.missing.size > 0)
     result = { kind: "waiting", missing: [...reads.missing], isLoading: reads.isLoading };
-  return { queries: reads.queries, result };
+  const warnings = [...reads.warnings].slice(0, renderLimits.renderWarningsMax);
+  return { queries: reads.queries, result, ...(!reads.isLoading && { warnings }) };
 }
 
 /** Returns a sentence if a module may not return this. */

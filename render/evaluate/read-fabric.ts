@@ -2,6 +2,7 @@
  * Answers a module's questions from complete views, and records what it read and what is missing. Has no state of its own: the
  * same views and the same last instances give the same answers.
  */
+import { losslessText } from "../../files/index.ts";
 import type { Fabric, Node } from "../author.ts";
 import type { KeyItem, NodeItem } from "../fabric/view.ts";
 import { quoteHaproxy, quoteHaproxyFormat, quoteNginx } from "../templates/quote.ts";
@@ -30,6 +31,7 @@ export function readFabric(data: FabricData): { readonly fabric: Fabric; readonl
       return items.map(nodeOf).toSorted((a, b) => compare(a.name, b.name));
     },
     datacenters: () => reads.datacenters() ?? [],
+    warn: (message) => void reads.warnings.add(String(message)),
     quote: { haproxy: quoteHaproxy, haproxyFormat: quoteHaproxyFormat, nginx: quoteNginx },
   };
   return { fabric, reads };
@@ -40,5 +42,5 @@ function nodeOf({ name, address, alive, meta }: NodeItem): Node {
 }
 
 function textOf({ value }: KeyItem): string {
-  return Buffer.from(value, "base64").toString();
+  return losslessText(Buffer.from(value, "base64"));
 }

@@ -8,6 +8,7 @@ import { type LinkedQuery, queryId } from "../fabric/query.ts";
 import type { InstanceItem } from "../fabric/view.ts";
 import { renderLimits } from "../limits.ts";
 import { compare, type FabricData, type Reads } from "./reads.ts";
+import { usableInstances } from "./usable-instances.ts";
 
 /** Instances in any state; undefined while they are loading. */
 type Items = readonly InstanceItem[] | "unreachable" | undefined;
@@ -22,10 +23,17 @@ export class ServiceReader {
     this.#reads = reads;
   }
 
+  /** @throws RENDER_NO_SERVER */
   service(name: string, options: ServiceOptions): readonly Instance[] {
     const items = this.#items(name, options);
     if (!items) return [];
-    const instances = this.#healthy(name, items === "unreachable" ? [] : items, options);
+    const current = items === "unreachable" ? [] : items;
+    const instances = this.#healthy(name, current, options);
+    if (instances.length === 0 && !options.allowNone && current.some((item) => isWanted(item, name, options)))
+      throw new FabricError(
+        "RENDER_NO_SERVER",
+        `list the servers of ${name}: none of its instances has a usable address and a port; register one with both`,
+      );
     const tagged = options.tag === undefined ? "" : ` with tag ${options.tag}`;
     if (instances.length === 0) this.#miss(`a healthy instance of service ${name}${tagged}`, items, options);
     return instances;
@@ -95,7 +103,8 @@ export class ServiceReader {
 
   /** Returns the healthy instances, else the last ones, else none. */
   #healthy(name: string, items: readonly InstanceItem[], options: ServiceOptions): readonly Instance[] {
-    const instances = items.filter((item) => isWanted(item, name, options)).map(instanceOf);
+    const wanted = items.filter((item) => isWanted(item, name, options));
+    const instances = usableInstances(wanted, options, this.#reads).map(instanceOf);
     if (options.allowNone) return instances.toSorted(byAddress);
     const id = lastId(name, options);
     const found = instances.length > 0 ? instances.toSorted(byAddress) : this.#data.last[id];
@@ -117,12 +126,13 @@ export class ServiceReader {
   }
 }
 
-function lastId(name: string | undefined, { tag, status = usable, datacenter }: ServiceOptions): string {
-  return JSON.stringify([name?.toLowerCase(), tag, status, datacenter]);
+function lastId(name: string | undefined, options: ServiceOptions): string {
+  const { tag, status = healthy, datacenter, usable, resolve } = options;
+  return JSON.stringify([name?.toLowerCase(), tag, status, datacenter, usable, resolve]);
 }
 
 /** States in which DNS returns an instance, too. */
-const usable: readonly Status[] = ["passing", "warning"];
+const healthy: readonly Status[] = ["passing", "warning"];
 
 function hasTag({ tags }: InstanceItem, { tag }: ServiceOptions): boolean {
   return tag === undefined || tags.includes(tag);
@@ -130,13 +140,20 @@ function hasTag({ tags }: InstanceItem, { tag }: ServiceOptions): boolean {
 
 function isWanted(item: InstanceItem, name: string, options: ServiceOptions): boolean {
   if (item.name.toLowerCase() !== name.toLowerCase()) return false;
-  return hasTag(item, options) && (options.status ?? usable).includes(item.status);
+  return hasTag(item, options) && (options.status ?? healthy).includes(item.status);
 }
 
 function instanceOf(item: InstanceItem): Instance {
   const { id, name, node, address, port, ports = [], tags, meta, weights, status } = item;
   return {
-    ...{ id, service: name, node, address, port, tags, meta, status },
+    id,
+    service: name,
+    node,
+    address,
+    port,
+    tags,
+    meta,
+    status,
     hostPort: `${address.includes(":") ? `[${address}]` : address}:${port}`,
     ports: Object.fromEntries(ports.map((each) => [each.name, each.port])),
     weight: status === "critical" ? 0 : weights[status],

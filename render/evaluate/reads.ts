@@ -21,6 +21,10 @@ export class Reads {
   readonly kept = new Set<string>();
   /** Datacenters that were asked for and have no working link. */
   readonly unreachable = new Set<string>();
+  /** Sentences for the log, such as those about instances that were left out. */
+  readonly warnings = new Set<string>();
+  /** Host names whose addresses were read. */
+  readonly hosts = new Set<string>();
   readonly last: Record<string, readonly Instance[]> = {};
   /** True if a view has not arrived yet. */
   isLoading = false;

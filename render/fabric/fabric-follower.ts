@@ -1,5 +1,5 @@
 /**
- * Follows queries, each by one event stream or blocking read of the HTTP API. Only the list of datacenters is polled.
+ * Follows queries, each by one event stream or blocking read of the HTTP API. Only datacenters and host names are polled.
  *
  * Always holds: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
  * of its items.
@@ -8,6 +8,7 @@ import type { ApiClient } from "../../api/index.ts";
 import type { Clock } from "../../clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
+import { followHost, systemLookup } from "./follow-host.ts";
 import { followLink } from "./follow-link.ts";
 import { distinctQueries, type LinkedQuery, type Query } from "./query.ts";
 import { Reading, type View } from "./view.ts";
@@ -21,7 +22,7 @@ export interface FollowerOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-type StreamedQuery = Exclude<Query, { readonly kind: "datacenters" | "linked" }>;
+type StreamedQuery = Exclude<Query, { readonly kind: "datacenters" | "linked" | "host" }>;
 
 interface Followed {
   readonly stop: AbortController;
@@ -83,6 +84,7 @@ export class FabricFollower {
       try {
         if (query.kind === "datacenters") await this.#poll(followed, onComplete);
         else if (query.kind === "linked") await this.#link(query, followed, onComplete);
+        else if (query.kind === "host") await this.#host(query.name, followed);
         else await this.#stream(query, followed, onComplete);
       } catch (error) {
         followed.isFailing = true;
@@ -123,12 +125,23 @@ export class FabricFollower {
   #link(query: LinkedQuery, followed: Followed, onComplete: () => void): Promise<void> {
     const { client, clock } = this.#options;
     return followLink(query, {
-      ...{ client, clock, signal: followed.stop.signal },
+      client,
+      clock,
+      signal: followed.stop.signal,
       onResult: (result) => {
         onComplete();
         followed.unreachable = result === "unreachable" ? query.datacenter : undefined;
         this.#update(followed, result === "unreachable" ? new Map() : result);
       },
+    });
+  }
+
+  #host(name: string, followed: Followed): Promise<void> {
+    return followHost(name, {
+      clock: this.#options.clock,
+      signal: followed.stop.signal,
+      lookUp: systemLookup,
+      onResult: (addresses) => this.#update(followed, new Map(addresses.map((each) => [each, each]))),
     });
   }
 

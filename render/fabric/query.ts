@@ -16,6 +16,7 @@ export type Query =
   | { readonly kind: "services" }
   | { readonly kind: "service"; readonly name: string }
   | { readonly kind: "keys"; readonly prefix: string }
+  | { readonly kind: "host"; readonly name: string }
   | { readonly kind: "nodes" }
   | { readonly kind: "datacenters" };
 
@@ -28,6 +29,8 @@ export function queryId(query: Query): string {
       return `linked ${query.datacenter} ${query.service?.toLowerCase() ?? ""}`.trimEnd();
     case "keys":
       return `keys ${query.prefix}`;
+    case "host":
+      return `host ${query.name}`;
     case "services":
     case "nodes":
     case "datacenters":

@@ -1,4 +1,5 @@
 /** Compares rendered texts with the files on disk. */
+import { losslessBytes } from "../../files/index.ts";
 
 export interface FoundFile {
   /** Undefined if the file does not exist. */
@@ -20,7 +21,7 @@ export function planFiles(
 ): FilePlan {
   const isChanged = (path: string) => {
     const content = found.get(path)?.content;
-    return content === undefined || Buffer.compare(content, Buffer.from(texts[path] ?? "")) !== 0;
+    return content === undefined || Buffer.compare(content, losslessBytes(texts[path] ?? "")) !== 0;
   };
   const paths = Object.keys(texts).toSorted();
   const changed = paths.filter(isChanged);

@@ -1,6 +1,8 @@
 /** Rendered texts reach the disk after a successful check, all or none, with one reload. */
 import {
   chmodSync,
+  existsSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -13,7 +15,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { renderLimits } from "../limits.ts";
 import { publishFiles } from "./publish-files.ts";
 
 let directory: string;
@@ -88,6 +91,46 @@ it("keeps modes and symbolic links", async () => {
   await publishFiles({ [at("link")]: "new" }, {});
   expect(lstatSync(at("link")).isSymbolicLink()).toBe(true);
   expect([read("real"), statSync(at("real")).mode & 0o777]).toEqual(["new", 0o640]);
+});
+
+it("gives all hard links of a file the new text", async () => {
+  writeFileSync(at("a"), "a longer text");
+  linkSync(at("a"), at("b"));
+  await publishFiles({ [at("a")]: "new" }, {});
+  expect([read("a"), read("b"), statSync(at("a")).nlink]).toEqual(["new", "new", 2]);
+  expectOnly("a", "b");
+});
+
+it("leaves a program running that the reload started, whatever it prints later", async () => {
+  const waits = `for i in $(seq 3000); do [ -e ${at("go")} ] && break; sleep 0.01; done`;
+  const program = `${waits}; seq 200000 && seq 200000 >&2 && touch ${at("survived")}`;
+  await publishFiles({ [at("a")]: "1" }, { reload: `(${program}) &` });
+  writeFileSync(at("go"), "");
+  await expect.poll(() => existsSync(at("survived"))).toBe(true);
+});
+
+it("lets commands open /dev/stderr", async () => {
+  const failing = publishFiles({ [at("a")]: "1" }, { reload: "echo why >/dev/stderr; exit 1" });
+  await expect(failing).rejects.toThrow(/status 1: why$/);
+});
+
+it("reports a reload that does not end and belongs to another user", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const kill = vi.spyOn(process, "kill").mockImplementation(() => {
+    throw Object.assign(new Error("kill EPERM"), { code: "EPERM" });
+  });
+  onTestFinished(() => {
+    vi.useRealTimers();
+    const groups = kill.mock.calls.map(([group]) => group);
+    kill.mockRestore();
+    for (const group of groups) process.kill(group, "SIGKILL");
+  });
+  const failure = publishFiles({ [at("a")]: "1" }, { reload: "sleep 600" }).catch((error: unknown) => error);
+  await vi.advanceTimersByTimeAsync(2 * renderLimits.commandTimeoutMs);
+  expect(await failure).toMatchObject({
+    code: "RENDER_RELOAD_FAILED",
+    message: expect.stringContaining("no end within 60 s, and this user may not end it"),
+  });
 });
 
 it("says what to do about a missing directory", async () => {

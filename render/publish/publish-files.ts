@@ -6,6 +6,7 @@
  * beside each replaced one says that the reload is still to come.
  */
 import { FabricError } from "../../errors/index.ts";
+import { losslessBytes } from "../../files/index.ts";
 import type { Files } from "../evaluate/evaluate.ts";
 import { planFiles } from "./plan-files.ts";
 import { runCheck, runReload } from "./shell-command.ts";
@@ -30,15 +31,16 @@ export async function publishFiles(texts: Files, { check, reload }: PublishComma
   const found = new Map([...files].map(([path, file]) => [path, file.find()]));
   const { changed, needsReload } = planFiles(texts, found);
   const changing = [...files].filter(([path]) => changed.includes(path));
+  const bytesOf = (path: string) => losslessBytes(texts[path] ?? "");
   removeLeftovers([...files.values()]);
   try {
-    for (const [path, file] of changing) file.stage(texts[path] ?? "");
+    for (const [path, file] of changing) file.stage(bytesOf(path));
     if (check !== undefined && changing.length > 0)
       await checkStaged(
         check,
         changing.map(([, file]) => file),
       );
-    for (const [path, file] of changing) assertUntouched(file, [found.get(path)?.content, texts[path]]);
+    for (const [path, file] of changing) assertUntouched(file, [found.get(path)?.content, bytesOf(path)]);
     replaceAll(changing.map(([, file]) => file));
   } finally {
     for (const [, file] of changing) file.tidy();
@@ -49,7 +51,7 @@ export async function publishFiles(texts: Files, { check, reload }: PublishComma
 }
 
 /** Protects an edit that was saved during the check. A missing file equals an empty one. @throws RENDER_FILE_CHANGED */
-function assertUntouched(file: StagedFile, expected: readonly (Uint8Array | string | undefined)[]): void {
+function assertUntouched(file: StagedFile, expected: readonly (Uint8Array | undefined)[]): void {
   const content = Buffer.from(file.find().content ?? "");
   if (expected.some((each) => content.equals(Buffer.from(each ?? "")))) return;
   throw new FabricError(

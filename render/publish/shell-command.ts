@@ -5,15 +5,16 @@
  * A check sees the new files in place of the old ones: they are mounted over them in a mount namespace that only the check has
  * (mount_namespaces(7)). Programs such as nginx can thus check their whole configuration before anything is replaced.
  */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
+import { closeSync } from "node:fs";
 import { type ErrorCode, FabricError } from "../../errors/index.ts";
 import { printableLines } from "../../files/index.ts";
+import { openPipe } from "../../kernel/index.ts";
 import { renderLimits } from "../limits.ts";
 
-/** Time for output that is still in the pipe when a program has ended. A background process may keep the pipe open. */
-const drainMs = 200;
+/** Time for output that is still in the pipe when a program has failed. A background process may keep the pipe open. */
+const drainMs = 2000;
 const mountFailed = 113;
 
 export interface Mount {
@@ -43,34 +44,66 @@ async function runShell(
   command: string,
 ): Promise<void> {
   const { commandTimeoutMs, outputCharsMax } = renderLimits;
-  const child = spawn(program, args, { detached: true, stdio: ["ignore", "pipe", "pipe"] });
+  const { child, relay } = start(program, args);
   let output = "";
   // The last lines name the cause.
-  const add = (part: Buffer) => {
+  relay.stdout?.setEncoding("utf8").on("data", (part: string) => {
     output = `${output}${part}`.slice(-outputCharsMax);
-  };
-  child.stdout.on("data", add);
-  child.stderr.on("data", add);
-  let isLate = false;
-  const timer = setTimeout(() => {
-    isLate = true;
-    if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-  }, commandTimeoutMs);
-  const closed = once(child, "close").catch(() => undefined);
-  const [status, signal] = await once(child, "exit").catch((error: Error) => [error.message, null]);
-  clearTimeout(timer);
-  await Promise.race([closed, sleep(drainMs)]);
-  child.stdout.destroy();
-  child.stderr.destroy();
-  if (status === 0) return;
-  const cause = isLate
-    ? `no end within ${commandTimeoutMs / 1000} s`
-    : signal === null
+  });
+  const drained = once(relay, "close").catch(() => undefined);
+  const exited = once(child, "exit").catch((error: Error) => [error.message, null]);
+  const ended = await within(commandTimeoutMs, exited);
+  const [status, signal] = ended ?? [];
+  const cause = ended
+    ? signal === null
       ? `status ${status}`
-      : `ended by ${signal}`;
+      : `ended by ${signal}`
+    : `no end within ${commandTimeoutMs / 1000} s${kill(child) ? "" : ", and this user may not end it"}`;
+  if (status !== 0) await within(drainMs, drained);
+  relay.stdout?.destroy();
+  relay.unref();
+  child.unref();
+  if (status === 0) return;
   throw new FabricError(code, `${what} by \`${command}\`: ${cause}${adviceOn(status, output)}`, {
     details: { command, output: printableLines(output.trim()) },
   });
+}
+
+/**
+ * Starts the program, and a relay that passes on its output. When the renderer stops reading or exits, the relay discards the
+ * rest. A program that the command left in the background thus never gets SIGPIPE. The relay ends with the last writer.
+ */
+function start(program: string, args: readonly string[]): { child: ChildProcess; relay: ChildProcess } {
+  const { reader, writer } = openPipe();
+  try {
+    return {
+      relay: spawn("sh", ["-c", "cat; exec cat >/dev/null"], {
+        detached: true,
+        stdio: [reader, "pipe", "ignore"],
+      }),
+      child: spawn(program, args, { detached: true, stdio: ["ignore", writer, writer] }),
+    };
+  } finally {
+    closeSync(reader);
+    closeSync(writer);
+  }
+}
+
+/** Returns false if the processes belong to another user, as after sudo. */
+function kill({ pid }: ChildProcess): boolean {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ESRCH";
+  }
+}
+
+/** Resolves to undefined if the promise takes longer. */
+function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
+  const late = Promise.withResolvers<undefined>();
+  const timer = setTimeout(() => late.resolve(undefined), timeoutMs);
+  return Promise.race([promise, late.promise]).finally(() => clearTimeout(timer));
 }
 
 function adviceOn(status: unknown, output: string): string {

@@ -1,6 +1,7 @@
 /**
  * Replaces one file in steps, so that several files can be checked first and then replaced together. The new text lies beside
- * the old file until then, with the same mode and owner. Symbolic links stay, and the file that they name is replaced.
+ * the old file until then, and grants the same access. Symbolic links stay, and the file that they name is replaced. A file
+ * with several hard links is overwritten in place, because a rename would leave its other names with the old text.
  *
  * Names begin with a dot, so that programs which read a whole directory skip them. They are unique, so that of two renderers
  * neither can install a text that only the other one has checked.
@@ -8,10 +9,10 @@
 import { randomBytes } from "node:crypto";
 import {
   chmodSync,
-  chownSync,
   closeSync,
   existsSync,
   fsyncSync,
+  ftruncateSync,
   linkSync,
   openSync,
   readdirSync,
@@ -26,6 +27,7 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { FabricError } from "../../errors/index.ts";
 import { systemReason } from "../../files/index.ts";
+import { copyAccess } from "./copy-access.ts";
 import type { FoundFile } from "./plan-files.ts";
 
 const newFileMode = 0o644;
@@ -36,6 +38,8 @@ export class StagedFile {
   readonly path: string;
   readonly #owner = `${process.pid}-${randomBytes(4).toString("hex")}`;
   #isPlaceholder = false;
+  /** The previous content of a file that was overwritten in place. */
+  #overwritten: Uint8Array | undefined;
 
   /** @throws FILES_WRITE_FAILED */
   constructor(path: string) {
@@ -49,20 +53,23 @@ export class StagedFile {
 
   /** @throws FILES_WRITE_FAILED */
   find(): FoundFile {
-    return attempt(this.path, () => ({
-      content: existsSync(this.path) ? readFileSync(this.path) : undefined,
-      isReloadPending: existsSync(this.#beside("reload")),
-    }));
+    return attempt(this.path, () => {
+      const stat = statSync(this.path, { throwIfNoEntry: false });
+      if (stat && !stat.isFile() && !stat.isDirectory())
+        throw Object.assign(new Error("it is a device, pipe or socket"), { code: "EINVAL" });
+      return {
+        content: stat && readFileSync(this.path),
+        isReloadPending: existsSync(this.#beside("reload")),
+      };
+    });
   }
 
   /** @throws FILES_WRITE_FAILED */
-  stage(text: string): void {
+  stage(content: Uint8Array): void {
     attempt(this.path, () => {
-      const old = statSync(this.path, { throwIfNoEntry: false });
-      writeFileSync(this.staged, text, { mode: 0o600, flag: "wx", flush: true });
-      const made = statSync(this.staged);
-      if (old && (old.uid !== made.uid || old.gid !== made.gid)) chownSync(this.staged, old.uid, old.gid);
-      chmodSync(this.staged, old ? old.mode & 0o7777 : newFileMode);
+      writeFileSync(this.staged, content, { mode: 0o600, flag: "wx", flush: true });
+      if (existsSync(this.path)) copyAccess(this.path, this.staged);
+      else chmodSync(this.staged, newFileMode);
     });
   }
 
@@ -80,7 +87,14 @@ export class StagedFile {
   replace({ keepsOld }: { readonly keepsOld: boolean }): void {
     attempt(this.path, () => {
       writeFileSync(this.#beside("reload"), "");
-      if (keepsOld && existsSync(this.path) && !this.#isPlaceholder) linkSync(this.path, this.#beside("old"));
+      const old = this.#isPlaceholder ? undefined : statSync(this.path, { throwIfNoEntry: false });
+      if (old && old.nlink > 1) {
+        this.#overwritten = overwrite(this.path, readFileSync(this.staged));
+        return;
+      }
+      // Again, because the access may have changed during the check.
+      if (old) copyAccess(this.path, this.staged);
+      if (old && keepsOld) linkSync(this.path, this.#beside("old"));
       renameSync(this.staged, this.path);
       this.#isPlaceholder = false;
       flushDirectory(dirname(this.path));
@@ -89,7 +103,8 @@ export class StagedFile {
 
   /** Undoes `replace`. */
   restore(): void {
-    if (existsSync(this.#beside("old"))) renameSync(this.#beside("old"), this.path);
+    if (this.#overwritten) overwrite(this.path, this.#overwritten);
+    else if (existsSync(this.#beside("old"))) renameSync(this.#beside("old"), this.path);
     else rmSync(this.path, { force: true });
     rmSync(this.#beside("reload"), { force: true });
   }
@@ -141,6 +156,30 @@ function realPath(path: string): string {
   return realpathSync(path);
 }
 
+/** Returns the previous content, which is put back if the write fails, as on a full disk. */
+function overwrite(path: string, content: Uint8Array): Uint8Array {
+  const previous = readFileSync(path);
+  try {
+    writeInPlace(path, content);
+  } catch (error) {
+    writeInPlace(path, previous);
+    throw error;
+  }
+  return previous;
+}
+
+/** Truncates last, so that the file keeps its blocks and is never empty. */
+function writeInPlace(path: string, content: Uint8Array): void {
+  const file = openSync(path, "r+");
+  try {
+    writeFileSync(file, content);
+    ftruncateSync(file, content.length);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
 /** A rename is certain to survive a power failure only afterwards. */
 function flushDirectory(path: string): void {
   const directory = openSync(path, "r");
@@ -159,6 +198,8 @@ function attempt<T>(path: string, act: () => T): T {
     const advice: Readonly<Record<string, string>> = {
       ENOENT: "create its directory, or name another path",
       EBUSY: "it is a mount point; mount its directory instead",
+      EINVAL: "name a regular file, or print the text with --dry-run",
+      KERNEL_REFUSED: "run this as root, or remove the attribute",
       EISDIR: "name a file in this directory",
     };
     throw new FabricError(

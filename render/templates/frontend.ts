@@ -1,5 +1,4 @@
 /** Logic shared by the built-in modules: which services they publish, where, and to which servers. */
-import { isIP } from "node:net";
 import { FabricError } from "../../errors/index.ts";
 import type { Fabric, Instance, ServiceOptions } from "../author.ts";
 
@@ -54,8 +53,12 @@ export function backendsOf(
 ): readonly Backend[] {
   return [...Map.groupBy(all, ({ service }) => service)].map(([target, frontends]) => {
     const [, service = target, datacenter] = /^(.+)@([\w-]+)$/.exec(target) ?? [];
-    const instances = fabric.service(service, { ...options, ...(datacenter && { datacenter }) });
-    return { name: identifier(target), frontends, servers: serversOf(target, instances) };
+    const instances = fabric.service(service, {
+      ...options,
+      usable: true,
+      ...(datacenter && { datacenter }),
+    });
+    return { name: identifier(target), frontends, servers: serversOf(instances) };
   });
 }
 
@@ -72,23 +75,10 @@ export interface Server {
 
 const weightMax = 256;
 
-function isAddress(text: string): boolean {
-  return (isIP(text) > 0 && !text.includes("%")) || /^[A-Za-z0-9][\w.-]*$/.test(text);
-}
-
-/**
- * Returns one server per address and port. Leaves out instances without a port, or whose address is no address: one wrong
- * registration must not keep all others out. @throws RENDER_NO_SERVER if none is left
- */
-export function serversOf(service: string, instances: readonly Instance[]): readonly Server[] {
-  const usable = instances.filter(({ address, port }) => port > 0 && isAddress(address));
-  const byPlace = new Map(usable.map((instance) => [instance.hostPort, instance]));
-  if (byPlace.size === 0 && instances.length > 0)
-    throw new FabricError(
-      "RENDER_NO_SERVER",
-      `list the servers of ${service}: none of its ${instances.length} instances has an address and a port; register them with both`,
-    );
-  const heaviest = Math.max(...[...byPlace.values()].map(({ weight }) => weight));
+/** Returns one server per address and port. */
+export function serversOf(instances: readonly Instance[]): readonly Server[] {
+  const byPlace = new Map(instances.map((instance) => [instance.hostPort, instance]));
+  const heaviest = byPlace.values().reduce((max, { weight }) => Math.max(max, weight), 0);
   const scale = heaviest > weightMax ? weightMax / heaviest : 1;
   return [...byPlace.values()].map(({ hostPort, weight }) => ({
     hostPort,

@@ -1,6 +1,6 @@
 /**
  * The ready module for HAProxy: a frontend and a backend for each service. They form a section at the end of the operator's
- * configuration, between two comments; everything else in the file stays as it is.
+ * configuration, between two comments; all other bytes of the file stay as they are.
  *
  * Source: HAProxy configuration manual 4.2 (balance, option idle-close-on-response, option redispatch), 5.2 (server).
  */
@@ -10,6 +10,9 @@ import { backendsOf, type Frontend } from "./frontend.ts";
 
 const first = "# heddle: begin. `heddle render` writes this section; changes in it are lost.";
 const last = "# heddle: end";
+/** Editors change the white space around a line, and may put a byte-order mark before it. */
+const firstLine = /^\s*# heddle: begin\b/;
+const lastLine = /^\s*# heddle: end\s*$/;
 
 /** For a host without a configuration. HAProxy warns about missing timeouts. */
 const base = `defaults
@@ -25,6 +28,7 @@ export function haproxy(
   current: () => string | undefined,
 ): Render {
   return (fabric) => {
+    const text = current() || base;
     const parts = backendsOf(fabric, frontends, options).map((backend) => {
       const { name } = backend;
       const servers = backend.servers.map(
@@ -32,7 +36,7 @@ export function haproxy(
           `  server ${hostPort.replaceAll(/[[\]]/g, "")} ${hostPort} check weight ${weight}`,
       );
       return [
-        `frontend ${name}`,
+        `frontend ${frontendName(name, text)}`,
         "  mode http",
         // Otherwise a reload closes connections on which a client is about to send a request.
         "  option idle-close-on-response",
@@ -46,21 +50,32 @@ export function haproxy(
         ...servers,
       ];
     });
-    return withSection(current() || base, parts.flat().join("\n"));
+    return withSection(text, parts.flat().join("\n"));
   };
 }
 
-/** Replaces the section, or appends it. @throws RENDER_SECTION_BROKEN */
+/**
+ * HAProxy 3.3 and later refuse a frontend with the name of a backend. The backend has the plain name, because rules refer to it.
+ * A frontend keeps that name from earlier releases while the operator's rules need it, as in `fe_conn(web)`.
+ */
+function frontendName(name: string, text: string): string {
+  const references = text.matchAll(/^[^#\n]*/gm).flatMap(([code]) => code.matchAll(/\bfe_\w+\(([\w.-]+)\)/g));
+  return references.some((match) => match[1] === name) ? name : `heddle:${name}`;
+}
+
+/** Replaces the section, or appends it, with the line endings of the file. @throws RENDER_SECTION_BROKEN */
 export function withSection(text: string, section: string): string {
-  const written = `${first}\n${section}\n${last}\n`;
-  const lines = text.split("\n");
-  const from = lines.indexOf(first);
-  const to = lines.indexOf(last);
-  if (from < 0 && to < 0) return `${text}${text === "" || text.endsWith("\n") ? "" : "\n"}${written}`;
+  const lines = text.split(/(?<=\n)/);
+  const from = lines.findIndex((line) => firstLine.test(line));
+  const to = lines.findIndex((line) => lastLine.test(line));
+  const ending = lines[Math.max(from, 0)]?.endsWith("\r\n") ? "\r\n" : "\n";
+  const written = (part: string) => `${part}\n`.replaceAll("\n", ending);
+  if (from < 0 && to < 0)
+    return `${text}${text === "" || text.endsWith("\n") ? "" : ending}${written(`${first}\n${section}\n${last}`)}`;
   if (from < 0 || to < from)
     throw new FabricError(
       "RENDER_SECTION_BROKEN",
       `replace Heddle's section: only one of "${first}" and "${last}" is left; remove the rest of the section`,
     );
-  return [...lines.slice(0, from), written.trimEnd(), ...lines.slice(to + 1)].join("\n");
+  return [...lines.slice(0, from + 1), written(section), ...lines.slice(to)].join("");
 }

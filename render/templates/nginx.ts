@@ -1,22 +1,28 @@
 /**
  * The ready module for nginx: an upstream and a server for each service, in a file of their own that nginx.conf includes.
  *
- * Source: ngx_http_upstream_module, ngx_http_proxy_module.
+ * Each server is the default server of its port; otherwise another site would get the requests. Host names are resolved here,
+ * because nginx refuses the whole file for one name that it cannot resolve.
+ *
+ * Source: "How nginx processes a request", ngx_http_upstream_module, ngx_http_proxy_module.
  */
+import { FabricError, isFabricError } from "../../errors/index.ts";
 import type { Render, ServiceOptions } from "../author.ts";
 import { backendsOf, type Frontend } from "./frontend.ts";
 
 export function nginx(frontends: readonly Frontend[], options: ServiceOptions): Render {
   return (fabric) => {
-    const parts = backendsOf(fabric, frontends, options).map((backend) => {
+    const parts = backendsOf(fabric, frontends, { ...options, resolve: true }).map((backend) => {
       const { name } = backend;
       const servers = backend.servers.map(({ hostPort, weight }) => `  server ${hostPort} weight=${weight};`);
       // An upstream without a server is refused; one that is down returns 502.
       if (servers.length === 0) servers.push("  server 127.0.0.1:1 down;");
-      const listens = backend.frontends.map(({ host, port }) => `  listen ${host ? `${host}:` : ""}${port};`);
+      const listens = backend.frontends.map(
+        ({ host, port }) => `  listen ${host ? `${host}:` : ""}${port} default_server;`,
+      );
       return `
 upstream ${name} {
-  zone ${name} 256k;
+  zone ${name} ${zoneMebibytes(servers.length)}m;
 ${servers.join("\n")}
   keepalive 32;
 }
@@ -35,4 +41,41 @@ ${listens.join("\n")}
     });
     return `# Written by \`heddle render\`; changes are lost.\n${parts.join("")}`;
   };
+}
+
+/** A server takes about 850 bytes. The first mebibyte covers nginx's minimum of eight pages, which may have 64 KiB each. */
+function zoneMebibytes(servers: number): number {
+  return 1 + Math.ceil(servers / 512);
+}
+
+export interface DefaultServerOptions<Result> {
+  /** The text of the file before this rendering. */
+  readonly previous: string;
+  readonly publish: (text: string) => Promise<Result>;
+  readonly warn: (message: string) => void;
+}
+
+/**
+ * Publishes the text, and explains a conflict with another default server. If the previous file already shared that port, as
+ * earlier releases did, it goes on sharing it: the operator's own sites may depend on its upstreams. @throws as `publish`
+ */
+export async function publishNginx<Result>(
+  text: string,
+  options: DefaultServerOptions<Result>,
+): Promise<Result> {
+  try {
+    return await options.publish(text);
+  } catch (cause) {
+    if (!isFabricError(cause, "RENDER_CHECK_FAILED")) throw cause;
+    const [, port, place] =
+      /duplicate default server for \S+:(\d+) in (\S+)/.exec(String(cause.details["output"])) ?? [];
+    const listen = new RegExp(`^( {2}listen (?:\\S+:)?${port}) default_server;$`, "gm");
+    const lines = [...text.matchAll(listen)];
+    if (lines.length === 0) throw cause;
+    const message = `serve port ${port}: another site is its default_server (conflict at ${place}); disable that site, or name another port`;
+    if (!lines.some(([, line]) => options.previous.includes(`\n${line};\n`)))
+      throw new FabricError("RENDER_CHECK_FAILED", message, { cause, details: cause.details });
+    options.warn(message);
+    return publishNginx(text.replace(listen, "$1;"), options);
+  }
 }

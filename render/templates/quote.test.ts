@@ -14,3 +14,9 @@ it("refuses what a format cannot express", () => {
     expect(() => quote("a\nglobal")).toThrow(/quote "a\\nglobal" for .*control characters.*leave it out/);
   expect(() => quoteNginx("$host")).toThrow(/has a \$/);
 });
+
+it.each(["", "}", "{", "-f", "--"])("refuses %j for HAProxy, where it is syntax even in quotes", (word) => {
+  for (const quote of [quoteHaproxy, quoteHaproxyFormat])
+    expect(() => quote(word)).toThrow(/a meaning of its own/);
+  expect(quoteHaproxy(`${word}x`)).toBe(`"${word}x"`);
+});

@@ -9,10 +9,16 @@ import { FabricError } from "../../errors/index.ts";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
 const control = /[\x00-\x1f\x7f]/;
+/**
+ * HAProxy removes quotes before it reads a line. An empty word then ends the line, a brace ends a condition, and an option of
+ * an ACL changes its meaning or loads a file (manual 7.1).
+ */
+const haproxySyntax = /^(?:|[{}]|-[-fimMnu])$/;
 
 /** Quotes for a double-quoted word. @throws RENDER_TEXT_REFUSED */
 export function quoteHaproxy(text: string): string {
   refuse("HAProxy", text, control.test(text), "control characters");
+  refuse("HAProxy", text, haproxySyntax.test(text), "a meaning of its own");
   return `"${text.replace(/["\\$]/g, "\\$&")}"`;
 }
 

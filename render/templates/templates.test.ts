@@ -22,10 +22,29 @@ describe("haproxy()", () => {
     const own = "global\n  maxconn 100\n";
     const first = await haproxy(web, {}, () => own)(fabricOf([instance("10.0.0.1")]));
     expect(first).toContain("  server 10.0.0.1:80 10.0.0.1:80 check weight 1\n");
-    expect(first).toMatch(/^global\n {2}maxconn 100\n# heddle: begin.*\nfrontend web\n/);
+    expect(first).toMatch(/^global\n {2}maxconn 100\n# heddle: begin.*\nfrontend heddle:web\n/);
     const edited = `${first}listen mine\n`;
     const second = await haproxy(web, {}, () => edited)(fabricOf([instance("10.0.0.2")]));
     expect(second).toBe(edited.replaceAll("10.0.0.1", "10.0.0.2"));
+  });
+
+  it.each([
+    ["CR LF", (text: string) => text.replaceAll("\n", "\r\n")],
+    ["blanks around the comments", (text: string) => text.replace(/^# heddle.*/gm, "\t$& ")],
+    ["no final line break", (text: string) => text.trimEnd()],
+  ])("finds its section in a file that was saved with %s", (_how, saved) => {
+    const own = "# caf\udce9\nglobal\n";
+    expect(withSection(saved(withSection(own, "a\nb")), "c\nd")).toBe(saved(withSection(own, "c\nd")));
+  });
+
+  it("keeps the name of the backend, and that of a frontend to which a rule refers", async () => {
+    const sections = async (own: string) =>
+      String(await haproxy(web, {}, () => own)(fabricOf([]))).match(/^(?:front|back)end .*/gm);
+    expect(await sections("  use_backend web # fe_conn(web)\n")).toEqual([
+      "frontend heddle:web",
+      "backend web",
+    ]);
+    expect(await sections("  acl full fe_conn(web) gt 9\n")).toEqual(["frontend web", "backend web"]);
   });
 
   it("refuses half a section", () => {
@@ -38,7 +57,7 @@ describe("nginx()", () => {
   it("writes an upstream and a server", async () => {
     const text = await nginx(web, {})(fabricOf([instance("10.0.0.1", { weight: 3 })]));
     expect(text).toMatch(/upstream web \{[^}]*server 10\.0\.0\.1:80 weight=3;/);
-    expect(text).toContain("listen 8080;");
+    expect(text).toContain("listen 8080 default_server;");
   });
 
   it("has a server that is down for an empty service, because nginx needs one", async () => {
@@ -47,20 +66,14 @@ describe("nginx()", () => {
 });
 
 describe("serversOf()", () => {
-  it("leaves out instances that no configuration can name, and repeated ones", () => {
-    const broken = [
-      instance("10.0.0.2", { port: 0 }),
-      instance("x; }", { hostPort: "x; }:80" }),
-      instance("unix:x", { hostPort: "[unix:x]:80" }),
-    ];
-    const good = instance("10.0.0.1");
-    expect(serversOf("web", [...broken, good, good])).toEqual([{ hostPort: "10.0.0.1:80", weight: 1 }]);
-    expect(() => serversOf("web", broken)).toThrow(/none of its 3 instances has an address and a port/);
+  it("returns one server per address and port", () => {
+    const twice = [instance("10.0.0.1"), instance("10.0.0.1")];
+    expect(serversOf(twice)).toEqual([{ hostPort: "10.0.0.1:80", weight: 1 }]);
   });
 
   it("scales weights to what both formats accept", () => {
     const weights = [65_535, 100, 0].map((weight, at) => instance(`10.0.0.${at + 1}`, { weight }));
-    expect(serversOf("web", weights).map(({ weight }) => weight)).toEqual([256, 1, 1]);
+    expect(serversOf(weights).map(({ weight }) => weight)).toEqual([256, 1, 1]);
   });
 });
 
@@ -85,5 +98,7 @@ it("identifier() gives different services different names without special charac
 it("a service on two ports has one backend", async () => {
   const [twice, fabric] = [parseFrontends(["web=80", "web=81"]), fabricOf([instance("10.0.0.1")])];
   expect(await haproxy(twice, {}, () => undefined)(fabric)).toContain("bind *:80\n  bind *:81\n");
-  expect(await nginx(twice, {})(fabric)).toContain("listen 80;\n  listen 81;\n");
+  expect(await nginx(twice, {})(fabric)).toContain(
+    "listen 80 default_server;\n  listen 81 default_server;\n",
+  );
 });

@@ -2,9 +2,12 @@
  * `heddle render` with HAProxy and nginx as Debian ships them: requests continue while a service has 1, 20
  * and 3 instances, and a wrong template never replaces a good file.
  */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, get } from "node:http";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import type { Fabric } from "../../render/author.ts";
+import { nginx, parseFrontends } from "../../render/index.ts";
 import { Backend } from "../conformance/backend.ts";
 import { OneNode } from "../conformance/one-node.ts";
 import { type Background, run, tryRun, waitFor } from "../lab/command.ts";
@@ -138,8 +141,7 @@ it("HAProxy: 1 → 20 → 3 instances without one failed request, from no config
 });
 
 /** Writes a main configuration that includes a folder, and returns the command that runs nginx with it. */
-function nginxCommand(): string[] {
-  node.path("conf.d/");
+function nginxCommand(folder = "conf.d"): string[] {
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
   const configuration = `
 daemon off;
@@ -149,10 +151,10 @@ events {}
 http {
   access_log off;
   ${temporary.map((kind) => `${kind}_temp_path ${node.path(`${kind}/`)};`).join("\n  ")}
-  include ${node.path("conf.d/")}*.conf;
+  include ${node.path(`${folder}/`)}*.conf;
 }
 `;
-  return ["nginx", "-e", "stderr", "-c", node.path("nginx.conf", configuration)];
+  return ["nginx", "-e", "stderr", "-c", node.path(`${folder}.nginx`, configuration)];
 }
 
 it("nginx: 1 → 20 → 3 instances without one failed request", async () => {
@@ -170,6 +172,78 @@ it("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   expect(load.failures).toEqual([]);
   expect(load.requests).toBeGreaterThan(300);
   expect(readFileSync(file, "utf8").match(/^ {2}server 127/gm)).toHaveLength(3);
+});
+
+it("nginx: names another default server of the port, and shares a port that the previous file shared", async () => {
+  const check = `${nginxCommand("shared").join(" ")} -t`;
+  const site = node.path("shared/stock.conf", "server { listen 8082 default_server; }\n");
+  const file = node.path("shared/port.conf");
+  await node.register({ Name: "shop", Address: "127.0.3.1", Port: 7000 });
+  const once = () =>
+    tryRun(
+      render("nginx", "--service", "shop=8082", "--once", "--output", file, "--check", check, "--reload", ""),
+    );
+  const conflict = expect.stringMatching(/port 8082: another site is its default_server.*stock\.conf/);
+  expect(once()).toMatchObject({ status: 1, stderr: conflict });
+  writeFileSync(file, "server {\n  listen 8082;\n}\n");
+  expect(once()).toMatchObject({ status: 0, stderr: conflict });
+  expect(readFileSync(file, "utf8")).toMatch(/127\.0\.3\.1:7000.*listen 8082;/s);
+  rmSync(site);
+  expect(once().status).toBe(0);
+  expect(readFileSync(file, "utf8")).toContain("listen 8082 default_server;");
+});
+
+it("nginx: accepts the file for 5,000 instances", async () => {
+  const instances = Array.from({ length: 5000 }, (_, at) => ({ hostPort: `[fd00::${at}]:80`, weight: 1 }));
+  const fabric = { service: () => instances } as unknown as Fabric;
+  const command = nginxCommand("many");
+  node.path("many/many.conf", String(await nginx(parseFrontends(["many=8083"]), {})(fabric)));
+  expect(tryRun([...command, "-t"]).stderr).toContain("test is successful");
+});
+
+it("wrong registrations are left out and logged by the ready modules and the examples", async () => {
+  const wrong = {
+    portless: { Port: 0 },
+    nameless: { Address: "nowhere.invalid" },
+    weightless: { Address: "127.0.4.2", Weights: { Passing: 0, Warning: 1 } },
+    broken: { Address: "127.0.4.3", Meta: { host: "a.example\n" } },
+    brace: { Address: "127.0.4.4", Meta: { host: "}" } },
+  };
+  const good = { Name: "web", Tags: ["http"], Address: "127.0.4.1", Port: 7000 };
+  for (const [ID, fields] of Object.entries({ ...wrong, good: { Meta: { host: "a.example" } } })) {
+    await node.register({ ...good, ID, ...fields });
+    onTestFinished(() => node.deregister(ID));
+  }
+  await node.register({ ID: "other", Name: "api", Address: "127.0.4.5", Port: 7000 });
+  const example = (name: string) => join(import.meta.dirname, "../../examples/render", name);
+  const nginxCheck = [...nginxCommand("mixed"), "-t"];
+  const file = node.path("mixed/all.conf");
+  for (const [module, check, leftOut] of [
+    [["nginx", "--service", "web=8084"], nginxCheck, ["portless", "nameless"]],
+    [[example("sites.ts")], nginxCheck, ["portless", "nameless"]],
+    [[example("virtual-hosts.ts")], ["haproxy", "-c", "-f", file], ["portless", "broken", "brace"]],
+  ] as const) {
+    const { stdout, stderr } = await waitFor("the last registration", () => {
+      const rendered = tryRun(render(...module, "--dry-run"));
+      return rendered.stdout.includes("127.0.4.1:7000") ? rendered : undefined;
+    });
+    for (const id of leftOut) expect(stderr).toMatch(new RegExp(`${id}.* is left out`));
+    writeFileSync(file, stdout.replace(/^==> .*/gm, ""));
+    run(check);
+  }
+});
+
+it("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
+  const latin1 = Buffer.from("# caf\xe9\r\n", "latin1");
+  const [value, copy] = [node.path("value"), node.path("copy")];
+  writeFileSync(value, latin1);
+  run([...heddleCommand("kv", "put", "latin1", `@${value}`), "--run-dir", node.path("run/")]);
+  run(render(node.path("copy.ts", 'export default ({ key }) => key("latin1");'), "--once", "--output", copy));
+  expect(readFileSync(copy)).toEqual(latin1);
+  await node.register({ Name: "cafe", Address: "127.0.5.1", Port: 7000 });
+  const once = () => run(render("haproxy", "--service", "cafe", "--once", "--output", copy, "--reload", ""));
+  expect([once(), once()]).toEqual([`replaced ${copy}\n`, "no file changed\n"]);
+  expect(readFileSync(copy).subarray(0, latin1.length)).toEqual(latin1);
 });
 
 describe("a module of the user's", () => {

@@ -19,6 +19,7 @@ const noListener: ReadonlySet<unknown> = new Set(["ENOENT", "ECONNREFUSED", "ECO
 
 export class BirdProcess {
   readonly logFile: string;
+  readonly #directory: string;
   readonly #configuration: string;
   readonly #draft: string;
   readonly #socket: string;
@@ -29,6 +30,7 @@ export class BirdProcess {
   constructor(directory: string, clock: Clock, program = "bird") {
     const file = (name: string) => join(directory, `bird.${name}`);
     this.logFile = file("log");
+    this.#directory = directory;
     this.#configuration = file("conf");
     this.#draft = file("conf.new");
     this.#socket = file("ctl");
@@ -67,7 +69,7 @@ export class BirdProcess {
     if (status !== 0) {
       throw new FabricError(
         "BGP_CONFIGURATION_INVALID",
-        `configure BGP: BIRD refuses the configuration: ${output}; the previous one stays in use. Check that BIRD is version 2`,
+        `configure BGP: BIRD refuses the configuration: ${output}; the previous one stays in use. Check that BIRD is version 2 or 3`,
         { details: { output } },
       );
     }
@@ -101,7 +103,7 @@ export class BirdProcess {
     );
   }
 
-  /** Ends BIRD, which withdraws its announcements, and deletes its files. A process that does not respond is killed. */
+  /** Ends BIRD, which withdraws its announcements. A process that does not respond is killed. */
   async stop(): Promise<void> {
     const control = await this.connect().catch(() => undefined);
     if (control) {
@@ -109,18 +111,28 @@ export class BirdProcess {
       await waitAtMost(this.#clock, bgpLimits.birdRunMs, control.ended);
       control.close();
     }
-    this.#kill();
-    for (const path of this.files) rmSync(path, { force: true });
+    const pid = birdPid(this.#directory);
+    try {
+      if (pid !== undefined) process.kill(pid, "SIGKILL");
+    } catch {
+      // It has just ended.
+    }
   }
 
-  /** Does nothing if the process id belongs to another program by now. */
-  #kill(): void {
-    try {
-      const pid = Number(readFileSync(this.#pidFile, "utf8"));
-      if (readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(this.#socket)) process.kill(pid, "SIGKILL");
-    } catch {
-      // It has ended, and BIRD deletes the file at its end.
-    }
+  /** The last step of a removal, because `isWanted` tells the next agent that learned routes may remain. */
+  deleteFiles(): void {
+    for (const path of this.files) rmSync(path, { force: true });
+  }
+}
+
+/** Returns the process id of the BIRD whose files are in the directory; undefined if it does not run. */
+export function birdPid(directory: string): number | undefined {
+  try {
+    const pid = Number(readFileSync(join(directory, "bird.pid"), "utf8"));
+    const isBird = readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(join(directory, "bird.ctl"));
+    return isBird ? pid : undefined;
+  } catch {
+    return undefined;
   }
 }
 

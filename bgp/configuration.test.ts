@@ -16,10 +16,15 @@ const place = { announced: { table: 7072, protocol: 72 }, logFile: join(director
 const self = { name: "a", zone: "", underlay: ["10.1.0.2", "fd00::2"].map(parseIp) };
 const others = [{ name: "b c", zone: "", underlay: [parseIp("fd00::3")] }];
 const isOnLink = (address: Ip) => address.startsWith("10.1.");
+const precedence = {
+  hostRoutes: ["0.0.0.0/0", "10.1.0.0/24", "10.30.4.0/24", "::/0", "fd00::/64"].map(parseCidr),
+  essential: ["192.0.2.1", "2001:db8::1"].map(parseIp),
+  pools: [parseCidr("10.30.0.0/16")],
+};
 
 function desired(specs: readonly BgpPeerSpec[], change: Partial<SpeakerDesired> = {}): SpeakerDesired {
   const peerings = peeringsOf(specs.map(definePeer), self, others, isOnLink);
-  return { routerId: parseIpv4("10.1.0.2"), families: [4, 6], refused: [], peerings, ...change };
+  return { routerId: parseIpv4("10.1.0.2"), families: [4, 6], refused: [], peerings, precedence, ...change };
 }
 
 function judged(text: string): string {
@@ -40,6 +45,8 @@ describe("BIRD accepts the configuration of", () => {
   it.each<[string, readonly BgpPeerSpec[], Partial<SpeakerDesired>]>([
     ["a router on the link", [tor], {}],
     ["a router behind another, with BFD", [{ ...tor, address: "192.0.2.1", bfd: true }], {}],
+    ["a cloud's router with a link-local address", [{ ...tor, address: "169.254.10.2" }], {}],
+    ["a host without routes", [tor], { precedence: { hostRoutes: [], essential: [], pools: [] } }],
     ["a route reflector", [{ ...tor, as: 64_512, bfd: true }], {}],
     ["a mesh", [{ name: "mesh", bfd: true }], {}],
     [

@@ -8,7 +8,10 @@
  *   one with the newer claim has the lower one. So a node whose agent stopped long ago loses to the block's new owner.
  * - Learned routes go to the main table with a metric above all of Heddle's own routes. They remain while BIRD restarts
  *   (`persist`), and until its peers have sent them again (`graceful restart`).
- * - Routes of the host are read only to resolve the next hops of peers that are not on a link of this node.
+ * - A route of the host has a higher preference than a learned one to the same prefix, whatever its metric.
+ *   precedence.ts has the rule for other prefixes.
+ * - Next hops are resolved in `hops4` and `hops6`. These tables have no route that is itself resolved, because BIRD
+ *   declares a next hop unreachable if such a route covers it (BIRD user's guide, BGP, `gateway recursive`).
  *
  * Timers are shorter than BIRD's defaults, with which a peer may stay away for minutes after a failure.
  */
@@ -16,6 +19,7 @@ import type { Cidr, Family, Ipv4 } from "../addr/index.ts";
 import { cidrFamily } from "../addr/index.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
+import { installCondition, type Precedence } from "./precedence.ts";
 
 /** Metric of learned routes in the main table. Other programs' routes and Heddle's own have lower ones. */
 export const learnedMetric = 5000;
@@ -35,6 +39,7 @@ export interface SpeakerDesired {
   readonly peerings: readonly Peering[];
   /** Ranges in which no route is learned: pools whose nodes reach each other without BGP. */
   readonly refused: readonly Cidr[];
+  readonly precedence: Precedence;
 }
 
 export interface ConfigurationPlace {
@@ -43,11 +48,32 @@ export interface ConfigurationPlace {
 }
 
 /** In seconds. */
-const [holdTime, connectDelay, connectRetry, errorWaitMin, errorWaitMax, recoveryWait] = [9, 1, 5, 1, 5, 15];
-const [bfdIntervalMs, bfdMultiplier] = [300, 3];
+const holdTime = 9;
+const connectDelay = 1;
+const connectRetry = 5;
+const errorWaitMin = 1;
+const errorWaitMax = 5;
+const recoveryWait = 15;
+
+const bfdIntervalMs = 300;
+const bfdMultiplier = 3;
+/** That of BGP is 100. */
+const preference = { host: 150, announced: 200 };
+
+/**
+ * Makes BIRD read the host's routes now instead of a second after its start. A recovery that ends sooner would find
+ * next hops unreachable, and delete their routes for a moment. BIRD 2 knows only the first command, and BIRD 3 only
+ * the second.
+ */
+export const scanHostRoutes = ['reload in "learned*"', 'reload filters in "learned*"'];
+
+/** Returns the command that lists the learned routes that are not installed. */
+export function showIgnored(family: Family): string {
+  return `show route table master${family} filter ignored${family}`;
+}
 
 export function birdConfiguration(desired: SpeakerDesired, place: ConfigurationPlace): string {
-  const { routerId, families, peerings, refused } = desired;
+  const { routerId, families, peerings } = desired;
   const usesBfd = peerings.some(({ bfd }) => bfd);
   return [
     "# Written by Heddle. Changes are lost.",
@@ -58,7 +84,7 @@ export function birdConfiguration(desired: SpeakerDesired, place: ConfigurationP
     "protocol device { }",
     `protocol direct { ${families.map((family) => `ipv${family};`).join(" ")} }`,
     ...(usesBfd ? [bfdOfLinks] : []),
-    ...families.flatMap((family) => familyTables(family, place.announced, refused)),
+    ...families.flatMap((family) => familyTables(family, place.announced, desired)),
     ...peerings.map((peering) => session(peering, families)),
     "",
   ].join("\n");
@@ -72,8 +98,11 @@ const bfdOfLinks = `protocol bfd {
 function familyTables(
   family: Family,
   { table, protocol }: AnnouncedTable,
-  refused: readonly Cidr[],
+  { refused, precedence, peerings }: SpeakerDesired,
 ): readonly string[] {
+  const installs = installCondition(family, precedence);
+  const direct = peerings.filter((peering) => !isRecursive(peering)).map(({ id }) => `proto = "${id}"`);
+  const directHops = direct.length === 0 ? "" : ` || ((${direct.join(" || ")}) && ${installs})`;
   const ranges = refused.filter((range) => cidrFamily(range) === family).toSorted();
   const refusal =
     ranges.length === 0 ? "" : `if net ~ [ ${ranges.map((each) => `${each}+`).join(", ")} ] then reject; `;
@@ -81,27 +110,44 @@ function familyTables(
     `ipv${family} table own${family};`,
     `protocol kernel announced${family} {
   learn; kernel table ${table};
-  ipv${family} { table own${family}; preference 200; import where krt_source = ${protocol}; export none; };
+  ipv${family} { table own${family}; preference ${preference.announced}; import where krt_source = ${protocol}; export none; };
 }`,
     `protocol pipe { table own${family}; peer table master${family}; export all; import none; }`,
+    `filter host_routes${family} { if krt_source = ${protocol} then reject; if dest = RTD_UNICAST then preference = ${preference.host}; accept; }`,
     `protocol kernel learned${family} {
   learn; persist; graceful restart; metric ${learnedMetric};
-  ipv${family} { import where krt_source != ${protocol}; export where source = RTS_BGP; };
+  ipv${family} { import filter host_routes${family}; export where source = RTS_BGP && ${installs}; };
+}`,
+    `filter ignored${family} { if source = RTS_BGP && !(${installs}) then accept; reject; }`,
+    `ipv${family} table hops${family};`,
+    `protocol pipe resolving${family} {
+  table master${family}; peer table hops${family}; import none;
+  export where source = RTS_DEVICE || proto = "learned${family}"${directHops};
 }`,
     `filter accepted${family} { ${refusal}accept; }`,
     `filter own_blocks${family} { if proto != "announced${family}" then reject; bgp_med = krt_metric; accept; }`,
   ];
 }
 
+/** The next hop of such a peer's route may be a third machine, which is not on a link of this node. */
+function isRecursive({ as, localAs, isOnLink }: Peering): boolean {
+  return as === localAs || !isOnLink;
+}
+
 function session(peering: Peering, families: readonly Family[]): string {
   const { id, name, address, source, as, localAs, password, bfd, isOnLink } = peering;
   const isInternal = as === localAs;
-  // The next hop of a route may be a third node, which only the host's own routes lead to.
-  const gateway = isInternal || !isOnLink ? "gateway recursive; " : "";
-  const channels = families.map(
-    (family) =>
-      `  ipv${family} { import filter accepted${family}; import limit ${bgpLimits.learnedRoutesMax} action block; export filter own_blocks${family}; next hop self; ${gateway}${family === 4 ? "extended next hop on; " : ""}};`,
-  );
+  const channels = families.map((family) => {
+    // An IPv4 route may have an IPv6 next hop (RFC 8950).
+    const tables = families.filter((each) => each >= family).map((each) => `igp table hops${each};`);
+    const options = [
+      `import filter accepted${family}; import limit ${bgpLimits.learnedRoutesMax} action block;`,
+      `export filter own_blocks${family}; next hop self;`,
+      ...(isRecursive(peering) ? ["gateway recursive;", ...tables] : []),
+      ...(family === 4 ? ["extended next hop on;"] : []),
+    ];
+    return `  ipv${family} { ${options.join(" ")} };`;
+  });
   return [
     `protocol bgp '${id}' {`,
     `  description "${name.replaceAll(/[^\w .-]/g, "")}";`,

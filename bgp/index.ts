@@ -3,12 +3,13 @@
  * which announces the node's blocks and writes learned routes to the kernel.
  */
 
-export { BirdProcess } from "./bird-process.ts";
+export { BirdProcess, birdPid } from "./bird-process.ts";
 export { type AnnouncedTable, birdProtocol, type SpeakerDesired } from "./configuration.ts";
-export { deleteLearned, learnedRoutes } from "./learned-routes.ts";
+export type { IgnoredRoute } from "./ignored-routes.ts";
+export { deleteLearned, isLearned, learnedRoutes } from "./learned-routes.ts";
 export { bgpLimits } from "./limits.ts";
 export { type BgpPeer, type BgpPeerSpec, definePeer, isPeerOf, peersPrefix } from "./peer.ts";
 export { PeerBook } from "./peer-book.ts";
 export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
-export type { BgpSession } from "./sessions.ts";
+export { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

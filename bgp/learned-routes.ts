@@ -2,14 +2,18 @@
 import type { Kernel, KernelOperation, Route } from "../kernel/index.ts";
 import { birdProtocol, learnedMetric } from "./configuration.ts";
 
-export async function learnedRoutes(kernel: Kernel): Promise<readonly Route[]> {
-  const routes = await kernel.routes({ protocol: birdProtocol });
-  return routes.filter(({ metric }) => metric === learnedMetric);
+export function isLearned({ protocol, metric }: Route): boolean {
+  return protocol === birdProtocol && metric === learnedMetric;
 }
 
+export async function learnedRoutes(kernel: Kernel): Promise<readonly Route[]> {
+  return (await kernel.routes({ protocol: birdProtocol })).filter(isLearned);
+}
+
+/** Names no next hop: of an IPv6 route with several, Linux would delete only that one. */
 export function deleteLearned(routes: readonly Route[]): readonly KernelOperation[] {
-  return routes.map(({ linkIndex, ...route }) => ({
+  return routes.map(({ to, type, protocol, table }) => ({
     op: "route.delete",
-    route: { ...route, ...(linkIndex !== undefined && { link: linkIndex }) },
+    route: { to, type, protocol, table, metric: learnedMetric },
   }));
 }

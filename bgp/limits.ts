@@ -6,6 +6,12 @@ export const bgpLimits = {
   peerSelectionMax: 1024,
   /** Routes accepted from one peer and address family. Further ones are ignored. */
   learnedRoutesMax: 20_000,
+  /** Routes that the status lists as not installed. */
+  ignoredListedMax: 100,
+  /** Interval between checks of the host's routes, and of sessions that lack their port. */
+  birdCheckMs: 5000,
+  /** Interval between look-ups of the servers' names. */
+  serverLookupMs: 60_000,
   /** One answer of BIRD. */
   birdAnswerMs: 5000,
   /** One answer of BIRD, in bytes. */

@@ -4,7 +4,15 @@
  * A definition is validated as a whole before it is stored, so that text of users reaches BIRD's configuration only
  * where BIRD reads it as text.
  */
-import { cidrContains, type Ip, isLinkLocal, isLoopback, parseCidr, parseIp } from "../addr/index.ts";
+import {
+  cidrContains,
+  familyOf,
+  type Ip,
+  isLinkLocal,
+  isLoopback,
+  parseCidr,
+  parseIp,
+} from "../addr/index.ts";
 import { FabricError } from "../errors/index.ts";
 import { bgpLimits } from "./limits.ts";
 
@@ -46,6 +54,8 @@ const nameGrammar = /^[a-z0-9][a-z0-9_.-]{0,39}$/i;
 /** TCP_MD5SIG_MAXKEYLEN of Linux. BIRD's strings end at a quotation mark or the end of the line. */
 const passwordGrammar = /^[\x20\x21\x23-\x7e]{1,80}$/;
 const multicast = [parseCidr("224.0.0.0/3"), parseCidr("ff00::/8"), parseCidr("0.0.0.0/8")];
+/** Every node has this address itself. */
+const containerGateway = parseIp("169.254.1.1");
 
 /** Checks the operator's definition and fills in defaults. @throws BGP_PEER_INVALID */
 export function definePeer(spec: BgpPeerSpec): BgpPeer {
@@ -93,8 +103,15 @@ function addressOf(text: string, fail: (why: string, cause?: unknown) => FabricE
   } catch (cause) {
     throw fail(cause instanceof FabricError ? cause.message : "the address cannot be parsed", cause);
   }
-  if (isLoopback(address) || isLinkLocal(address) || multicast.some((range) => cidrContains(range, address)))
+  if (
+    isLoopback(address) ||
+    address === containerGateway ||
+    multicast.some((range) => cidrContains(range, address))
+  )
     throw fail(`${address} is not the address of another host; give the router's global or private address`);
+  // Clouds put their routers in 169.254.0.0/16. An address in fe80::/10 would need the name of a link on each node.
+  if (familyOf(address) === 6 && isLinkLocal(address))
+    throw fail(`${address} is valid on one link only; give the router's global or private address`);
   return address;
 }
 

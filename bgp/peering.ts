@@ -42,7 +42,11 @@ export function peeringsOf(
       // With a prefix, no name is one of BIRD's keywords or protocols.
       id: node === undefined ? `peer.${peer.name}` : `node.${address}`,
       name: node === undefined ? peer.name : `${peer.name} ${node}`,
-      ...{ address, as, localAs, bfd, isOnLink: isDirect },
+      address,
+      as,
+      localAs,
+      bfd,
+      isOnLink: isDirect,
       ...(source !== undefined && !isDirect && { source }),
       ...(password !== undefined && { password }),
     });

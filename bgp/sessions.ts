@@ -20,6 +20,13 @@ export interface BgpSession {
   }[];
 }
 
+export const bgpPort = 179;
+
+/** Returns true if BIRD could not listen on `bgpPort`. It then disables the session and never tries again. */
+export function lacksPort({ isEstablished, lastError = "" }: BgpSession): boolean {
+  return !isEstablished && lastError.includes("No listening socket");
+}
+
 /** Name, kind, table, state and time of a protocol: `tor1  BGP  ---  up  1797617377  Established`. */
 const protocolHead = /^(\S+) +\S+ +\S+ +(?:up|down|start|stop|flush) +\d+/;
 
@@ -52,7 +59,11 @@ function sessionOf({ name, address, as }: Peering, [head = "", ...details]: read
       families.push({ family, announced: Number(announced), learned: Number(learned) });
   }
   return {
-    ...{ peer: name, address, as, state, families },
+    peer: name,
+    address,
+    as,
+    state,
+    families,
     isEstablished: state === "Established",
     sinceMs: Number(since) * 1000,
     ...(lastError !== undefined && { lastError }),

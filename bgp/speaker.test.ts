@@ -45,7 +45,8 @@ const self = { name: "a", zone: "", underlay: [parseIp("10.1.0.2")] };
 function withPeers(...names: readonly string[]): () => Promise<SpeakerDesired> {
   const peers = names.map((name, i) => definePeer({ name, address: `10.1.0.${i + 10}`, as: 65_000 }));
   const peerings = peeringsOf(peers, self, [], () => true);
-  return async () => ({ routerId: parseIpv4("10.1.0.2"), families: [4], peerings, refused: [] });
+  const precedence = { hostRoutes: [], essential: [], pools: [] };
+  return async () => ({ routerId: parseIpv4("10.1.0.2"), families: [4], peerings, refused: [], precedence });
 }
 
 const pid = () => Number(readFileSync(join(directory, "bird.pid"), "utf8"));

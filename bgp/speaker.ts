@@ -3,18 +3,27 @@
  * changes, starts it again when it ends, and stops it with the last peer. The process survives the agent, whose routes
  * the peers must keep.
  *
- * One pass runs at a time and reads the latest desired state. A failed pass is repeated with growing delays.
+ * One pass runs at a time and reads the latest desired state. A failed pass is repeated with growing delays, and a
+ * successful one after `birdCheckMs`, because the configuration depends on the host's routes.
  */
+import type { Family } from "../addr/index.ts";
 import type { Clock, Timer } from "../clock/index.ts";
 import { FabricError, isFabricError } from "../errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess } from "./bird-process.ts";
-import { type AnnouncedTable, birdConfiguration, type SpeakerDesired } from "./configuration.ts";
+import {
+  type AnnouncedTable,
+  birdConfiguration,
+  type SpeakerDesired,
+  scanHostRoutes,
+  showIgnored,
+} from "./configuration.ts";
 import type { ControlSocket } from "./control-socket.ts";
+import { type IgnoredRoute, readIgnoredRoutes } from "./ignored-routes.ts";
 import { deleteLearned, learnedRoutes } from "./learned-routes.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
-import { type BgpSession, readSessions } from "./sessions.ts";
+import { type BgpSession, lacksPort, readSessions } from "./sessions.ts";
 
 /** Reads the desired state. A failure is reported, and the speaker asks again. */
 export type DesiredSource = () => Promise<SpeakerDesired>;
@@ -39,6 +48,7 @@ export type SpeakerEvent =
 
 export interface SpeakerStatus {
   readonly sessions: readonly BgpSession[];
+  readonly ignored: readonly IgnoredRoute[];
   /** Why BIRD is not in the desired state. */
   readonly problem?: string;
 }
@@ -48,6 +58,7 @@ export class BgpSpeaker {
   readonly #bird: BirdProcess;
   #desired: DesiredSource | undefined;
   #peerings: readonly Peering[] = [];
+  #families: readonly Family[] = [];
   #control: ControlSocket | undefined;
   /** Configuration that the running process has. */
   #loaded: string | undefined;
@@ -73,16 +84,17 @@ export class BgpSpeaker {
   async status(): Promise<SpeakerStatus | undefined> {
     if (!this.#desired) return undefined;
     await this.#pass;
-    const lines = (await this.#control?.ask("show protocols all").catch(() => undefined)) ?? [];
-    const sessions = readSessions(lines, this.#peerings);
-    return { sessions, ...(this.#problem && { problem: this.#problem.message }) };
+    const sessions = await this.#sessions();
+    const routes = await Promise.all(this.#families.map((family) => this.#tryAsk(showIgnored(family))));
+    const ignored = readIgnoredRoutes(routes.flat(), this.#peerings);
+    return { sessions, ignored, ...(this.#problem && { problem: this.#problem.message }) };
   }
 
   /** Leaves BIRD running. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#retry?.cancel();
     await this.#pass;
+    this.#retry?.cancel();
     this.#control?.close();
   }
 
@@ -103,6 +115,8 @@ export class BgpSpeaker {
         await (this.#desired ? this.#settle(await this.#desired()) : this.#stop());
         this.#problem = undefined;
         this.#retryMs = bgpLimits.birdRetryMs;
+        if (this.#desired)
+          this.#retry = this.#options.clock.setTimer(bgpLimits.birdCheckMs, () => this.#look());
       } catch (error) {
         this.#fail(error);
       }
@@ -112,8 +126,9 @@ export class BgpSpeaker {
   async #settle(desired: SpeakerDesired): Promise<void> {
     const { announced, log } = this.#options;
     this.#peerings = desired.peerings;
+    this.#families = desired.families;
     const text = birdConfiguration(desired, { announced, logFile: this.#bird.logFile });
-    if (this.#control?.isOpen && text === this.#loaded) return;
+    if (this.#control?.isOpen && text === this.#loaded) return this.#enableSessions(this.#control);
     const control = this.#control?.isOpen ? this.#control : await this.#bird.connect();
     const recovers = this.#bird.isWanted;
     if (text !== this.#bird.configuration()) await this.#bird.replaceConfiguration(text);
@@ -124,9 +139,28 @@ export class BgpSpeaker {
       log({ kind: "reloaded" });
     } else {
       this.#follow(await this.#bird.start({ recovers }));
+      if (recovers) await Promise.all(scanHostRoutes.map((command) => this.#tryAsk(command)));
       log({ kind: "started", recovers });
     }
     this.#loaded = text;
+  }
+
+  /** Retries the sessions that BIRD has given up. */
+  async #enableSessions(control: ControlSocket): Promise<void> {
+    const sessions = await this.#sessions();
+    for (const [i, { id }] of this.#peerings.entries()) {
+      const session = sessions[i];
+      if (session && lacksPort(session)) await control.ask(`enable "${id}"`);
+    }
+  }
+
+  async #sessions(): Promise<readonly BgpSession[]> {
+    return readSessions(await this.#tryAsk("show protocols all"), this.#peerings);
+  }
+
+  /** Returns no lines if BIRD refuses or does not answer. */
+  async #tryAsk(command: string): Promise<readonly string[]> {
+    return (await this.#control?.ask(command).catch(() => undefined)) ?? [];
   }
 
   /** Starts BIRD again when it ends. */
@@ -148,6 +182,7 @@ export class BgpSpeaker {
     this.#loaded = undefined;
     await this.#bird.stop();
     await applyAll(this.#options.kernel, deleteLearned(await learnedRoutes(this.#options.kernel)));
+    this.#bird.deleteFiles();
     this.#options.log({ kind: "stopped" });
   }
 

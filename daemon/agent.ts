@@ -185,6 +185,7 @@ export async function wireAgent(
       relinquish: (epoch) => relinquishNodeLease(client, epoch),
       registrations: registrations.state,
       runDir,
+      servers: options.servers,
       log,
     },
     teardown,

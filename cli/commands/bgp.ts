@@ -1,6 +1,6 @@
 /** `heddle bgp peer add | ls | rm`, and `heddle bgp status`, which shows the sessions of this node. */
 import type { BgpPeerShape } from "../../api/index.ts";
-import type { BgpPeerSpec, BgpSession } from "../../bgp/index.ts";
+import type { BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { readValue } from "../../files/index.ts";
 import { connect } from "../connection.ts";
@@ -80,6 +80,8 @@ export async function removePeer(name: string, options: RemoteOptions): Promise<
 interface BgpDetails {
   readonly sessions: readonly BgpSession[];
   readonly announced: readonly string[];
+  /** Absent in earlier releases. */
+  readonly ignored?: readonly IgnoredRoute[];
   readonly problem?: string;
 }
 
@@ -88,15 +90,25 @@ export async function status(options: RemoteOptions): Promise<void> {
   const { components, node } = await connect(options).status();
   const component = components.find(({ name }) => name === "bgp");
   const details = component?.details as BgpDetails | undefined;
-  const { sessions, announced, problem } = details ?? { sessions: [], announced: [] };
-  print(options, { node, sessions, announced, ...(problem !== undefined && { problem }) }, () =>
+  const { sessions, announced, ignored = [], problem } = details ?? { sessions: [], announced: [] };
+  print(options, { node, sessions, announced, ignored, ...(problem !== undefined && { problem }) }, () =>
     component
-      ? sessionTable(sessions, announced)
+      ? sessionTable(sessions, announced) + ignoredTable(ignored)
       : `node ${node} has no BGP peer; add one with \`heddle bgp peer add\``,
   );
   if (problem === undefined) return;
   process.stderr.write(`heddle: ${problem}\n`);
   process.exitCode = 1;
+}
+
+const reasons = {
+  unresolved: "its next hop is unreachable",
+  host: "a route of the host takes precedence",
+} as const;
+
+function ignoredTable(ignored: readonly IgnoredRoute[]): string {
+  const rows = ignored.map(({ to, peer, reason }) => [to, peer, reasons[reason]]);
+  return rows.length === 0 ? "" : `\n\n${table(["NOT INSTALLED", "PEER", "REASON"], rows)}`;
 }
 
 function sessionTable(sessions: readonly BgpSession[], announced: readonly string[]): string {

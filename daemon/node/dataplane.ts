@@ -67,6 +67,7 @@ export interface DataplaneOptions {
   /** Notifies the servers that this node uses nothing from an earlier node lease. */
   readonly relinquish: (epoch: number) => Promise<void>;
   readonly runDir: string;
+  readonly servers?: readonly string[];
   /** Registrations of this node, among them its maintenance mode. */
   readonly registrations: Pick<AgentState, "check" | "onChange">;
   readonly log: Log;

@@ -2,7 +2,8 @@
  * The node's part in BGP: which of its blocks are announced, and to which peers. The overlay writes the blocks to a
  * kernel table, from which BIRD reads them, so a node that leaves the fabric withdraws them like its other entries.
  *
- * Cost: nothing without a peer of this node; else one pass over the fabric view for each of its changes.
+ * Cost: nothing without a peer of this node; else one pass over the fabric view and one dump of the main table
+ * for each change of the view and every `birdCheckMs`.
  */
 import { createHash } from "node:crypto";
 import {
@@ -18,6 +19,7 @@ import {
 import type { ComponentStatus } from "../../api/index.ts";
 import {
   BgpSpeaker,
+  isLearned,
   isPeerOf,
   type PeeringNode,
   peeringsOf,
@@ -32,15 +34,20 @@ import {
   announcedTable,
   backendOf,
   kernelHasIpv6,
+  mainTable,
   routeProtocol,
 } from "../../overlay/index.ts";
 import type { Log } from "../process/log.ts";
+import { bgpComponent } from "./bgp-component.ts";
 import type { FabricView } from "./fabric-view.ts";
+import { ServerAddresses } from "./server-addresses.ts";
 
 export interface NodeBgpOptions {
   readonly kernel: Kernel;
   readonly clock: Clock;
   readonly runDir: string;
+  /** `HOST:PORT` of the servers, whose routes no peer may take. */
+  readonly servers?: readonly string[];
   readonly log: Pick<Log, "info" | "warn">;
   /** Name of BIRD's program; default `bird`. */
   readonly program?: string;
@@ -64,11 +71,13 @@ const nothing: readonly AnnouncedPrefix[] = [];
 export class NodeBgp {
   readonly #kernel: Kernel;
   readonly #speaker: BgpSpeaker;
+  readonly #servers: ServerAddresses;
   #last: BgpSituation | undefined;
   #held = nothing;
   #announced = nothing;
 
-  constructor({ kernel, clock, runDir, log, program }: NodeBgpOptions) {
+  constructor({ kernel, clock, runDir, servers = [], log, program }: NodeBgpOptions) {
+    this.#servers = new ServerAddresses(servers, clock);
     this.#kernel = kernel;
     this.#speaker = new BgpSpeaker({
       directory: runDir,
@@ -96,23 +105,11 @@ export class NodeBgp {
   async components(): Promise<readonly ComponentStatus[]> {
     const status = await this.#speaker.status();
     if (!status) return [];
-    const { sessions, problem } = status;
-    const established = sessions.filter(({ isEstablished }) => isEstablished);
-    const learned = sessions.flatMap(({ families }) => families).reduce((sum, each) => sum + each.learned, 0);
-    const [down] = sessions.filter(({ isEstablished }) => !isEstablished);
-    const counts = `${established.length} of ${sessions.length} sessions established, ${this.#announced.length} prefixes announced, ${learned} routes learned`;
-    const why = down && `; ${down.peer} (${down.address}): ${down.lastError ?? down.state}`;
     return [
-      {
-        name: "bgp",
-        state: problem === undefined && !down ? "ok" : "degraded",
-        summary: problem ?? `${counts}${why ?? ""}`,
-        details: {
-          sessions,
-          announced: this.#announced.map(({ cidr }) => cidr),
-          ...(problem !== undefined && { problem }),
-        },
-      },
+      bgpComponent(
+        status,
+        this.#announced.map(({ cidr }) => cidr),
+      ),
     ];
   }
 
@@ -130,19 +127,31 @@ export class NodeBgp {
   }
 
   async #desired({ view, self, isMember }: BgpSituation): Promise<SpeakerDesired> {
-    const [links, addresses] = await Promise.all([this.#kernel.links(), this.#kernel.addresses()]);
+    const [links, addresses, routes, servers] = await Promise.all([
+      this.#kernel.links(),
+      this.#kernel.addresses(),
+      this.#kernel.routes({ table: mainTable }),
+      this.#servers.current(),
+    ]);
     const subnets = addresses.map(({ ip, prefix }) => cidrFromIp(ip, prefix));
     const isOnLink = (address: Ip) => subnets.some((subnet) => cidrContains(subnet, address));
     const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
       fabric && name !== self.name ? [{ name, zone: fabric.zone, underlay: fabric.underlay }] : [],
     );
+    const routers = view.peers.filter((peer) => isPeerOf(peer, self)).flatMap(({ address }) => address ?? []);
+    const poolsOf = (isLearnedByBgp: boolean) =>
+      [...view.networks.values()]
+        .filter((network) => (isMember && backendOf(network)?.usesBgp === true) === isLearnedByBgp)
+        .flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
+    const hostRoutes = routes
+      .filter((route) => route.type === "unicast" && route.protocol !== routeProtocol && !isLearned(route))
+      .map(({ to }) => to);
     return {
       routerId: routerIdOf(self),
       families: kernelHasIpv6(links) ? [4, 6] : [4],
       peerings: peeringsOf(view.peers, self, others, isOnLink),
-      refused: [...view.networks.values()]
-        .filter((network) => !isMember || !backendOf(network)?.usesBgp)
-        .flatMap(({ pools }) => pools.map(({ cidr }) => cidr)),
+      refused: poolsOf(false),
+      precedence: { hostRoutes, essential: [...servers, ...routers], pools: poolsOf(true) },
     };
   }
 }

@@ -12,9 +12,11 @@ export async function purgeBgp(runDir: string, isDryRun: boolean): Promise<reado
   const kernel = openKernel();
   try {
     const operations = deleteLearned(await learnedRoutes(kernel));
-    if (!isDryRun) await applyAll(kernel, operations);
-    const names = new Map((await kernel.links()).map(({ index, name }) => [index, name]));
-    const words = operations.map((operation) => describeOperation(operation, (index) => names.get(index)));
+    if (!isDryRun) {
+      await applyAll(kernel, operations);
+      bird.deleteFiles();
+    }
+    const words = operations.map((operation) => describeOperation(operation, () => undefined));
     return ["stop BIRD", ...words, ...files];
   } finally {
     kernel.close();

@@ -1,13 +1,17 @@
 /** Derives the host resources that a running agent uses from its options and its view of the fabric. */
-import type { Ip } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../addr/index.ts";
+import { bgpPort, birdPid, isPeerOf } from "../../bgp/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 import type { SharedRange } from "../node/shared-ranges.ts";
 import type { HostPort } from "../process/host-port.ts";
 import type { AgentOptions } from "../process/options.ts";
-import { containerDns, type HostUses } from "./uses.ts";
+import { containerDns, type HostUses, type ListenAddress } from "./uses.ts";
 
 export interface AgentFacts {
-  readonly options: Pick<AgentOptions, "servers" | "http" | "dns" | "vxlanPort" | "dataDir">;
+  readonly options: Pick<
+    AgentOptions,
+    "servers" | "http" | "dns" | "vxlanPort" | "dataDir" | "runDir" | "zone"
+  >;
   readonly node: string;
   readonly underlay: readonly Ip[];
   readonly view: FabricView;
@@ -17,14 +21,18 @@ export interface AgentFacts {
   readonly wireguard?: HostUses["wireguard"];
 }
 
+const bgpListener: ListenAddress = { ip: parseIp("0.0.0.0"), port: bgpPort, protocols: ["tcp"] };
+
 export function agentUses(facts: AgentFacts): HostUses {
   const { options, node, underlay, view, sharedRanges, grpc, wireguard } = facts;
-  const { servers, http, dns, vxlanPort, dataDir } = options;
+  const { servers, http, dns, vxlanPort, dataDir, runDir, zone } = options;
   const peers = [...view.nodes.values()].flatMap(({ name, fabric }) =>
     fabric && name !== node ? fabric.underlay : [],
   );
   const isAlone =
     grpc === undefined && peers.length === 0 && servers.every((each) => each.startsWith("unix:"));
+  const speaksBgp = view.peers.some((peer) => isPeerOf(peer, { name: node, zone }));
+  const bird = speaksBgp ? birdPid(runDir) : undefined;
   return {
     isRunning: true,
     pools: [...view.networks.values()].flatMap(({ name: network, pools }) =>
@@ -40,8 +48,9 @@ export function agentUses(facts: AgentFacts): HostUses {
       { ...http, protocols: ["tcp"], option: "--http" },
       { ...dns, protocols: ["tcp", "udp"], option: "--dns" },
       containerDns,
+      ...(speaksBgp ? [bgpListener] : []),
     ],
     dataDir,
-    pids: [process.pid],
+    pids: [process.pid, ...(bird === undefined ? [] : [bird])],
   };
 }

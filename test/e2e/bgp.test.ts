@@ -127,6 +127,12 @@ async function lostDuring(ip: string, work: () => Promise<void>): Promise<readon
 describe("a top-of-rack router", () => {
   it("learns the blocks of an advertised network, so a client behind it reaches the containers", async () => {
     expect(client.tryRun(["ping", "-c1", "-W1", ipOf(first)]).status).not.toBe(0);
+    const intruder = h2.start([
+      process.execPath,
+      "-e",
+      "require('net').createServer().listen(179, '0.0.0.0')",
+    ]);
+    await waitFor("the listener", () => h2.run(["ss", "-ltn"]).includes(":179"));
     const file = join(h1.dataDir, "password");
     writeFileSync(file, password);
     const add = (name: string, ...options: readonly string[]) =>
@@ -141,6 +147,9 @@ describe("a top-of-rack router", () => {
       hasPassword: true,
     });
     add("tor2", "--node", "h2", "--bfd");
+    const doctor = () => h2.tryRun(h2.heddle("doctor", "--data-dir", h2.dataDir)).stdout;
+    await waitFor("doctor to name the program", () => /\(process \d+\) has port 179/.test(doctor()));
+    await intruder.killHard();
     for (const ip of [...first.ips, ...second.ips]) await reaches(client, ip);
   });
 
@@ -160,6 +169,10 @@ describe("a top-of-rack router", () => {
     expect(Math.abs(Date.now() - (session?.sinceMs ?? 0))).toBeLessThan(600_000);
     expect(h1.run(h1.heddle("status"))).toMatch(/^bgp +ok +1 of 1 sessions established/m);
   });
+});
+
+it("`heddle doctor` does not take the node's own BIRD for another program on port 179", () => {
+  expect(h1.tryRun(h1.heddle("doctor", "--data-dir", h1.dataDir)).stdout).not.toContain("port 179");
 });
 
 describe("no packet is lost", () => {

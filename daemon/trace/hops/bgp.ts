@@ -22,8 +22,8 @@ export const learnedRoute: HopKind = {
     const { route } = road.bgp;
     if (!route)
       return failed(
-        `no BGP peer announces a route to ${other.address}`,
-        `see \`heddle bgp status\` on node ${other.node}, and the filters of the routers between the nodes`,
+        `no BGP peer announces a usable route to ${other.address}`,
+        `see \`heddle bgp status\` here and on node ${other.node}, and the filters of the routers between the nodes`,
       );
     if (route.protocol !== birdProtocol)
       return warning(

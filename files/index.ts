@@ -1,4 +1,5 @@
 /** File system functions shared by all modules that read or store files. */
+export { checkBounded } from "./bounded-check.ts";
 export {
   type HclBody,
   type HclEntry,

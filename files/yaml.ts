@@ -22,6 +22,8 @@ export interface YamlOptions {
   readonly schema?: "core" | "failsafe";
   /** Errors of the library that do not matter to the caller. */
   readonly tolerated?: readonly Yaml.ErrorCode[];
+  /** Whether a document may repeat keys, of which the last one counts. The default is never. */
+  readonly mayRepeatKeys?: (tree: Yaml.Document.Parsed) => boolean;
   /** Returns the error to throw. */
   readonly fail: (line: number, why: string) => Error;
 }
@@ -55,7 +57,7 @@ export function* parseYaml(yaml: typeof Yaml, text: string, options: YamlOptions
   for (const tree of composed(composer, boundedSyntax(yaml, text.replace(/\r\n?/g, "\n"), lines, fail))) {
     const error = tree.errors.find(({ code }) => !tolerated.includes(code));
     if (error) throw fail(error.pos[0], error.message);
-    checker.check(tree);
+    checker.check(tree, options.mayRepeatKeys?.(tree) ?? false);
     const value = () => {
       try {
         return tree.toJS({ maxAliasCount: -1 });
@@ -124,6 +126,7 @@ class TreeChecker {
   readonly #fail: Fail;
   /** An anchor has no extent until its value ends. */
   readonly #anchors = new Map<string, { extent?: Extent }>();
+  #mayRepeatKeys = false;
   #references = 0;
   #repeatedChars = 0;
 
@@ -132,7 +135,8 @@ class TreeChecker {
     this.#fail = fail;
   }
 
-  check(tree: Yaml.Document.Parsed): void {
+  check(tree: Yaml.Document.Parsed, mayRepeatKeys: boolean): void {
+    this.#mayRepeatKeys = mayRepeatKeys;
     this.#anchors.clear();
     this.#measure(tree.contents);
   }
@@ -172,7 +176,7 @@ class TreeChecker {
     if (depth > 0)
       throw this.#fail(key.range[0], "a key is not text; fill in templates such as {{ … }} first");
     if (!this.#yaml.isScalar(key)) return chars;
-    if (earlier.has(key.value))
+    if (earlier.has(key.value) && !this.#mayRepeatKeys)
       throw this.#fail(key.range[0], `Map keys must be unique; remove one ${JSON.stringify(key.source)}`);
     earlier.add(key.value);
     return chars;

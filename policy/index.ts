@@ -4,9 +4,11 @@
  */
 export { allows, decide, type PolicyConnection, type PolicyDecision, type PolicyEnd } from "./allows.ts";
 export {
+  assertNetworksExist,
   defaultPolicyNetwork,
   type KubernetesPolicy,
   plainPolicy,
+  policyBytesMax,
   policyOf,
   policyShape,
 } from "./kubernetes-form.ts";

@@ -7,17 +7,23 @@
  */
 import * as z from "zod";
 import { type Cidr, cidrContainsCidr, cidrFromIp, cidrPrefix, parseIpWithPrefix } from "../addr/index.ts";
-import { isFabricError } from "../errors/index.ts";
+import { FabricError, isFabricError } from "../errors/index.ts";
 import { type LabelSelector, labelSelector } from "./label-selector.ts";
 import {
   allPorts,
+  type LabelledNetwork,
   type NetworkPolicy,
   type PolicyPeer,
   type PolicyProtocol,
   type PolicyRule,
 } from "./network-policy.ts";
 
-const text = z.string("expected text; write the value in quotes");
+const text = z.string({
+  error: ({ input }) =>
+    input === null
+      ? 'the value is missing; fill it in, or write ""'
+      : "expected text; write the value in quotes",
+});
 const key = z.string().min(1, "a label has a name");
 
 const requirement = z
@@ -46,12 +52,12 @@ const ipBlock = z
   .strictObject({ cidr, except: z.array(cidr).optional() })
   .superRefine(({ cidr: whole, except = [] }, context) => {
     const outer = blockOf(whole);
-    for (const [i, each] of except.entries()) {
+    const stray = except.findIndex((each) => {
       const inner = blockOf(each);
-      if (!outer || !inner || (cidrContainsCidr(outer, inner) && cidrPrefix(inner) > cidrPrefix(outer)))
-        continue;
-      context.addIssue({ code: "custom", message: `must be a part of ${whole}`, path: ["except", i] });
-    }
+      return outer && inner && !(cidrContainsCidr(outer, inner) && cidrPrefix(inner) > cidrPrefix(outer));
+    });
+    if (stray >= 0)
+      context.addIssue({ code: "custom", message: `must be a part of ${whole}`, path: ["except", stray] });
   });
 
 const peer = z
@@ -71,8 +77,11 @@ const peer = z
 
 const portNumber = z
   .number({
-    error: ({ code }) =>
-      code === "invalid_type" ? "expected a number; containers have no named ports here" : undefined,
+    error: ({ code, input }) => {
+      if (code !== "invalid_type") return undefined;
+      const isQuoted = typeof input === "string" && /^\s*\d+\s*$/.test(input);
+      return `expected a number; ${isQuoted ? "remove the quotes" : "containers have no named ports here"}`;
+    },
   })
   .int()
   .min(1)
@@ -101,17 +110,34 @@ const objectName = z
     "expected up to 253 lower-case letters, digits, hyphens and dots",
   );
 
-/** Fields that `kubectl get --output yaml` adds; they have no effect here. */
+export const policyApiVersion = "networking.k8s.io/v1";
+export const policyKind = "NetworkPolicy";
+/** Maximum size of a stored policy. */
+export const policyBytesMax = 64 * 1024;
+
+/** The status, and the other fields of Kubernetes' ObjectMeta; they have no effect here. */
 const ignored = z.unknown().optional();
 
 export const policyShape = z.strictObject({
-  apiVersion: z.literal("networking.k8s.io/v1"),
-  kind: z.literal("NetworkPolicy"),
+  apiVersion: z.literal(policyApiVersion),
+  kind: z.literal(policyKind),
   metadata: z.strictObject({
     name: objectName,
-    namespace: z.string().min(1).max(63).optional(),
-    ...{ labels: ignored, annotations: ignored, uid: ignored, resourceVersion: ignored, generation: ignored },
-    ...{ creationTimestamp: ignored, managedFields: ignored, selfLink: ignored, ownerReferences: ignored },
+    namespace: z.string().max(63).optional(),
+    annotations: ignored,
+    clusterName: ignored,
+    creationTimestamp: ignored,
+    deletionGracePeriodSeconds: ignored,
+    deletionTimestamp: ignored,
+    finalizers: ignored,
+    generateName: ignored,
+    generation: ignored,
+    labels: ignored,
+    managedFields: ignored,
+    ownerReferences: ignored,
+    resourceVersion: ignored,
+    selfLink: ignored,
+    uid: ignored,
   }),
   spec: z.strictObject({
     podSelector: selector.optional(),
@@ -127,21 +153,48 @@ export type KubernetesPolicy = z.output<typeof policyShape>;
 /** The network of a policy without a namespace. */
 export const defaultPolicyNetwork = "default";
 
-/** Omits members without a value, which Kubernetes reads as absent. Empty items of lists stay, and are refused. */
+/**
+ * Omits members without a value, which Kubernetes reads as absent. Empty items of lists and labels without a value stay,
+ * and are refused: without its label a selector would match more.
+ */
 export function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).flatMap(([name, member]) =>
-      member === null ? [] : [[name, withoutNulls(member)]],
+      member === null ? [] : [[name, name === "matchLabels" ? member : withoutNulls(member)]],
     ),
   );
 }
 
 /** What is stored: name, network and specification, without what Kubernetes' server adds. */
-export function plainPolicy({ apiVersion, kind, metadata, spec }: KubernetesPolicy): KubernetesPolicy {
-  const { name, namespace = defaultPolicyNetwork } = metadata;
-  return { apiVersion, kind, metadata: { name, namespace }, spec };
+export function plainPolicy(
+  { apiVersion, kind, metadata, spec }: KubernetesPolicy,
+  network = defaultPolicyNetwork,
+): KubernetesPolicy {
+  return {
+    apiVersion,
+    kind,
+    metadata: { name: metadata.name, namespace: metadata.namespace || network },
+    spec,
+  };
+}
+
+/** A misspelt network would leave open what the policy closes. @throws IPAM_NETWORK_NOT_FOUND */
+export function assertNetworksExist(
+  policies: readonly KubernetesPolicy[],
+  networks: readonly LabelledNetwork[],
+): void {
+  const names = new Set(networks.map(({ name }) => name));
+  for (const { metadata } of policies) {
+    const network = metadata.namespace || defaultPolicyNetwork;
+    if (names.has(network)) continue;
+    throw new FabricError(
+      "IPAM_NETWORK_NOT_FOUND",
+      `apply policy "${metadata.name}": there is no network "${network}", its namespace; correct it, or create the network first`,
+      { details: { network } },
+    );
+  }
 }
 
 export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {
@@ -150,7 +203,7 @@ export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {
   const types = policyTypes.length > 0 ? policyTypes : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
   return {
     name: metadata.name,
-    network: metadata.namespace ?? defaultPolicyNetwork,
+    network: metadata.namespace || defaultPolicyNetwork,
     endpoints: selectorOf(podSelector),
     ...(types.includes("Ingress") && { ingress: ingress.map(({ from, ports }) => ruleOf(from, ports)) }),
     ...(types.includes("Egress") && { egress: egress.map(({ to, ports }) => ruleOf(to, ports)) }),

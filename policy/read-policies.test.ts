@@ -40,6 +40,10 @@ spec:
       port: 5978
 `;
 
+function read(text: string) {
+  return readPolicies([{ name: "file", text }]).policies;
+}
+
 function endpoint(ip: string, network: string, labels = {}): PolicyEnd {
   return { ip: parseIp(ip), network, labels };
 }
@@ -57,12 +61,12 @@ function isAllowed(
   port = 80,
   protocol: PolicyConnection["protocol"] = "tcp",
 ): boolean {
-  return allows(readPolicies("file", text).map(policyOf), { from, to, protocol, port });
+  return allows(read(text).map(policyOf), { from, to, protocol, port });
 }
 
 describe("readPolicies", () => {
   it("reads a policy as Kubernetes documents it", () => {
-    expect(readPolicies("file", documented).map(policyOf)).toEqual([
+    expect(read(documented).map(policyOf)).toEqual([
       {
         name: "test",
         network: "default",
@@ -93,11 +97,11 @@ describe("readPolicies", () => {
 
   it("reads several documents, Windows line ends, and the lists of kubectl", () => {
     const two = `${documented}---\n---\n${documented.replace("name: test", "name: second")}`;
-    expect(readPolicies("file", two.replaceAll("\n", "\r\n"))).toEqual(readPolicies("file", two));
-    const items = readPolicies("file", two);
+    expect(read(two.replaceAll("\n", "\r\n"))).toEqual(read(two));
+    const items = read(two);
     expect(items.map(({ metadata }) => metadata.name)).toEqual(["test", "second"]);
     const list = JSON.stringify({ apiVersion: "v1", kind: "List", items, metadata: { resourceVersion: "" } });
-    expect(readPolicies("file", list)).toEqual(items);
+    expect(read(list)).toEqual(items);
   });
 
   it.each([
@@ -110,6 +114,18 @@ describe("readPolicies", () => {
     ],
     ["a number as label", "spec:\n  podSelector:\n    matchLabels:\n      v: 1\n", 8, "in quotes"],
     ["a named port", "spec:\n  ingress:\n  - ports:\n    - port: http\n", 8, "named ports"],
+    ["a quoted port", 'spec:\n  ingress:\n  - ports:\n    - port: "80"\n', 8, "remove the quotes"],
+    [
+      "a label without a value",
+      "spec:\n  podSelector:\n    matchLabels:\n      app:\n",
+      8,
+      "value is missing",
+    ],
+    ["a no-break space after a colon", "spec:\n  podSelector:\u00a0{}\n  ingress: []\n", 6, "U+00A0"],
+    ["a no-break space as indentation", "spec:\n\u00a0\u00a0podSelector: {}\n", 6, "U+00A0"],
+    ["a template", "spec:\n  {{- if .Values.open }}\n  ingress: [{}]\n", 6, "helm template"],
+    ["a repeated field", "spec:\n  ingress: []\n  ingress: [{}]\n", 7, "unique"],
+    ["deep brackets", `spec: ${"[".repeat(1_000_000)}`, 5, "nested deeper"],
     ["a port out of range", "spec:\n  ingress:\n  - ports:\n    - port: 70000\n", 8, "65535"],
     [
       "an end before the start",
@@ -142,7 +158,7 @@ describe("readPolicies", () => {
     ["no specification", "", 1, "spec"],
     ["broken YAML", "spec: [\n", 6, ""],
   ])("refuses %s and names the line", (_, spec, line, why) => {
-    expect(() => readPolicies("file", head + spec)).toThrow(
+    expect(() => read(head + spec)).toThrow(
       expect.objectContaining({
         code: "POLICY_INVALID",
         message: expect.stringContaining(why),
@@ -151,12 +167,10 @@ describe("readPolicies", () => {
     );
   });
 
-  it("refuses another kind, a file without a policy, and a name that stands there twice", () => {
-    expect(() => readPolicies("file", documented.replace("NetworkPolicy", "Deployment"))).toThrow(
-      "line 2: kind",
-    );
-    expect(() => readPolicies("file", "# nothing\n")).toThrow("no network policy");
-    expect(() => readPolicies("file", `${documented}---\n${documented}`)).toThrow("default/test");
+  it("refuses a misspelt kind, a file without a policy, and a name that stands there twice", () => {
+    expect(() => read(documented.replace("NetworkPolicy", "NetworkPolcy"))).toThrow("line 2: kind");
+    expect(() => read("# nothing\n")).toThrow("no network policy");
+    expect(() => read(`${documented}---\n${documented}`)).toThrow("default/test");
   });
 });
 
@@ -231,7 +245,7 @@ describe("the meaning of a policy", () => {
 });
 
 describe("decide", () => {
-  const policies = readPolicies("file", documented).map(policyOf);
+  const policies = read(documented).map(policyOf);
   const [policy] = policies;
   const ask = (from: PolicyEnd, to: PolicyEnd, direction: "ingress" | "egress") =>
     decide(policies, { from, to, protocol: "tcp", port: 6379 }, direction);

@@ -1,99 +1,111 @@
 /**
- * Reads a file of network policies in YAML: one or several documents, and lists as `kubectl get --output yaml` writes
- * them. An error names the line.
+ * Reads the network policies of Kubernetes manifests, in YAML or JSON, as people, Helm and kubectl write them: several
+ * documents, lists, and other objects between them. An error names the file and the line.
  */
-import { isMap, isNode, isScalar, LineCounter, type Node, parseAllDocuments } from "yaml";
-import type * as z from "zod";
+import * as yaml from "yaml";
 import { FabricError } from "../errors/index.ts";
-import { type KubernetesPolicy, plainPolicy, policyShape, withoutNulls } from "./kubernetes-form.ts";
+import { checkBounded, parseYaml } from "../files/index.ts";
+import { explainIssue, hiddenCause, offsetOf } from "./explain-mistake.ts";
+import {
+  type KubernetesPolicy,
+  plainPolicy,
+  policyBytesMax,
+  policyShape,
+  withoutNulls,
+} from "./kubernetes-form.ts";
+import { manifestObjects, mayHoldPolicy, type Path } from "./manifest-objects.ts";
 
-/** Aliases can make a small file large. */
-const aliasesMax = 100;
-
-type Path = readonly (string | number)[];
-
-interface Document {
-  getIn(path: Iterable<unknown>, keepScalar: boolean): unknown;
+export interface ManifestFile {
+  readonly name: string;
+  readonly text: string;
 }
 
-/** Returns the policies in the order of the file. @throws POLICY_INVALID with `path` and the line */
-export function readPolicies(path: string, text: string): readonly KubernetesPolicy[] {
-  const counter = new LineCounter();
-  const documents = parseAllDocuments<Node>(text.replace(/\r\n?/g, "\n"), {
-    lineCounter: counter,
-    prettyErrors: false,
+export interface ReadPolicies {
+  /** In the order of the files. */
+  readonly policies: readonly KubernetesPolicy[];
+  /** One sentence per policy of another product, and one for all other objects. */
+  readonly skipped: readonly string[];
+}
+
+/** `network` is that of policies without a namespace. @throws POLICY_INVALID with `path` and the line */
+export function readPolicies(files: readonly ManifestFile[], network?: string): ReadPolicies {
+  const reader = new ManifestReader(network);
+  for (const file of files) reader.read(file);
+  const { policies, skipped } = reader;
+  if (policies.length > 0) return { policies, skipped };
+  const path = files.map(({ name }) => name).join(", ");
+  const why = skipped[0] ?? "name another file";
+  throw new FabricError("POLICY_INVALID", `read ${path}: there is no network policy of Kubernetes; ${why}`, {
+    details: { path, line: 1 },
   });
-  const fail = (offset: number, why: string, cause?: unknown) => {
-    const { line } = counter.linePos(offset);
-    return new FabricError("POLICY_INVALID", `read ${path}, line ${line}: ${why}`, {
-      cause,
-      details: { path, line },
-    });
-  };
-  const policies: KubernetesPolicy[] = [];
-  for (const document of documents) {
-    const [error] = document.errors;
-    if (error) throw fail(error.pos[0], error.message);
-    let value: unknown;
-    try {
-      value = withoutNulls(document.toJS({ maxAliasCount: aliasesMax }));
-    } catch (cause) {
-      throw fail(document.range?.[0] ?? 0, cause instanceof Error ? cause.message : String(cause), cause);
-    }
-    if (value === null) continue;
-    for (const [at, item] of itemsOf(value)) {
-      const parsed = policyShape.safeParse(item);
-      const [issue] = parsed.error?.issues ?? [];
-      if (issue) {
-        const [where, why] = explain(issue);
-        throw fail(offsetOf(document, [...at, ...where]), why);
+}
+
+class ManifestReader {
+  readonly policies: KubernetesPolicy[] = [];
+  readonly #network: string | undefined;
+  /** File and line, by network and name. */
+  readonly #places = new Map<string, string>();
+  readonly #foreign: string[] = [];
+  readonly #otherKinds = new Map<string, number>();
+
+  constructor(network: string | undefined) {
+    this.#network = network;
+  }
+
+  get skipped(): readonly string[] {
+    const others = [...this.#otherKinds].map(([kind, count]) => `${count} ${kind}`).join(", ");
+    return others === "" ? this.#foreign : [...this.#foreign, `skipped other objects: ${others}`];
+  }
+
+  read(file: ManifestFile): void {
+    const fail = (line: number, why: string) =>
+      invalid(file, ...(hiddenCause(file.text, line) ?? [line, why]));
+    // Charts often repeat a label in their other objects, and kubectl accepts that.
+    const mayRepeatKeys = (tree: yaml.Document) => !mayHoldPolicy(tree.get("apiVersion"), tree.get("kind"));
+    for (const document of parseYaml(yaml, asDocuments(file.text), { fail, mayRepeatKeys })) {
+      const value = withoutNulls(document.value());
+      if (value === null) continue;
+      const lineOf = (path: Path) => document.lineAt(offsetOf(document.tree, path));
+      for (const object of manifestObjects(value)) {
+        if (object.role === "other") {
+          this.#otherKinds.set(object.kind, (this.#otherKinds.get(object.kind) ?? 0) + 1);
+        } else if (object.role === "foreign policy") {
+          const place = `${file.name}, line ${lineOf(object.path)}`;
+          this.#foreign.push(
+            `${place}: ${object.title} is not enforced; rewrite it as Kubernetes' NetworkPolicy`,
+          );
+        } else {
+          const { data, issues: [issue] = [] } = checkBounded(policyShape, object.value);
+          if (issue) {
+            const [where, why] = explainIssue(issue);
+            throw fail(lineOf([...object.path, ...where]), why);
+          }
+          if (data) this.#add(plainPolicy(data, this.#network), file, lineOf(object.path));
+        }
       }
-      if (parsed.data) policies.push(plainPolicy(parsed.data));
     }
   }
-  if (policies.length === 0) throw fail(0, "it has no network policy; name another file");
-  const seen = new Set<string>();
-  for (const { metadata } of policies) {
-    const key = `${metadata.namespace}/${metadata.name}`;
-    if (seen.has(key)) throw fail(0, `policy ${key} stands there twice; remove one`);
-    seen.add(key);
+
+  #add(policy: KubernetesPolicy, file: ManifestFile, line: number): void {
+    const key = `${policy.metadata.namespace}/${policy.metadata.name}`;
+    const earlier = this.#places.get(key);
+    if (earlier !== undefined) throw invalid(file, line, `policy ${key} is also in ${earlier}; remove one`);
+    if (Buffer.byteLength(JSON.stringify(policy)) > policyBytesMax)
+      throw invalid(
+        file,
+        line,
+        `policy ${key} has more than ${policyBytesMax} bytes; split it, as policies add up`,
+      );
+    this.#places.set(key, `${file.name}, line ${line}`);
+    this.policies.push(policy);
   }
-  return policies;
 }
 
-function itemsOf(value: unknown): readonly (readonly [Path, unknown])[] {
-  const { kind, items } = value as { readonly kind?: unknown; readonly items?: unknown };
-  const isList = kind === "List" || kind === "NetworkPolicyList";
-  return isList && Array.isArray(items)
-    ? items.map((item, i) => [["items", i], item] as const)
-    : [[[], value] as const];
+/** kubectl and jq write several JSON objects without a separator. The lines keep their numbers. */
+function asDocuments(text: string): string {
+  return text.trimStart().startsWith("{") ? text.replace(/\}(\r?\n)\{/g, "}$1--- {") : text;
 }
 
-/** Returns the place of the mistake in the document, and one sentence about it. */
-export function explain(issue: z.core.$ZodIssue): readonly [Path, string] {
-  const path = issue.path.map((part) => (typeof part === "symbol" ? String(part) : part));
-  if (issue.code === "unrecognized_keys") {
-    const [key = ""] = issue.keys;
-    const inside =
-      path.length === 0 ? "a network policy" : path.filter((part) => typeof part === "string").at(-1);
-    return [[...path, key], `${inside} has no field ${JSON.stringify(key)}; correct its name`];
-  }
-  const name = path.map((part) => (typeof part === "number" ? `[${part}]` : `.${part}`)).join("");
-  return [path, `${name.replace(/^\./, "") || "the document"}: ${issue.message}`];
-}
-
-/** The start of the field's name, or of the nearest part around it that the document has. */
-function offsetOf(document: Document, path: Path): number {
-  for (let length = path.length; length > 0; length--) {
-    const parent = document.getIn(path.slice(0, length - 1), true);
-    const name = path[length - 1];
-    if (isMap(parent)) {
-      const pair = parent.items.find(({ key }) => isScalar(key) && key.value === name);
-      if (pair && isScalar(pair.key) && pair.key.range) return pair.key.range[0];
-    }
-    const node = document.getIn(path.slice(0, length), true);
-    if (isNode(node) && node.range) return node.range[0];
-  }
-  const whole = document.getIn([], true);
-  return isNode(whole) && whole.range ? whole.range[0] : 0;
+function invalid({ name: path }: ManifestFile, line: number, why: string): FabricError {
+  return new FabricError("POLICY_INVALID", `read ${path}, line ${line}: ${why}`, { details: { path, line } });
 }

@@ -165,6 +165,20 @@ describe("responses", () => {
     expect(parsed.error).toBeUndefined();
   });
 
+  it("to a large body name only its first mistakes", async () => {
+    const { api } = await start();
+    const unknown = Object.fromEntries(Array.from({ length: 50_000 }, (_, i) => [`k${i}`, 0]));
+    for (const [body, text] of [
+      [{ name: "web", pools: Array(300_000).fill({}) }, "pools[0].cidr"],
+      [unknown, "k0"],
+    ] as const) {
+      const answer = await api.client.exchange("POST", "/v1/heddle/networks", JSON.stringify(body));
+      expect(answer.status).toBe(400);
+      expect(answer.body.toString()).toContain(text);
+      expect(answer.body.length).toBeLessThan(4000);
+    }
+  });
+
   it("of keys and their history match the document", async () => {
     const { api, document } = await start();
     const lines = [

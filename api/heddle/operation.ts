@@ -5,6 +5,7 @@
  */
 import * as z from "zod";
 import { FabricError } from "../../errors/index.ts";
+import { checkBounded } from "../../files/index.ts";
 import type { ApiResponse } from "../request.ts";
 import type { Call, Route, RouteHandler } from "../route.ts";
 
@@ -131,10 +132,17 @@ function isList(field: z.core.$ZodType): boolean {
     : false;
 }
 
+const mistakesCharsMax = 2000;
+
 function parse<T extends z.ZodType>(call: Call, schema: T, value: unknown): z.output<T> {
-  const parsed = schema.safeParse(value);
-  if (parsed.success) return parsed.data;
-  throw refused(call, z.prettifyError(parsed.error));
+  const { data, issues } = checkBounded(schema, value);
+  if (!issues) return data as z.output<T>;
+  // One mistake can list thousands of unknown fields.
+  const mistakes = z.prettifyError({ issues });
+  throw refused(
+    call,
+    mistakes.length > mistakesCharsMax ? `${mistakes.slice(0, mistakesCharsMax)}…` : mistakes,
+  );
 }
 
 function readJson(call: Call): unknown {

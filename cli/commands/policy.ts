@@ -1,8 +1,7 @@
 /** `heddle policy apply | ls | rm`. */
-import { text as readAll } from "node:stream/consumers";
-import type { ApiClient } from "../../api/index.ts";
-import { printableLines, readText } from "../../files/index.ts";
+import { printable } from "../../files/index.ts";
 import {
+  assertNetworksExist,
   defaultPolicyNetwork,
   type KubernetesPolicy,
   loadPolicyReader,
@@ -12,28 +11,36 @@ import {
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
+import { fileOrInput } from "../standard-input.ts";
 import { table } from "../table.ts";
 
 const path = "/v1/heddle/policies";
 /** Half of what a request may have, and more than the largest policy. */
 const partBytesMax = 512 * 1024;
 
-export async function apply(file: string, options: RemoteOptions): Promise<void> {
-  const isInput = file === "-";
-  const text = isInput ? await readAll(process.stdin) : readText("the policies from", file);
+interface ApplyOptions extends RemoteOptions {
+  readonly network?: string;
+}
+
+export async function apply(paths: readonly string[], options: ApplyOptions): Promise<void> {
+  const files = await Promise.all([...new Set(paths)].map((file) => fileOrInput("the policies from", file)));
   const { readPolicies } = await loadPolicyReader();
-  const policies = readPolicies(isInput ? "standard input" : file, text);
+  const { policies, skipped } = readPolicies(files, options.network);
   const agent = connect(options);
+  const networks = await agent.networks();
+  // The server checks this too, but only for one part at a time.
+  assertNetworksExist(policies, networks);
   for (const part of parts(policies)) await agent.send("POST", path, `[${part.join()}]`);
+  warn([...skipped, ...policies.flatMap((policy) => policyWarnings(policy, networks))]);
   const names = policies.map(nameOf);
-  warn(await warningsOf(agent, policies));
   print(options, { applied: names }, () => names.map((name) => `applied policy ${name}`).join("\n"));
 }
 
 export async function list(options: RemoteOptions): Promise<void> {
   const agent = connect(options);
   const policies = await agent.json<readonly KubernetesPolicy[]>("GET", path);
-  warn(await warningsOf(agent, policies));
+  const networks = await agent.networks();
+  warn(policies.flatMap((policy) => policyWarnings(policy, networks)));
   print(options, policies, () =>
     table(
       ["NETWORK", "NAME", "SELECTS", "INGRESS", "EGRESS"],
@@ -54,13 +61,8 @@ export async function remove(name: string, options: RemoteOptions): Promise<void
   print(options, { removed: whole }, () => `deleted policy ${whole}`);
 }
 
-async function warningsOf(agent: ApiClient, policies: readonly KubernetesPolicy[]): Promise<string[]> {
-  const networks = await agent.networks();
-  return policies.flatMap((policy) => policyWarnings(policy, networks));
-}
-
 function warn(warnings: readonly string[]): void {
-  for (const warning of warnings) process.stderr.write(`heddle: ${printableLines(warning)}\n`);
+  for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
 }
 
 /** JSON of the policies, in parts that fit into a request. */

@@ -14,13 +14,15 @@ export function definePolicy(program: Command): void {
     define(
       policy,
       "apply",
-      "create the policies of a YAML file, or replace those of the same name",
+      "create the policies of Kubernetes manifests, or replace those of the same name",
       "heddle policy apply policies.yaml",
       "kubectl get networkpolicy --output yaml | heddle policy apply -",
+      "helm template shop ./chart | heddle policy apply --network shop -",
     ),
   )
-    .argument("<file>", "file with NetworkPolicy documents, or - for standard input")
-    .action(async (file, options) => (await import("../commands/policy.ts")).apply(file, options));
+    .argument("<file...>", "YAML or JSON files, or - for standard input; objects of other kinds are skipped")
+    .option("--network <name>", "network of the policies that have no namespace (default: default)")
+    .action(async (files, options) => (await import("../commands/policy.ts")).apply(files, options));
   remote(define(policy, "ls", "list policies", "heddle policy ls")).action(async (options) =>
     (await import("../commands/policy.ts")).list(options),
   );

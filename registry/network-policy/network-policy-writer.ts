@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { type KubernetesPolicy, plainPolicy } from "../../policy/index.ts";
+import { type KubernetesPolicy, plainPolicy, policyBytesMax } from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
 import { networkPolicyKey } from "../keys.ts";
@@ -15,7 +15,7 @@ import { writeQueue } from "../write-queue.ts";
 import { encodeNetworkPolicy } from "./network-policy-codec.ts";
 
 export const networkPoliciesMax = 5000;
-export const networkPolicyBytesMax = 64 * 1024;
+export const networkPolicyBytesMax = policyBytesMax;
 
 export interface NetworkPolicyWriterOptions {
   readonly store: Store;

@@ -35,6 +35,8 @@ export interface ApiOptions {
   readonly local?: LocalBackend;
   /** Set on agents without a local server: sends a request to a server. */
   readonly forward?: ApiHandler;
+  /** Returns the revision of the server of `forward` at the start of the connection (index-floor.ts). */
+  readonly indexFloor?: () => number;
   /** Returns the token that `forward` adds to requests without one. */
   readonly ownToken?: () => string;
   /** Measure the parts of the process, for `/v1/agent/metrics`. */

@@ -4,7 +4,7 @@
  * clients allow for exactly that.
  *
  * Always holds: the returned index is at least 1. It is read before the content, so that a change in between causes a
- * second response instead of being lost.
+ * second response instead of being lost. The store has confirmed memory before a read gets here (confirmation.ts).
  *
  * Cost: readers of the same question share one answer, and are served in turns (docs/decisions/031-shared-answers.md).
  */
@@ -19,7 +19,7 @@ import { jsonList } from "./json/json-list.ts";
 import { type LongPolls, waitDefaultMs } from "./long-polls.ts";
 import { sourceOf } from "./near.ts";
 import type { Query } from "./query.ts";
-import { type ReadMode, readMode } from "./read-mode.ts";
+import { isTooStale, type ReadMode, readMode } from "./read-mode.ts";
 import { type ApiResponse, pathOf } from "./request.ts";
 import type { Call } from "./route.ts";
 import type { Warnings } from "./warnings.ts";
@@ -41,10 +41,7 @@ export interface ReadContext {
   readonly node: string;
 }
 
-export interface ReadAnswer extends ApiResponse, Answer {
-  /** Index of the topic when the answer was built. */
-  readonly index: number;
-}
+export interface ReadAnswer extends ApiResponse, Answer {}
 
 /**
  * Builds a response that other clients may receive too. It may depend on `reads`, on the path and the query, and with
@@ -76,16 +73,20 @@ export function blockingRead(
   const read = { context, call, topic, build, mode: readMode(query, registry.datacenter, taken) };
   const waitMs = query.duration("wait", "Invalid wait time") ?? waitDefaultMs;
   const index = Number(query.uint("index", "Invalid index") ?? 0n);
-  if (read.mode !== "consistent" && !isTooStale(registry, query)) return answerAfter(read, index, waitMs);
-  return registry.barrier(request.signal).then(() => answerAfter(read, index, waitMs));
+  if (index === 0) return answerPlain(read);
+  if (registry.indexOf(topic) > index) return answerWatcher(read);
+  query.release();
+  return context.longPolls
+    .wait(topic, index, waitMs, request.signal, read.mode)
+    .then(() => answerAfterWait(read));
 }
 
-function answerAfter(read: Read, index: number, waitMs: number): ApiResponse | Promise<ApiResponse> {
-  const { context, call, topic } = read;
-  if (index === 0) return answerPlain(read);
-  if (context.registry.indexOf(topic) > index) return answerWatcher(read);
-  call.query.release();
-  return context.longPolls.wait(topic, index, waitMs, call.request.signal).then(() => answerWatcher(read));
+/** The data may have aged beyond `max_stale` during the wait. */
+function answerAfterWait(read: Read): ApiResponse | Promise<ApiResponse> {
+  const { registry } = read.context;
+  if (read.mode !== "stale" || registry.isAlwaysCurrent || !isTooStale(registry, read.call.query))
+    return answerWatcher(read);
+  return registry.barrier().then(() => answerWatcher(read));
 }
 
 /** A read without an index sees every write before it. */
@@ -121,7 +122,7 @@ function shared(read: Read, revisionMin: number): ApiResponse {
   const { registry, answers } = context;
   // These answers name the client's own token.
   if (topic.kind === "acl") return built(read);
-  const build = () => ({ revision: registry.index, index: registry.indexOf(topic), ...built(read) });
+  const build = () => ({ revision: registry.index, ...built(read) });
   return responseOf(read, answers.findOrBuild(call.rights(), questionOf(read), revisionMin, build));
 }
 
@@ -131,12 +132,13 @@ function built({ context, call, topic, build, mode }: Read): ApiResponse {
 }
 
 /** The contact with the store may have changed since the answer was built. */
-function responseOf({ context, mode }: Read, { status, headers, body, index }: ReadAnswer): ApiResponse {
-  if (headers["X-Consul-KnownLeader"] === "true" && context.registry.contact().following)
+function responseOf(
+  { context: { registry }, mode }: Read,
+  { status, headers, body }: ReadAnswer,
+): ApiResponse {
+  if (registry.isAlwaysCurrent && headers["X-Consul-KnownLeader"] === "true")
     return { status, headers, body };
-  // A route may have replaced the index of its topic.
-  const { "X-Consul-Index": _, ...contact } = readHeaders(context, index, mode);
-  return { status, headers: { ...headers, ...contact }, body };
+  return { status, headers: { ...headers, ...contactHeaders(registry, mode) }, body };
 }
 
 /** Parameters that decide when a client is answered, but not with what. */
@@ -182,13 +184,20 @@ export function readHeaders(
   index: number,
   mode: ReadMode,
 ): Record<string, string> {
-  const { following, lastContactMs } = registry.contact();
   return {
     "X-Consul-Index": String(Math.max(1, index)),
-    "X-Consul-KnownLeader": following ? "true" : "false",
-    "X-Consul-LastContact": String(lastContactMs),
+    ...contactHeaders(registry, mode),
     "X-Consul-Effective-Consistency": mode,
     "X-Consul-Default-ACL-Policy": defaultPolicy,
+  };
+}
+
+/** A confirmed read has no age, like the answer of Consul's leader. */
+export function contactHeaders(registry: RegistryProgress, mode: ReadMode): Record<string, string> {
+  const { following, lastContactMs } = registry.contact();
+  return {
+    "X-Consul-KnownLeader": following ? "true" : "false",
+    "X-Consul-LastContact": following && mode !== "stale" ? "0" : String(lastContactMs),
   };
 }
 
@@ -196,10 +205,4 @@ export function readHeaders(
 export function marked(response: ApiResponse, reads: ContentReads): ApiResponse {
   if (!(reads instanceof GuardedReads) || !reads.hasFiltered) return response;
   return { ...response, headers: { ...response.headers, "X-Consul-Results-Filtered-By-ACLs": "true" } };
-}
-
-/** Without a connection to the store, the registry is as stale as its last contact. */
-function isTooStale(registry: RegistryProgress, query: Query): boolean {
-  const maxMs = query.duration("max_stale", "Invalid max_stale value");
-  return maxMs !== undefined && registry.contact().lastContactMs > maxMs;
 }

@@ -22,6 +22,7 @@ import { acrossDatacenters } from "./across-datacenters.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
 import type { ReadContext } from "./blocking.ts";
 import { withCacheHeaders } from "./cache-headers.ts";
+import { confirmed } from "./confirmation.ts";
 import { httpStatusOf, isRefusal } from "./error-status.ts";
 import { forwardingLists } from "./fanout/forwarded-lists.ts";
 import { LockQueues } from "./fanout/lock-queues.ts";
@@ -30,6 +31,7 @@ import { heartbeatMs } from "./heddle/event-stream.ts";
 import * as heddle from "./heddle/index.ts";
 import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
+import { withIndexFloor } from "./index-floor.ts";
 import { LongPolls } from "./long-polls.ts";
 import { agentMetrics } from "./metrics/agent-meter.ts";
 import { AgentStreams } from "./operator/agent-streams.ts";
@@ -47,6 +49,8 @@ import { unsupportedRoutes } from "./routes/unsupported.ts";
 import { Warnings } from "./warnings.ts";
 
 type Router = Instance<HTTPVersion.V1>;
+
+const nobody = () => noRights;
 
 /** The returned promise rejects only if the request's signal aborts. */
 export function createApi(options: ApiOptions): ApiHandler {
@@ -69,10 +73,14 @@ export function createApi(options: ApiOptions): ApiHandler {
     const query = mark < 0 ? Query.none : new Query(target.slice(mark + 1));
     const { node } = options.self;
     const rest = found.params["*"] ?? "";
-    if (rightsOf === everybody) return handler({ request, query, rest, node, rights: everybody });
-    if (route.ignoresToken) return handler({ request, query, rest, node, rights: () => noRights });
+    const confirming = route.confirmation?.before(request, query);
+    if (rightsOf === everybody || route.ignoresToken) {
+      const call = { request, query, rest, node, rights: rightsOf === everybody ? everybody : nobody };
+      return confirming ? confirming.then(() => handler(call)) : handler(call);
+    }
     const secret = secretOf(request, query);
-    const first = rightsOf(secret);
+    const find = () => rightsOf(secret);
+    const first = confirming?.then(find) ?? route.confirmation?.rights(find) ?? find();
     const run = (rights: Rights) =>
       handler({ request, query, rest, node, rights: currentRights(rightsOf, secret, rights) });
     return first instanceof Promise ? first.then(run) : run(first);
@@ -131,22 +139,24 @@ export function routesOf(options: ApiOptions): readonly Route[] {
     const local = consul.onServer.flatMap((make) =>
       make({ context, self, clock, backends: routeBackends(server) }),
     );
-    routes.push(
-      ...acrossDatacenters(local, context, server.datacenters, (registry) =>
-        contextOf(options, { ...server, registry }),
-      ).map(withCacheHeaders),
+    const linked = acrossDatacenters(local, context, server.datacenters, (registry) =>
+      contextOf(options, { ...server, registry }),
     );
+    routes.push(...confirmed(linked.map(withCacheHeaders), server));
   }
   // Heddle may serve one of Consul's paths for another purpose.
   const served = new Set(routes.map(({ path }) => path));
   const forwards = forward !== undefined && !server;
   const unsupported = unsupportedRoutes(forwards, server?.acl !== undefined);
   routes.push(...unsupported.filter(({ path }) => !served.has(path)));
-  return [...routes, ...operationRoutes(heddleOperations(options, context))];
+  const own = operationRoutes(heddleOperations(options, context));
+  return [...routes, ...(server ? confirmed(own, server) : own)];
 }
 
 /** Returns the routes for all other requests. A more specific path has priority, so those of `routesOf` come first. */
-function passedRoutesOf({ server, agent, forward, clock, ownToken }: ApiOptions): readonly PassedRoute[] {
+function passedRoutesOf(options: ApiOptions): readonly PassedRoute[] {
+  const { self, server, agent, clock, ownToken, indexFloor = () => 0 } = options;
+  const forward = options.forward && withIndexFloor(options.forward, self.datacenter, indexFloor);
   return [
     { path: "/v1/agent/*", handle: agent ? notFound : refuseWithoutAgent },
     ...(server
@@ -161,11 +171,12 @@ export function heddleOperations(
   context = options.server && contextOf(options, options.server),
 ): readonly Operation[] {
   const { self, clock, server, local, heartbeatEveryMs = heartbeatMs } = options;
-  const ofProcess = heddle.onEveryProcess.flatMap((make) => make(local));
+  const asLocal = (operation: Operation): Operation => ({ ...operation, isLocal: true });
+  const ofProcess = heddle.onEveryProcess.flatMap((make) => make(local)).map(asLocal);
   if (!server || !context) return local ? ofProcess : [];
   const parts = { context, self, clock, backends: routeBackends(server), heartbeatMs: heartbeatEveryMs };
   const operations = [...ofProcess, ...heddle.onServer.flatMap((make) => make(parts))];
-  return [...operations, documentOperation(operations, self.version)];
+  return [...operations, asLocal(documentOperation(operations, self.version))];
 }
 
 function contextOf(

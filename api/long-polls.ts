@@ -5,6 +5,7 @@
 import { type Clock, Deadlines, type Due } from "../clock/index.ts";
 import type { Topic, Waiter } from "../registry/index.ts";
 import type { RegistryProgress } from "./access/guarded-reads.ts";
+import type { ReadMode } from "./read-mode.ts";
 
 export const waitDefaultMs = 300_000;
 export const waitMaxMs = 600_000;
@@ -30,13 +31,19 @@ export class LongPolls {
 
   /**
    * Resolves when the topic's index exceeds `index` or the time is over; 0 ms means the default time. Rejects when
-   * the signal aborts, and with REGISTRY_LIMIT and REGISTRY_CLOSED.
+   * the signal aborts, with REGISTRY_LIMIT and REGISTRY_CLOSED, and unless the read is stale with STORE_UNAVAILABLE.
    */
-  wait(topic: Topic, index: number, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+  wait(
+    topic: Topic,
+    index: number,
+    waitMs: number,
+    signal: AbortSignal | undefined,
+    mode: ReadMode,
+  ): Promise<void> {
     const stretchedMs = boundedWaitMs(waitMs) * (1 + this.#random() * jitterShare);
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
-      const read = new WaitingRead(this, topic, index, resolve, reject);
+      const read = new WaitingRead(this, topic, index, mode !== "stale", resolve, reject);
       signal?.addEventListener("abort", () => read.cancel(signal.reason), { once: true });
       read.begin(stretchedMs);
     });
@@ -46,6 +53,7 @@ export class LongPolls {
 class WaitingRead implements Waiter, Due {
   readonly topic: Topic;
   readonly index: number;
+  readonly needsStore: boolean;
   readonly #owner: LongPolls;
   readonly #resolve: () => void;
   readonly #reject: (reason: unknown) => void;
@@ -55,17 +63,19 @@ class WaitingRead implements Waiter, Due {
     owner: LongPolls,
     topic: Topic,
     index: number,
+    needsStore: boolean,
     resolve: () => void,
     reject: (reason: unknown) => void,
   ) {
     this.#owner = owner;
     this.topic = topic;
     this.index = index;
+    this.needsStore = needsStore;
     this.#resolve = resolve;
     this.#reject = reject;
   }
 
-  /** @throws REGISTRY_LIMIT, REGISTRY_CLOSED */
+  /** @throws REGISTRY_LIMIT, REGISTRY_CLOSED, STORE_UNAVAILABLE */
   begin(delayMs: number): void {
     this.#owner.registry.park(this);
     this.#dueMs = this.#owner.deadlines.add(this, delayMs);
@@ -81,9 +91,12 @@ class WaitingRead implements Waiter, Due {
     this.#reject(reason);
   }
 
+  /** The answer says that nothing has changed until now, which only the store can confirm. */
   due(): void {
-    this.#owner.registry.leave(this);
-    this.#resolve();
+    const { registry } = this.#owner;
+    registry.leave(this);
+    if (this.needsStore && !registry.isAlwaysCurrent) registry.barrier().then(this.#resolve, this.#reject);
+    else this.#resolve();
   }
 
   /** Does nothing after the end of the wait. */

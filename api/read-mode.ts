@@ -4,7 +4,9 @@
  * answer.
  */
 import { FabricError } from "../errors/index.ts";
+import type { RegistryProgress } from "./access/guarded-reads.ts";
 import { badRequest, type Query } from "./query.ts";
+import type { Call } from "./route.ts";
 
 export type ReadMode = "leader" | "stale" | "consistent";
 
@@ -22,12 +24,38 @@ const unsupported: Readonly<Record<string, string>> = {
 export function readMode(query: Query, datacenter: string, taken: readonly string[] = []): ReadMode {
   refuseUnsupported(query, taken);
   assertDatacenter(query, datacenter);
-  const stale = query.has("stale") || query.has("max_stale");
+  const stale = isStale(query);
   if (stale && query.has("consistent"))
     throw badRequest("Cannot specify ?stale with ?consistent, conflicting semantics.");
-  if (query.has("max_stale"))
-    query.duration("max_stale", `Invalid max_stale value "${query.get("max_stale")}"`);
+  maxStaleMs(query);
   return stale ? "stale" : query.has("consistent") ? "consistent" : "leader";
+}
+
+export function isStale(query: Query): boolean {
+  return query.has("stale") || query.has("max_stale");
+}
+
+/** Whether the request names another datacenter. */
+export function isOfLink(query: Query, datacenter: string): boolean {
+  const peer = query.get("peer");
+  return peer === "" ? !["", datacenter].includes(query.get("dc")) : peer !== "default";
+}
+
+/** Whether the server's data is older than `max_stale` allows. @throws API_BAD_REQUEST */
+export function isTooStale(registry: RegistryProgress, query: Query): boolean {
+  const maxMs = maxStaleMs(query);
+  return maxMs !== undefined && registry.contact().lastContactMs > maxMs;
+}
+
+function maxStaleMs(query: Query): number | undefined {
+  if (!query.has("max_stale")) return undefined;
+  return query.duration("max_stale", `Invalid max_stale value "${query.get("max_stale")}"`);
+}
+
+/** Returns a signal that ends a wait when its client leaves or, unless the read is stale, when the store is lost. */
+export function waitSignal(registry: RegistryProgress, { request, query }: Call): AbortSignal {
+  const { signal = new AbortController().signal } = request;
+  return registry.isAlwaysCurrent || isStale(query) ? signal : AbortSignal.any([signal, registry.storeLoss]);
 }
 
 /** `taken`: names that this route does support. @throws API_UNSUPPORTED */

@@ -23,6 +23,17 @@ export interface Route {
   readonly methods: Readonly<Partial<Record<string, RouteHandler>>>;
   /** Set if clients come here to get a token, so that an outdated one is no error. Handlers then have no rights. */
   readonly ignoresToken?: true;
+  /** Set if the route describes the responding process or serves names, and so must work without the store. */
+  readonly isLocal?: true;
+  /** Set for the other routes of a server, which depend on its memory (confirmation.ts). */
+  readonly confirmation?: Confirmation;
+}
+
+export interface Confirmation {
+  /** Resolves when memory is current enough for the request; undefined if there is no need to ask the store. */
+  before(request: ApiRequest, query: Query): Promise<void> | undefined;
+  /** Finds the rights of a request that did not wait. */
+  rights(find: () => Rights | Promise<Rights>): Rights | Promise<Rights>;
 }
 
 /** A route whose handler receives each request as it came, whatever its method and its token. */

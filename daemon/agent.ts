@@ -307,6 +307,7 @@ export async function wireAgent(
       ? { server: server.api, rightsOf: rightsOfServer(server.api.acl, tokens) }
       : {
           forward: forwardTo(client, () => aclToken.current),
+          indexFloor: () => Number(client.state.welcome?.revision ?? 0),
           ownToken: () => aclToken.current,
           rightsOf: tokens.around((secret) => asked.of(secret)),
         }),

@@ -101,7 +101,8 @@ export async function openServerCore(
   const descriptors = new DescriptorWatch(clock, log);
   teardown.add("descriptors", () => descriptors.close());
   const ending = new AbortController();
-  const registry = await Registry.open({ store, clock, datacenter, signal: ending.signal });
+  const shared = isShared(options.store);
+  const registry = await Registry.open({ store, clock, datacenter, shared, signal: ending.signal });
   teardown.add("registry", () => ending.abort());
   const writer = new RegistryWriter({ store, registry, clock });
   const pools: PoolAuthority = new PoolAuthority(store, clock, {
@@ -165,7 +166,7 @@ export async function openServerCore(
     httpStream: serveForwardedStreams(forwarded),
     clock,
     federation,
-    isOnlyServer: !isShared(options.store),
+    isOnlyServer: !shared,
     ...(insecure ? { insecure } : { trust: issuer }),
     log: (event) => logControl(log, event),
   });
@@ -175,7 +176,6 @@ export async function openServerCore(
   const localAddress = await control.listen(`unix:${join(options.runDir, controlSocket)}`);
   if (grpc) await control.listen(printHostPort(grpc));
   const { node: name } = self;
-  const shared = isShared(options.store);
   const singletons = runSingletons({
     ...{ store, shared, registry, pools, name, clock, log },
     ...(options.serviceRanges && { serviceRanges: options.serviceRanges }),
@@ -306,7 +306,9 @@ function serverComponents(
     {
       name: "store",
       state: following ? "ok" : "degraded",
-      summary: following ? engine : `${engine}: last contact ${lastContactMs} ms ago`,
+      summary: following
+        ? engine
+        : `${engine}: last contact ${lastContactMs} ms ago; only ?stale reads work; check the store and the network to it`,
       ...(following && writes.components()[0]),
       // With several servers, one reclaims blocks and ends sessions.
       details: { reclaims: singletons.working },

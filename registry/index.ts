@@ -163,6 +163,7 @@ export type { SessionSpec } from "./session/plan-session.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
 export { missingNode } from "./txn/txn-catalog.ts";
+export { isReadOnlyTxn } from "./txn/txn-memory.ts";
 export {
   type CatalogVerb,
   catalogVerbs,

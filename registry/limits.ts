@@ -41,6 +41,7 @@ import {
 } from "./session/plan-session.ts";
 import { sessionsMax } from "./session/session-writer.ts";
 import { txnOperationsMax } from "./txn/txn-model.ts";
+import { confirmTimeoutMs, storeProbeMs } from "./wait/freshness.ts";
 import { unusedPrefixesMax } from "./wait/unused-prefixes.ts";
 import { waitersMax } from "./wait/waiters.ts";
 import { writesQueuedMax } from "./write-queue.ts";
@@ -67,6 +68,8 @@ export const registryLimits = {
   writesPerTxnMax,
   writesBytesMax,
   ownWriteWaitMaxMs,
+  confirmTimeoutMs,
+  storeProbeMs,
   prefixIndexesMax,
   tombstonesMax,
   changesMax,

@@ -30,9 +30,9 @@ export interface RegistryChange {
 }
 
 export interface StoreContact {
-  /** Whether the registry follows the store; false while it reconnects. */
+  /** Whether the registry follows the store; false while it reconnects, or the store is lost. */
   readonly following: boolean;
-  /** Whole milliseconds since the last contact with the store; 0 while following. */
+  /** Whole milliseconds since memory was last known to be current; 0 while an embedded store works. */
   readonly lastContactMs: number;
 }
 
@@ -58,12 +58,16 @@ export interface RegistryReads {
    * Resolves when all writes that any process made before the call are applied, for linearizable reads. @throws
    * STORE_UNAVAILABLE, STORE_CLOSED
    */
-  barrier(signal?: AbortSignal): Promise<void>;
+  barrier(): Promise<void>;
+  /** True if no other process writes to the store, so that memory contains every acknowledged write. */
+  readonly isAlwaysCurrent: boolean;
+  /** Aborts with STORE_UNAVAILABLE when a shared store is lost. Its return brings a new signal. */
+  readonly storeLoss: AbortSignal;
   /** Revision of the topic's last change; at least 1. Never decreases while the registry exists. */
   indexOf(topic: Topic): number;
   /**
    * Notifies the waiter when `indexOf(topic)` exceeds its `index`; at once if it already does. @throws REGISTRY_LIMIT
-   * when too many readers wait, REGISTRY_CLOSED
+   * when too many readers wait, REGISTRY_CLOSED, STORE_UNAVAILABLE
    */
   park(waiter: Waiter): void;
   /** Cancels the wait if it has not ended yet. */

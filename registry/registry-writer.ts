@@ -172,6 +172,10 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen(await this.#txns.run(operations, authorize));
   }
 
+  async staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
+    return this.#txns.read(operations, authorize);
+  }
+
   async createSession(spec: SessionSpec): Promise<string> {
     return this.#sessionQuota.run(async () => (await this.#seen(await this.#sessions.create(spec))).id);
   }

@@ -9,13 +9,12 @@ import type { Cidr, Ip } from "../addr/index.ts";
 import type { Clock } from "../clock/index.ts";
 import { FabricError } from "../errors/index.ts";
 import type { KubernetesPolicy } from "../policy/index.ts";
-import { RevisionWaiters, SharedRound, type Store, type StoreItem, type WatchBatch } from "../store/index.ts";
+import type { Store, StoreItem, WatchBatch } from "../store/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import * as catalog from "./catalog/catalog-reads.ts";
 import { fold } from "./catalog/catalog-state.ts";
 import { type ChangeCursor, ChangeLog, type ChangePosition } from "./change/change-log.ts";
 import type { HistoryReads } from "./history/history-index.ts";
-import { livePrefix } from "./keys.ts";
 import { partedLeaseTopic } from "./kv/kv-ttls.ts";
 import { LockDelays } from "./kv/lock-delays.ts";
 import type {
@@ -34,6 +33,7 @@ import type { RegistryChange, RegistryReads, RegistryStatus, StoreContact } from
 import { RegistryState } from "./registry-state.ts";
 import type { ServerEntry } from "./servers/server-record.ts";
 import { follow, loadFrom } from "./wait/feed.ts";
+import { Freshness } from "./wait/freshness.ts";
 import { type Topic, topicKey } from "./wait/topic.ts";
 import { TopicIndexes } from "./wait/topic-indexes.ts";
 import { type Waiter, Waiters, waitersMax } from "./wait/waiters.ts";
@@ -42,6 +42,8 @@ export interface RegistryOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly datacenter: string;
+  /** Set if other processes write to the store, so that memory may lag behind it. */
+  readonly shared?: boolean;
   /** Closes the registry when it aborts. */
   readonly signal?: AbortSignal;
   readonly random?: () => number;
@@ -49,28 +51,18 @@ export interface RegistryOptions {
   readonly changesMax?: number;
 }
 
-const inContact: StoreContact = { following: true, lastContactMs: 0 };
-
 export class Registry implements RegistryReads {
   readonly datacenter: string;
-  readonly #clock: Clock;
-  readonly #store: Store;
+  readonly storeId: string;
   readonly #state = new RegistryState();
   readonly #topicIndexes = new TopicIndexes();
   readonly #waiters: Waiters;
-  readonly #revisions = new RevisionWaiters();
-  /** Reads the store's revision. Concurrent consistent reads share one request to the storage engine. */
-  readonly #barriers = new SharedRound(() =>
-    this.#store.range(livePrefix, { limit: 1, keysOnly: true }).then(({ revision }) => revision),
-  );
+  readonly #freshness: Freshness;
   readonly #lockDelays: LockDelays;
   readonly #changes: ChangeLog;
   readonly #listeners = new Set<(change: RegistryChange) => void>();
   readonly #ending = new AbortController();
   #following: Promise<void> = Promise.resolve();
-  #index = 0;
-  /** Undefined while the store responds. */
-  #lostAtMs: number | undefined;
   #names: { readonly index: number; readonly tags: ReadonlyMap<string, readonly string[]> } | undefined;
 
   /** Loads the store, then follows it until `close`. @throws STORE_UNAVAILABLE, STORE_CLOSED */
@@ -80,11 +72,12 @@ export class Registry implements RegistryReads {
       load: (items: readonly StoreItem[], revision: number, until: number) =>
         registry.#load(items, revision, until),
       apply: (batch: WatchBatch) => registry.#apply(batch),
-      following: (following: boolean) => registry.#setFollowing(following),
+      following: (following: boolean) => registry.#freshness.setWatching(following),
     };
     const loaded = await loadFrom(options.store, target);
     const { store, clock, random = Math.random } = options;
     registry.#following = follow({ store, clock, random }, target, loaded, registry.#ending.signal);
+    void registry.#freshness.probe();
     options.signal?.addEventListener("abort", () => void registry.close(), { once: true });
     if (options.signal?.aborted) await registry.close();
     return registry;
@@ -92,8 +85,14 @@ export class Registry implements RegistryReads {
 
   private constructor(options: RegistryOptions) {
     this.datacenter = options.datacenter;
-    this.#clock = options.clock;
-    this.#store = options.store;
+    this.storeId = options.store.id;
+    this.#freshness = new Freshness({
+      store: options.store,
+      clock: options.clock,
+      shared: options.shared ?? false,
+      ending: this.#ending.signal,
+      onLost: (error) => this.#waiters.endAll(error, ({ needsStore }) => needsStore),
+    });
     this.#lockDelays = new LockDelays(options.clock);
     this.#waiters = new Waiters(options.waitersMax ?? waitersMax, (key) => this.#state.kv.scopeOf(key));
     this.#changes = new ChangeLog(options);
@@ -108,23 +107,28 @@ export class Registry implements RegistryReads {
       );
       this.#ending.abort(closed);
       this.#waiters.endAll(closed);
-      this.#revisions.rejectAll(closed);
     }
     await this.#following;
   }
 
   get index(): number {
-    return Math.max(1, this.#index);
+    return Math.max(1, this.#freshness.revision);
   }
 
-  async applied(revision: number, signal?: AbortSignal): Promise<void> {
-    if (revision <= this.#index) return;
-    this.#ending.signal.throwIfAborted();
-    await this.#revisions.add(revision, signal);
+  applied(revision: number, signal?: AbortSignal): Promise<void> {
+    return this.#freshness.applied(revision, signal);
   }
 
-  async barrier(signal?: AbortSignal): Promise<void> {
-    await this.applied(await this.#barriers.join(), signal);
+  barrier(): Promise<void> {
+    return this.#freshness.confirm();
+  }
+
+  get isAlwaysCurrent(): boolean {
+    return this.#freshness.isAlwaysCurrent;
+  }
+
+  get storeLoss(): AbortSignal {
+    return this.#freshness.loss;
   }
 
   indexOf(topic: Topic): number {
@@ -135,6 +139,7 @@ export class Registry implements RegistryReads {
 
   park(waiter: Waiter): void {
     this.#ending.signal.throwIfAborted();
+    if (waiter.needsStore) this.storeLoss.throwIfAborted();
     if (this.indexOf(waiter.topic) > waiter.index) waiter.moved();
     else this.#waiters.park(waiter);
   }
@@ -148,10 +153,6 @@ export class Registry implements RegistryReads {
     return () => void this.#listeners.delete(listener);
   }
 
-  get storeId(): string {
-    return this.#store.id;
-  }
-
   get changesFrom(): number {
     return this.#changes.floor;
   }
@@ -161,8 +162,7 @@ export class Registry implements RegistryReads {
   }
 
   contact(): StoreContact {
-    if (this.#lostAtMs === undefined) return inContact;
-    return { following: false, lastContactMs: Math.ceil(this.#clock.monotonicMs() - this.#lostAtMs) };
+    return this.#freshness.contact();
   }
 
   status(): RegistryStatus {
@@ -298,7 +298,8 @@ export class Registry implements RegistryReads {
   }
 
   isLockDelayed(key: string): boolean {
-    return this.#lockDelays.has(key);
+    // The delay of a server that started later may outlast that of the others.
+    return this.#lockDelays.has(key) && this.kv(key)?.session === undefined;
   }
 
   session(id: string): SessionEntry | undefined {
@@ -347,7 +348,7 @@ export class Registry implements RegistryReads {
 
   /** Entries in memory that are missing from the load were deleted unnoticed, at its revision at the latest. */
   #load(items: readonly StoreItem[], revision: number, until: number): void {
-    const first = this.#index === 0;
+    const first = this.#freshness.revision === 0;
     const missing = new Set(this.#state.heldKeys());
     for (const { key } of items) missing.delete(key);
     this.#state.foresee(missing);
@@ -357,20 +358,24 @@ export class Registry implements RegistryReads {
       this.#topicIndexes.raiseFloor(revision);
       this.#state.kv.raiseFloor(revision);
       this.#state.takeMoved();
-      this.#index = revision;
+      this.#freshness.reached(revision);
     } else this.#finish(revision);
+    this.#lockDelays.load(items);
     // The load contains only part of the changes between its first and last page, so no reader could follow them.
     this.#changes.reset(until);
   }
 
   #apply(batch: WatchBatch): void {
-    this.#setFollowing(true);
-    for (const event of batch.events) this.#state.apply(event);
+    this.#freshness.setWatching(true);
+    for (const event of batch.events) {
+      this.#state.apply(event);
+      this.#lockDelays.apply(event);
+    }
     this.#finish(batch.revision);
   }
 
   #finish(revision: number): void {
-    this.#index = Math.max(this.#index, revision);
+    this.#freshness.reached(revision);
     const { topics, kvKeys, delayed, partedLeases, changes } = this.#state.takeMoved();
     this.#changes.append(revision, changes);
     for (const { key, lockDelayMs } of delayed) this.#lockDelays.set(key, lockDelayMs);
@@ -386,12 +391,6 @@ export class Registry implements RegistryReads {
       this.#waiters.wake(topic, revision);
       this.#waiters.wakePrefixesOf(key, revision);
     }
-    this.#revisions.reached(this.#index);
     if (moved.size > 0) for (const listener of this.#listeners) listener({ revision, topics: moved });
-  }
-
-  #setFollowing(following: boolean): void {
-    if (following) this.#lostAtMs = undefined;
-    else this.#lostAtMs ??= this.#clock.monotonicMs();
   }
 }

@@ -104,6 +104,8 @@ export interface RegistryWrites {
    * @param authorize runs before each attempt, against the state that the attempt depends on, and throws to refuse
    */
   txn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer>;
+  /** Answers a transaction without writes (`isReadOnlyTxn`) from memory. */
+  staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer>;
   /** Returns the id. @throws REGISTRY_SESSION_INVALID, REGISTRY_LIMIT */
   createSession(spec: SessionSpec): Promise<string>;
   /** Restarts the session's TTL. @throws REGISTRY_SESSION_NOT_FOUND */

@@ -35,6 +35,11 @@ export interface RangeOptions {
   readonly keysOnly?: boolean;
   /** Allows a result from a cache that lags. Default false: linearizable. */
   readonly stale?: boolean;
+  /**
+   * For periodic checks that the engine and the watch work, which must not cause writes. `revision` may miss changes
+   * that are on their way, and the items may be those of an unfinished replacement.
+   */
+  readonly probe?: boolean;
 }
 
 export interface RangeResult {

@@ -26,6 +26,8 @@ export type RegistryProgress = Pick<
   | "index"
   | "applied"
   | "barrier"
+  | "isAlwaysCurrent"
+  | "storeLoss"
   | "indexOf"
   | "park"
   | "leave"

@@ -20,6 +20,7 @@ export type ApiWrites = Pick<
   | "putHistoryRule"
   | "deleteHistoryRule"
   | "txn"
+  | "staleTxn"
   | "createSession"
   | "renewSession"
   | "endSession"
@@ -68,6 +69,7 @@ export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, r
       return writer.deleteHistoryRule(prefix);
     },
     txn: (operations) => writer.txn(operations, () => assertTxn(operations, registry, rights)),
+    staleTxn: (operations) => writer.staleTxn(operations, () => assertTxn(operations, registry, rights)),
     async createSession(spec) {
       rights.assert("session", catalogNodeName(registry, spec.node), "write");
       return writer.createSession(spec);

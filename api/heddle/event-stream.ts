@@ -8,7 +8,8 @@
  * heartbeat also advances the id, so that the position of a quiet stream does not expire.
  *
  * Always holds: a stream holds one batch of changes and a cursor, however slow its client is. A client that falls
- * behind the log receives the event `compacted`, and the stream ends.
+ * behind the log receives the event `compacted`, and the stream ends. A stream without `?stale` also ends when the server
+ * loses its store, because its heartbeats would say that nothing has changed.
  */
 import type { Clock } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
@@ -17,6 +18,7 @@ import { type ContentReads, type RegistryProgress, seesChange } from "../access/
 import { listBody } from "../fanout/list-body.ts";
 import type { Answer, SharedAnswers } from "../fanout/shared-answers.ts";
 import { turn } from "../fanout/turns.ts";
+import { waitSignal } from "../read-mode.ts";
 import { type ByteStream, isByteStream, pathOf } from "../request.ts";
 import type { Call } from "../route.ts";
 
@@ -101,15 +103,15 @@ async function* generate(
   position: ChangePosition | "now" | undefined,
   call: Call,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const { signal = new AbortController().signal } = call.request;
   const { registry, streams } = source;
+  const signal = waitSignal(registry, call);
   streams.enter();
   try {
     await turn(followed.prefix);
     // The initial state is consistent only if all changes after its revision will follow.
     if (position === undefined || position === "now")
       await registry.applied(registry.changesFrom - 1, signal);
-    else await reach(registry, position.revision, signal);
+    else await reach(registry, position.revision);
     const start = position === undefined || position === "now" ? { revision: registry.index } : position;
     const state = position === undefined ? [look(source, followed, call)] : [];
     const cursor = registry.changesAfter(followed.prefix, start);
@@ -181,6 +183,8 @@ async function* go(
       }
       batch = cursor.take();
     }
+    if (isFabricError(signal.reason, "STORE_UNAVAILABLE"))
+      yield Buffer.from(`: ${signal.reason.message}\n\n`);
   } catch (error) {
     if (!isFabricError(error, "REGISTRY_COMPACTED")) throw error;
     const { code, details } = error;
@@ -237,9 +241,9 @@ function readPosition(
 }
 
 /** Another server may have been ahead of this one, but no server is ahead of the store. */
-async function reach(registry: RegistryProgress, revision: number, signal: AbortSignal): Promise<void> {
+async function reach(registry: RegistryProgress, revision: number): Promise<void> {
   if (revision <= registry.index) return;
-  await registry.barrier(signal);
+  await registry.barrier();
   if (revision > registry.index) throw elsewhere(revision, "a store that had come further");
 }
 

@@ -29,6 +29,8 @@ export interface Operation {
   readonly path: string;
   readonly summary: string;
   readonly needs: Needs;
+  /** As in `Route`. */
+  readonly isLocal?: true;
   /** Describes the argument in the path; "" is rejected unless `mayBeEmpty` is set. */
   readonly argument?: { readonly description: string; readonly mayBeEmpty?: true };
   readonly query: z.ZodObject;
@@ -107,7 +109,7 @@ export function operationRoutes(operations: readonly Operation[]): readonly Rout
   return [...byPath].map(([path, ofPath]) => {
     const methods: Partial<Record<string, RouteHandler>> = {};
     for (const { method, handle } of ofPath) methods[method] = handle;
-    return { path: path.replace(/\{\w+\}$/, "*"), methods };
+    return { path: path.replace(/\{\w+\}$/, "*"), methods, ...(ofPath[0]?.isLocal && { isLocal: true }) };
   });
 }
 

@@ -42,7 +42,7 @@ export const readParameters = {
   consistent: z
     .string()
     .exactOptional()
-    .describe("Include all writes that were confirmed before this request."),
+    .describe("Include all writes that were confirmed before this request, as by default."),
   stale: z.string().exactOptional().describe("Answer from memory, even if the store is unreachable."),
   max_stale: duration.describe(
     "Wait for the store if the server's last contact with it is longer ago than this.",

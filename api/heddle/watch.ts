@@ -2,10 +2,13 @@
 import * as z from "zod";
 import { changePath } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
+import { contactHeaders } from "../blocking.ts";
+import { isStale } from "../read-mode.ts";
 import { type ApiResponse, empty } from "../request.ts";
 import type { Call } from "../route.ts";
 import { type EventSource, type Followed, openEventStream } from "./event-stream.ts";
 import { type Operation, operation } from "./operation.ts";
+import { readParameters } from "./parameters.ts";
 import {
   checkOf,
   checkShape,
@@ -17,13 +20,14 @@ import {
   nodeShape,
 } from "./shapes.ts";
 
-const headers = {
+const streamHeaders = {
   "Content-Type": "text/event-stream",
   "Cache-Control": "no-store",
   "X-Content-Type-Options": "nosniff",
 };
 
 const query = z.strictObject({
+  stale: readParameters.stale,
   since: z
     .string()
     .max(64)
@@ -56,6 +60,8 @@ export function watchOperations(source: EventSource): readonly Operation[] {
       query,
       answers: { 200: { ...streamed, events } },
       handle: async (call: Call, { query: { since } }): Promise<ApiResponse> => {
+        const contact = contactHeaders(source.registry, isStale(call.query) ? "stale" : "leader");
+        const headers = { ...streamHeaders, ...contact };
         if (call.request.method === "HEAD") return empty(200, headers);
         return {
           status: 200,

@@ -1,5 +1,11 @@
 /** `/v1/catalog/…`: registered nodes and services, whatever their health. */
-import { containerNameKind, type NodeEntry, type ServiceInstance } from "../../registry/index.ts";
+import {
+  containerNameKind,
+  isUuid,
+  type NodeEntry,
+  type ServiceInstance,
+  type Topic,
+} from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
 import { blockingList, blockingRead, filterOf, hasFilter, type ReadContext } from "../blocking.ts";
 import { hasTags, matchesMeta, nodeMetaOf } from "../instance-filter.ts";
@@ -84,6 +90,7 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
     {
       path: "/v1/catalog/datacenters",
       methods: { GET: (call) => json(call, [registry.datacenter, ...linked()]) },
+      isLocal: true,
     },
     { path: "/v1/catalog/services", methods: { GET: services } },
     { path: "/v1/catalog/service/*", methods: { GET: instances("service") } },
@@ -94,9 +101,12 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
   ];
 }
 
-/** Topics use the node's name, even if the request has its id. */
-export function nodeTopic(reads: ContentReads, nameOrId: string) {
-  return { kind: "node", name: reads.node(nameOrId)?.name ?? nameOrId } as const;
+/** Topics use the node's name. An unknown id follows all nodes, so that its index does not go back with a deletion. */
+export function nodeTopic(reads: ContentReads, nameOrId: string): Topic {
+  const name = reads.node(nameOrId)?.name;
+  return name === undefined && isUuid(nameOrId)
+    ? { kind: "nodes" }
+    : { kind: "node", name: name ?? nameOrId };
 }
 
 function tagsOn(name: string, instances: readonly ServiceInstance[]): [string, string[]][] {

@@ -9,7 +9,8 @@ import type { Clock } from "../../clock/index.ts";
 import { type ReadContext, readHeaders } from "../blocking.ts";
 import type { AuthorityBackend } from "../fabric-backend.ts";
 import { boundedWaitMs } from "../long-polls.ts";
-import { readMode } from "../read-mode.ts";
+import type { Query } from "../query.ts";
+import { readMode, waitSignal } from "../read-mode.ts";
 import { type ApiHandler, type ApiResponse, changed } from "../request.ts";
 import { type Call, json, type Route } from "../route.ts";
 
@@ -35,7 +36,8 @@ export function connectCaRoutes(
 ): readonly Route[] {
   const roots = async (call: Call): Promise<ApiResponse> => {
     const mode = readMode(call.query, context.registry.datacenter);
-    const headers = readHeaders(context, await revisionAfterWait(backend, clock, call), mode);
+    const revision = await revisionAfterWait(backend, clock, call.query, waitSignal(context.registry, call));
+    const headers = readHeaders(context, revision, mode);
     const { fabric, authorities } = await backend.authorities();
     if (call.query.has("pem"))
       return pem(
@@ -64,18 +66,18 @@ export function forwardedCaRoute(forward: ApiHandler): Route {
 async function revisionAfterWait(
   backend: AuthorityBackend,
   clock: Clock,
-  { query, request }: Call,
+  query: Query,
+  signal: AbortSignal,
 ): Promise<number> {
   const index = query.uint("index", "Invalid index");
   const waitMs = boundedWaitMs(query.duration("wait", "Invalid wait time"));
   if (!index) return backend.revision();
-  const { signal } = request;
-  signal?.throwIfAborted();
+  signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const compare = () => void backend.revision().then((revision) => revision > index && resolve(), reject);
   const unsubscribe = backend.onChange(compare);
   const timer = clock.setTimer(waitMs, resolve);
-  signal?.addEventListener("abort", () => reject(signal.reason), { once: true });
+  signal.addEventListener("abort", () => reject(signal.reason), { once: true });
   compare();
   try {
     await promise;

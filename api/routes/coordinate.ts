@@ -64,7 +64,7 @@ export function coordinateRoutes(context: ReadContext): readonly Route[] {
   };
 
   return [
-    { path: "/v1/coordinate/datacenters", methods: { GET: datacenters } },
+    { path: "/v1/coordinate/datacenters", methods: { GET: datacenters }, isLocal: true },
     { path: "/v1/coordinate/nodes", methods: { GET: nodes } },
     { path: "/v1/coordinate/node/*", methods: { GET: node } },
     { path: "/v1/coordinate/update", methods: { PUT: update } },

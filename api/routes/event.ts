@@ -38,7 +38,7 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
 
   const list = async (call: Call) => {
     const { query, request } = call;
-    readMode(query, registry.datacenter, ["filter"]);
+    const mode = readMode(query, registry.datacenter, ["filter"]);
     const [name, filter] = [query.get("name"), filterOf(query)];
     const listed = (reads: ContentReads) =>
       reads.events().filter((event) => (name === "" || event.name === name) && filter(eventJson(event)));
@@ -48,7 +48,7 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
     while (index === indexOf(listed(context.reads(call)))) {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request.signal);
+      await context.longPolls.wait(topic, registry.indexOf(topic), leftMs, request.signal, mode);
     }
 
     const immediate = new URLSearchParams(query.text);

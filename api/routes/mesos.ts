@@ -46,9 +46,9 @@ export function mesosRoutes(mesos: MesosBackend, self: SelfInfo): readonly Route
     { path: "/v1/hosts/*", methods: { GET: hosts } },
     { path: "/v1/services/*", methods: { GET: services } },
     { path: "/v1/enumerate", methods: { GET: enumerate } },
-    { path: "/v1/version", methods: { GET: (call) => json(call, version) } },
-    { path: "/v1/config", methods: { GET: (call) => json(call, config) } },
-  ];
+    { path: "/v1/version", methods: { GET: (call: Call) => json(call, version) } },
+    { path: "/v1/config", methods: { GET: (call: Call) => json(call, config) } },
+  ].map((route) => ({ ...route, isLocal: true }));
 }
 
 /** Responses cover the whole catalog, so clients need the right to read all of it. */

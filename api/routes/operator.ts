@@ -111,8 +111,8 @@ export function operatorRoutes(
 
   return [
     { path: "/v1/operator/raft/configuration", methods: { GET: raft } },
-    { path: "/v1/operator/autopilot/health", methods: { GET: health } },
-    { path: "/v1/operator/autopilot/state", methods: { GET: state } },
+    { path: "/v1/operator/autopilot/health", methods: { GET: health }, isLocal: true },
+    { path: "/v1/operator/autopilot/state", methods: { GET: state }, isLocal: true },
     { path: "/v1/operator/usage", methods: { GET: usage } },
     { path: "/v1/agent/force-leave/*", methods: { PUT: forceLeave } },
   ];

@@ -59,11 +59,10 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
     return empty();
   };
 
-  const execute = async (call: Call, nameOrId: string): Promise<ApiResponse> => {
+  const execute = (call: Call, nameOrId: string): ApiResponse => {
     const mode = readMode(call.query, registry.datacenter);
     const limit = Number(call.query.uint("limit", "Invalid limit") ?? 0n);
     const connect = call.query.flag("connect", "Invalid value for ?connect");
-    if (mode === "consistent") await registry.barrier(call.request.signal);
     const resolved = context.reads(call).resolveQuery(nameOrId);
     if (!resolved) return plainText(404, "Query not found");
     const asked = connect ? { ...resolved, connect } : resolved;

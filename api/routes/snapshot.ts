@@ -26,7 +26,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const mode = readMode(query, registry.datacenter);
     const pack = packerOf(call);
     // A snapshot contains all writes that were confirmed before the request, unless the client accepts stale data.
-    if (mode !== "stale") await registry.barrier(request.signal);
+    if (mode !== "stale") await registry.barrier();
     const headers = { ...readHeaders(context, registry.index, mode), "Content-Type": "application/x-gzip" };
     if (request.method === "HEAD") return empty(200, headers);
     const { revision, records } = snapshotRecords(everything);

@@ -36,8 +36,8 @@ export function statusRoutes(context: ReadContext, self: SelfInfo): readonly Rou
     return marked(json(call, shown.map(memberJson).filter(filterOf(call.query)), headers), reads);
   };
   return [
-    { path: "/v1/status/leader", methods: { GET: leader } },
-    { path: "/v1/status/peers", methods: { GET: peers } },
-    { path: "/v1/agent/members", methods: { GET: members } },
+    { path: "/v1/status/leader", methods: { GET: leader }, isLocal: true },
+    { path: "/v1/status/peers", methods: { GET: peers }, isLocal: true },
+    { path: "/v1/agent/members", methods: { GET: members }, isLocal: true },
   ];
 }

@@ -1,13 +1,13 @@
 /**
  * `/v1/txn`: several operations on keys and catalog, all or none. A failed operation causes 409 and is named in the
- * response.
+ * response. With `?stale`, a transaction that only reads is answered from memory.
  */
 import { isFabricError } from "../../errors/index.ts";
-import type { TxnAnswer } from "../../registry/index.ts";
+import { isReadOnlyTxn, type TxnAnswer } from "../../registry/index.ts";
 import type { ReadContext } from "../blocking.ts";
 import { readHeaders } from "../blocking.ts";
 import { readTxn, txnJson } from "../body/txn-body.ts";
-import { assertDatacenter, refuseUnsupported } from "../read-mode.ts";
+import { readMode } from "../read-mode.ts";
 import { jsonText, plainText } from "../request.ts";
 import type { Call, Route } from "../route.ts";
 
@@ -18,19 +18,20 @@ export function txnRoute(context: ReadContext): Route {
   const { registry } = context;
   const run = async (call: Call) => {
     const { query, request } = call;
-    refuseUnsupported(query);
-    assertDatacenter(query, registry.datacenter);
+    const asked = readMode(query, registry.datacenter);
     if (request.body.length > txnBytesMax) return tooLarge(request.body.length);
     const operations = readTxn(request.body, context.reads(call));
-    const answer = await refusedAsErrors(context.writes(call).txn(operations), registry.index);
-    if (answer.errors.length > 0) return jsonText(txnJson(answer), headersOf(context), 409);
-    return jsonText(txnJson(answer), { ...headersOf(context), ...context.warnings.onWrites(operations) });
+    const mode = isReadOnlyTxn(operations) ? asked : "leader";
+    // `?stale` has skipped the confirmation that the rights for a write need.
+    if (asked === "stale" && mode !== "stale") await registry.barrier();
+    const writes = context.writes(call);
+    const running = mode === "stale" ? writes.staleTxn(operations) : writes.txn(operations);
+    const answer = await refusedAsErrors(running, registry.index);
+    const headers = readHeaders(context, registry.index, mode);
+    if (answer.errors.length > 0) return jsonText(txnJson(answer), headers, 409);
+    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations) });
   };
   return { path: "/v1/txn", methods: { PUT: run } };
-}
-
-function headersOf(context: ReadContext): Record<string, string> {
-  return readHeaders(context, context.registry.index, "leader");
 }
 
 /** As in Consul, a denied operation is reported like a failed one. */

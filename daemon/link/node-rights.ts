@@ -24,7 +24,8 @@ export const agentTokensMax = 1024;
 const journalKey = "acl-rights";
 const [retryMinMs, retryMaxMs] = [250, 5000];
 const firstAnswerMs = 2000;
-const path = "/v1/heddle/acl/rights";
+/** Stale, so that rights outlast the store. A server still asks the store before it refuses an unknown token. */
+const path = "/v1/heddle/acl/rights?stale";
 
 export interface NodeRightsOptions {
   readonly ask: ApiHandler;
@@ -115,7 +116,7 @@ export class NodeRights {
       const stop = ownToken.onChange(() => renewal.abort());
       const until = AbortSignal.any([signal, renewal.signal]);
       try {
-        const query = index === 0 ? "" : `?index=${index}&wait=5m`;
+        const query = index === 0 ? "" : `&index=${index}&wait=5m`;
         const secret = ownToken.current;
         const response = await this.#request(secret, query, until);
         if (response.status !== 200 && response.status !== 403) throw unexpected(response);

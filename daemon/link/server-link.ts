@@ -78,14 +78,18 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 }
 
 export function serverComponent({ state }: ControlClient): ComponentStatus {
-  const { connected, address, lastContactMs, welcome, error, views } = state;
+  const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
   const heard =
     lastContactMs === undefined ? "never heard" : `last contact ${Math.round(lastContactMs)} ms ago`;
+  const lostStore =
+    storeSilentMs === undefined
+      ? ""
+      : `, which lost its store ${Math.round(storeSilentMs)} ms ago; run \`heddle status\` there`;
   return {
     name: "server",
-    state: connected ? "ok" : "degraded",
+    state: connected && storeSilentMs === undefined ? "ok" : "degraded",
     summary: connected
-      ? `connected to ${welcome?.server} at ${address}`
+      ? `connected to ${welcome?.server} at ${address}${lostStore}`
       : `not connected (${heard}): ${error?.message ?? address}`,
     details: { address, views, revision: welcome?.revision, lastContactMs },
   };

@@ -14,6 +14,7 @@ import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { decodeSession, encodeSession } from "../codec.ts";
 import { kvKey, nodeKey, sessionKey, sessionTtlKey } from "../keys.ts";
 import { encodeKv } from "../kv/kv-codec.ts";
+import { recordLockDelay } from "../kv/lock-delays.ts";
 import type { KvEntry, SessionEntry, SessionRecord } from "../model.ts";
 import { deletionsOf } from "../query/query-writer.ts";
 import type { RegistryReads } from "../reads.ts";
@@ -136,10 +137,12 @@ export class SessionWriter {
         { op: "delete", key },
         { op: "delete", key: sessionTtlKey(session.id) },
       ];
+      const keys = chunk.map((entry) => entry.key);
+      const delay = await recordLockDelay(this.#store, keys, session.lockDelayMs);
       const { succeeded, revision } = await this.#store.txn(
         transaction(
           [{ key, modRevision: marked }, ...chunk.map(unchangedEntry)],
-          [...chunk.map((entry) => letGo(entry, session)), ...(isLast ? gone : [])],
+          [...chunk.map((entry) => letGo(entry, session)), ...delay, ...(isLast ? gone : [])],
         ),
       );
       known = revision;

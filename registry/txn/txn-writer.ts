@@ -4,12 +4,13 @@
  * the store.
  */
 import { FabricError } from "../../errors/index.ts";
-import type { Store } from "../../store/index.ts";
+import type { OperationResult, Store } from "../../store/index.ts";
 import { assertKey, assertValue } from "../kv/kv-writer.ts";
 import type { RegistryReads } from "../reads.ts";
 import { stepCheck, stepNode, stepService } from "./txn-catalog.ts";
 import { TxnDraft } from "./txn-draft.ts";
 import { type Step, stepKv } from "./txn-kv.ts";
+import { readFromMemory } from "./txn-memory.ts";
 import { type TxnAnswer, type TxnError, type TxnOperation, txnOperationsMax } from "./txn-model.ts";
 
 const attemptsMax = 16;
@@ -29,22 +30,15 @@ export class TxnWriter {
     let isSure = false;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       authorize?.();
-      const draft = new TxnDraft();
-      const steps = operations.map((operation) => planStep(this.#registry, draft, operation));
-      const errors = steps.flatMap((step, at): TxnError[] =>
-        "refused" in step ? [{ at, what: step.refused }] : [],
-      );
+      const { txn, errors, outcomesOf } = plan(this.#registry, operations);
       if (errors.length > 0) {
         if (isSure) return { revision: this.#registry.index, outcomes: [], errors };
         await this.#registry.barrier();
         isSure = true;
         continue;
       }
-      const { revision, succeeded, results } = await this.#store.txn(draft.txn());
-      if (succeeded) {
-        const outcomes = steps.flatMap((step) => ("refused" in step ? [] : step(results)));
-        return { revision, outcomes, errors: [] };
-      }
+      const { revision, succeeded, results } = await this.#store.txn(txn);
+      if (succeeded) return { revision, outcomes: outcomesOf(results), errors: [] };
       await this.#registry.applied(revision);
       isSure = true;
     }
@@ -53,6 +47,28 @@ export class TxnWriter {
       `run a transaction of ${operations.length} operations: concurrent writes prevented ${attemptsMax} attempts; retry later`,
     );
   }
+
+  /** Answers a transaction without writes from memory. @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID */
+  read(operations: readonly TxnOperation[], authorize?: () => void): TxnAnswer {
+    assertAcceptable(operations);
+    authorize?.();
+    const registry = this.#registry;
+    const { txn, errors, outcomesOf } = plan(registry, operations);
+    if (errors.length > 0) return { revision: registry.index, outcomes: [], errors };
+    const results = txn.success.map((read) => readFromMemory(registry, read));
+    return { revision: registry.index, outcomes: outcomesOf(results), errors };
+  }
+}
+
+function plan(registry: RegistryReads, operations: readonly TxnOperation[]) {
+  const draft = new TxnDraft();
+  const steps = operations.map((operation) => planStep(registry, draft, operation));
+  return {
+    txn: draft.txn(),
+    errors: steps.flatMap((step, at): TxnError[] => ("refused" in step ? [{ at, what: step.refused }] : [])),
+    outcomesOf: (results: readonly OperationResult[]) =>
+      steps.flatMap((step) => ("refused" in step ? [] : step(results))),
+  };
 }
 
 function planStep(registry: RegistryReads, draft: TxnDraft, operation: TxnOperation): Step {

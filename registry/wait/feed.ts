@@ -26,6 +26,7 @@ import {
   sessionsPrefix,
   sessionTtlPrefix,
 } from "../keys.ts";
+import { lockDelaysPrefix } from "../kv/lock-delays.ts";
 
 const loadedPrefixes = [
   catalogPrefix,
@@ -43,10 +44,13 @@ const loadedPrefixes = [
   ...aclPrefixes,
   serviceAddressPrefix,
   networkPoliciesPrefix,
+  // After the keys, so that no key is loaded as released without the record of its delay.
+  lockDelaysPrefix,
 ];
 const pageItems = 1000;
 const retryMinMs = 100;
-const retryMaxMs = 5000;
+/** Reads fail until the watch is back, so the delay stays short. */
+const retryMaxMs = 1000;
 
 export interface FeedTarget {
   /** Replaces the whole state as of `revision`. Entries may be newer, up to the batches before `until`. */

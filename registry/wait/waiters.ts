@@ -12,6 +12,8 @@ export const waitersMax = 100_000;
 export interface Waiter {
   readonly topic: Topic;
   readonly index: number;
+  /** Ends the wait when the store is lost, because silence would mean that nothing has changed. */
+  readonly needsStore?: boolean;
   /** The topic's index is above `index`. The waiter is no longer registered. */
   moved(): void;
   /** No further changes will arrive. The waiter is no longer registered. */
@@ -64,10 +66,10 @@ export class Waiters {
     if (waiter.topic.kind === "kvPrefix") this.#unused.delete(key);
   }
 
-  /** Ends all waits, because no further changes will arrive. */
-  endAll(reason: unknown): void {
+  /** Ends all selected waits, because no further changes will arrive. */
+  endAll(reason: unknown, selects: (waiter: Waiter) => boolean | undefined = () => true): void {
     for (const waiters of [...this.#byTopic.values(), ...this.#byPrefix.values()]) {
-      for (const waiter of [...waiters]) {
+      for (const waiter of [...waiters].filter(selects)) {
         this.leave(waiter);
         waiter.ended(reason);
       }

@@ -13,6 +13,7 @@ import { FabricError, isFabricError } from "../../errors/index.ts";
 import { tlsTrust } from "../../files/index.ts";
 import { storeClosed } from "../core/state-store.ts";
 import type { ConsulLimits } from "./limits.ts";
+import { NameCache } from "./name-cache.ts";
 
 export interface ConsulAccess {
   /** `HOST:PORT` */
@@ -47,35 +48,43 @@ export interface Guard {
 
 interface Failure extends Error {
   readonly isResponse?: boolean;
+  readonly isTimeout?: boolean;
   readonly response?: { readonly statusCode?: number; readonly body?: unknown };
 }
 
 /** Maximum number of operations in a Consul transaction. */
 const operationsMax = 64;
 
+interface ConsulAgent {
+  readonly client: Consul;
+  readonly name: NameCache;
+}
+
 type Use<Result> = (consul: Consul, common: object) => Promise<Result>;
 
 export class ConsulApi {
-  readonly #clients: readonly Consul[];
+  readonly #agents: readonly ConsulAgent[];
   readonly #limits: ConsulLimits;
   readonly #ending = new AbortController();
   #first = 0;
 
   constructor({ addresses, tls, token }: ConsulAccess, limits: ConsulLimits) {
     this.#limits = limits;
-    this.#clients = addresses.map((address) => {
+    this.#agents = addresses.map((address) => {
       const { hostname, port } = new URL(`http://${address}`);
       // The client would resolve an IPv6 address with its brackets; an option of the socket takes precedence over the
       // request's.
       const host = hostname.replace(/^\[(.*)\]$/, "$1");
-      const socket = { keepAlive: true, host };
-      return new Consul({
+      const name = new NameCache(host);
+      const socket = { keepAlive: true, host, lookup: name.lookup };
+      const client = new Consul({
         host: hostname,
         port: Number(port || 80),
         secure: tls !== undefined,
         agent: tls ? new HttpsAgent({ ...socket, ...tls, ...tlsTrust(tls.ca) }) : new HttpAgent(socket),
         defaults: { ...(token !== undefined && { token }) },
       });
+      return { client, name };
     });
   }
 
@@ -212,7 +221,7 @@ export class ConsulApi {
 
   close(): void {
     this.#ending.abort();
-    for (const client of this.#clients) (client as Consul & { destroy(): void }).destroy();
+    for (const { client } of this.#agents) (client as Consul & { destroy(): void }).destroy();
   }
 
   #put(options: { key: string; value: string; cas?: number }): Promise<unknown> {
@@ -259,17 +268,19 @@ export class ConsulApi {
   /** Tries each address once. @throws STORE_UNAVAILABLE, STORE_DENIED */
   async #ask<Result>(action: string, use: Use<Result>, signal?: AbortSignal): Promise<Result> {
     let last: Failure | undefined;
-    for (let tried = 0; tried < this.#clients.length; tried++) {
-      const client = this.#clients[this.#first] as Consul;
+    const first = this.#first;
+    for (let tried = 0; tried < this.#agents.length; tried++) {
+      const at = (first + tried) % this.#agents.length;
       try {
-        return await use(client, { timeout: this.#limits.attemptTimeoutMs });
+        return await this.#askAgent(this.#agents[at] as ConsulAgent, use);
       } catch (error) {
         if (isFabricError(error)) throw error;
         last = error as Failure;
         if (last.response?.statusCode === 403) throw denied(action, last.response.body, last);
         if (this.#ending.signal.aborted) throw storeClosed(`${action} of Consul`);
         if (signal?.aborted) break;
-        this.#first = (this.#first + 1) % this.#clients.length;
+        // Concurrent requests fail at the same agent, and must not skip the next one.
+        if (this.#first === at) this.#first = (at + 1) % this.#agents.length;
       }
     }
     throw new FabricError(
@@ -277,6 +288,21 @@ export class ConsulApi {
       `${action} of Consul: ${last?.message ?? "no response"}; check its agents and the network`,
       { cause: last },
     );
+  }
+
+  /** Repeats a request that timed out with more time, if the agent responds to a small one: the way is only slow. */
+  async #askAgent<Result>({ client, name }: ConsulAgent, use: Use<Result>): Promise<Result> {
+    const { attemptTimeoutMs, responseTimeoutMs, slowTimeoutMs } = this.#limits;
+    await name.known();
+    this.#ending.signal.throwIfAborted();
+    try {
+      return await use(client, { timeout: attemptTimeoutMs });
+    } catch (error) {
+      if (!(error as Failure).isTimeout) throw error;
+      const leader = await client.status.leader({ timeout: responseTimeoutMs } as never).catch(() => "");
+      if (!leader) throw error;
+      return use(client, { timeout: slowTimeoutMs });
+    }
   }
 }
 

@@ -4,6 +4,9 @@ export const consulLimits = {
   requestTimeoutMs: 10_000,
   /** One request. */
   attemptTimeoutMs: 3000,
+  /** After a time-out, an agent that names its leader within the first time gets the second one for another attempt. */
+  responseTimeoutMs: 1500,
+  slowTimeoutMs: 60_000,
   /** Duration of a blocking query. */
   waitMs: 30_000,
   retryMinMs: 50,

@@ -23,6 +23,7 @@ export function followLog(options: LogTailOptions): Repeat {
     turn: async (signal) => {
       if (isInterrupted) await replica.catchUp();
       isInterrupted = false;
+      hub.resume();
       const seq = replica.held.seq + 1;
       const next = await api.blockOn(keys.entry(seq), index, signal);
       const isOlder = Number(next.index) < Number(index);
@@ -30,7 +31,6 @@ export function followLog(options: LogTailOptions): Repeat {
       index = isOlder ? "0" : next.index;
       if (next.found && !isOlder) replica.apply(seq, next.found);
       else await replica.catchUp();
-      hub.resume();
     },
     failed: (error) => {
       isInterrupted = true;

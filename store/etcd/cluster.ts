@@ -54,6 +54,15 @@ export interface CallOptions {
   readonly action: string;
   /** True when the call can safely be sent twice. */
   readonly repeatable: boolean;
+  /** True for a read whose reply may take long to arrive. */
+  readonly isLong?: boolean;
+}
+
+export interface AttemptTime {
+  /** Until the end of the call. */
+  readonly leftMs: number;
+  /** For an attempt that can be repeated. */
+  readonly attemptMs: number;
 }
 
 export class Cluster {
@@ -80,6 +89,12 @@ export class Cluster {
     return (this.#clusterId ?? 0n).toString(16);
   }
 
+  /** Waits until one member is connected or all have failed. A name look-up may take longer than a call. */
+  async connected(): Promise<void> {
+    const { slowTimeoutMs } = this.#options.limits;
+    await Promise.any(this.#members.map((member) => member.ready(slowTimeoutMs))).catch(() => undefined);
+  }
+
   /** Starts reporting; before that the caller checks the record itself. */
   watchHistory(watch: HistoryWatch): void {
     this.#history = watch;
@@ -99,7 +114,7 @@ export class Cluster {
   async call<Input, Output>(
     call: Call<Input, Output>,
     message: Input,
-    { action, repeatable }: CallOptions,
+    { action, repeatable, isLong = false }: CallOptions,
   ): Promise<Output> {
     const { limits, pendingMax } = this.#options;
     if (this.#pending >= pendingMax) {
@@ -111,9 +126,12 @@ export class Cluster {
     }
     this.#pending++;
     try {
-      return await this.onSomeMember(action, limits.requestTimeoutMs, async (member, leftMs) => {
-        const timeoutMs = repeatable ? Math.min(leftMs, limits.attemptTimeoutMs) : leftMs;
-        return this.#attempt(member, call, message, { action, repeatable }, timeoutMs);
+      return await this.onSomeMember(action, limits.requestTimeoutMs, async (member, time) => {
+        const attempt = (timeoutMs: number) =>
+          this.#attempt(member, call, message, { action, repeatable }, timeoutMs);
+        const answer = await attempt(repeatable ? time.attemptMs : time.leftMs);
+        const isSlow = answer === undefined && isLong && (await this.#responds(member));
+        return isSlow ? attempt(limits.slowTimeoutMs) : answer;
       });
     } finally {
       this.#pending--;
@@ -128,13 +146,13 @@ export class Cluster {
   async onSomeMember<Result>(
     action: string,
     timeoutMs: number,
-    use: (member: Member, leftMs: number) => Promise<Result | undefined>,
+    use: (member: Member, time: AttemptTime) => Promise<Result | undefined>,
   ): Promise<Result> {
     const { clock, limits } = this.#options;
     const endMs = clock.monotonicMs() + timeoutMs;
     let waitMs = limits.retryMinMs;
     let last: unknown;
-    for (;;) {
+    for (let round = 0; ; round++) {
       for (const member of this.inOrder()) {
         if (this.#closed) throw storeClosed(action);
         const leftMs = endMs - clock.monotonicMs();
@@ -143,14 +161,16 @@ export class Cluster {
           throw unavailable(action, `no member responded within ${timeoutMs} ms${why}`, last);
         }
         try {
-          await this.admit(member, Math.min(leftMs, limits.connectTimeoutMs));
+          await this.admit(member, Math.min(leftMs, limits.connectTimeoutMs * 2 ** round));
         } catch (error) {
           if (error instanceof FabricError && error.code !== "STORE_UNAVAILABLE") throw error;
           last = error;
           this.failed(member);
           continue;
         }
-        const result = await use(member, Math.max(1, endMs - clock.monotonicMs()));
+        const restMs = Math.max(1, endMs - clock.monotonicMs());
+        const attemptMs = Math.min(restMs, limits.attemptTimeoutMs * 2 ** round);
+        const result = await use(member, { leftMs: restMs, attemptMs });
         if (result !== undefined) {
           this.#first = this.#members.indexOf(member);
           return result;
@@ -201,10 +221,10 @@ export class Cluster {
   }
 
   /** Metadata of every call: the token, and the requirement that the member has a leader. */
-  async metadata(member: Member): Promise<Metadata> {
+  async metadata(member: Member, timeoutMs: number): Promise<Metadata> {
     const metadata = new Metadata();
     metadata.set("hasleader", "true");
-    if (this.#options.user) metadata.set("token", await this.#authenticated(member));
+    if (this.#options.user) metadata.set("token", await this.#authenticated(member, timeoutMs));
     return metadata;
   }
 
@@ -220,6 +240,15 @@ export class Cluster {
     for (const member of this.#members) member.close();
   }
 
+  /** Tells a slow way from a broken one by the small read of an admission. */
+  #responds(member: Member): Promise<boolean> {
+    member.admitted = false;
+    return this.admit(member, this.#options.limits.connectTimeoutMs).then(
+      () => true,
+      () => false,
+    );
+  }
+
   async #attempt<Input, Output>(
     member: Member,
     call: Call<Input, Output>,
@@ -229,7 +258,7 @@ export class Cluster {
   ): Promise<Output | undefined> {
     for (let tokens = 0; ; tokens++) {
       try {
-        const metadata = await this.metadata(member);
+        const metadata = await this.metadata(member, timeoutMs);
         const before = this.#progress;
         const answer = await member.unary(call, message, metadata, timeoutMs);
         this.#judgeProgress(message as object, answer as object, before, action, !repeatable);
@@ -268,7 +297,7 @@ export class Cluster {
     this.#progress = advance(this.#progress, header);
   }
 
-  #authenticated(member: Member): Promise<string> {
+  #authenticated(member: Member, timeoutMs: number): Promise<string> {
     const { user, limits } = this.#options;
     if (this.#token) return this.#token;
     const { name = "", password = "" } = user ?? {};
@@ -277,7 +306,7 @@ export class Cluster {
         calls.authenticate,
         create(AuthenticateRequestSchema, { name, password }),
         new Metadata(),
-        limits.attemptTimeoutMs,
+        Math.max(timeoutMs, limits.attemptTimeoutMs),
       )
       .then((answer) => answer.token)
       .catch((error: ServiceError) => {

@@ -3,8 +3,7 @@
  * (`core/watch-hub.ts`), which a single etcd watch feeds, so a thousand watches cost etcd one.
  *
  * etcd counts revisions for all its clients. The revision of this store is the last one at which one of its own keys
- * changed. To determine it, a read waits until the watch has reached the read's revision. When only other clients write
- * to etcd, the watch may have nothing to deliver; a write to a key of this store (`fence`) then shows its progress.
+ * changed (own-revisions.ts).
  *
  * etcd transactions are bounded. A replacement takes many of them, whose intermediate states are never visible
  * (restore/).
@@ -41,18 +40,17 @@ import type {
   TxnResult,
   WatchBatch,
 } from "../store.ts";
-import { unavailable } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { type Identity, identify, noteTerm, renameStore, storeIdIn } from "./identity.ts";
 import { Keyspace } from "./keyspace.ts";
 import { LeaseStream } from "./lease-stream.ts";
 import { type EtcdLimits, etcdLimits } from "./limits.ts";
+import { OwnRevisions } from "./own-revisions.ts";
 import {
   type KeyValue,
   LeaseGrantRequestSchema,
   LeaseRevokeRequestSchema,
-  PutRequestSchema,
   RangeRequestSchema,
   type ResponseHeader,
 } from "./proto/gen/etcd_pb.ts";
@@ -86,10 +84,10 @@ export class EtcdStore implements Store {
   readonly #parts: Parts;
   readonly #hub: WatchHub;
   readonly #feed: WatchFeed;
+  readonly #revisions: OwnRevisions;
   readonly #leaseStream: LeaseStream;
   /** The leases granted here, only to limit their number: etcd ends them. */
   readonly #granted: LeaseTimers;
-  #fencing = false;
   #isRolledBack = false;
   #closing: Promise<void> | undefined;
 
@@ -115,6 +113,12 @@ export class EtcdStore implements Store {
       },
       identity.revision + 1,
     );
+    this.#revisions = new OwnRevisions({
+      ...parts,
+      limits: parts.etcdLimits,
+      hub: this.#hub,
+      feed: this.#feed,
+    });
     cluster.watchHistory({
       record: (record, header) => {
         if (!this.#isOurs(record)) throw rolledBack(`read the record of store "${space.prefix}"`, false);
@@ -148,6 +152,7 @@ export class EtcdStore implements Store {
     const { newId = randomUUID, rollback = { marks: () => [] } } = options;
     const parts = { cluster, space, limits, etcdLimits: times, clock, restorer, connect, newId, rollback };
     try {
+      await cluster.connected();
       for (;;) {
         const identity = await identify(cluster, space, newId, rollback);
         // The state at the first revision must not be in the middle of a replacement.
@@ -168,9 +173,10 @@ export class EtcdStore implements Store {
     this.#assertOpen(action);
     for (;;) {
       const { revision, items, more } = await this.#read(prefix, options, action);
+      if (options.probe) return { revision: await this.#revisions.probed(revision, action), items, more };
       const { reached } = this.#hub;
       const mayLag = options.stale === true && revision <= reached;
-      const own = mayLag ? this.#hub.lastChange(revision) : await this.#ownRevision(revision, action);
+      const own = mayLag ? this.#hub.lastChange(revision) : await this.#revisions.own(revision, action);
       if (!this.#feed.isTorn(revision)) return { revision: own, items, more };
     }
   }
@@ -191,7 +197,7 @@ export class EtcdStore implements Store {
       const results = answer(succeeded, responses, reached);
       if (!results) throw restoring(action);
       if (wrote(responses)) return { revision: reached, succeeded, results };
-      const revision = await this.#ownRevision(reached, action);
+      const revision = await this.#revisions.own(reached, action);
       if (!this.#feed.isTorn(reached)) return { revision, succeeded, results };
     }
   }
@@ -231,8 +237,8 @@ export class EtcdStore implements Store {
     this.#assertOpen(action);
     const { cluster, etcdLimits: times } = this.#parts;
     const number = leaseNumber(lease);
-    const ttl = await cluster.onSomeMember(action, times.requestTimeoutMs, (member, leftMs) =>
-      this.#leaseStream.keepAlive(member, number, Math.min(leftMs, times.attemptTimeoutMs)),
+    const ttl = await cluster.onSomeMember(action, times.requestTimeoutMs, (member, { attemptMs }) =>
+      this.#leaseStream.keepAlive(member, number, attemptMs),
     );
     if (ttl === 0) throw leaseEnded(lease);
     this.#granted.renew(lease);
@@ -247,7 +253,7 @@ export class EtcdStore implements Store {
       replacementWrites((await this.#read("", {}, action)).items, replacement),
     );
     if (revision === undefined) return (await this.range("", { limit: 0 })).revision;
-    return this.#ownRevision(revision, action);
+    return this.#revisions.own(revision, action);
   }
 
   async revokeLease(lease: string): Promise<void> {
@@ -295,7 +301,7 @@ export class EtcdStore implements Store {
           keysOnly,
           serializable: stale,
         }),
-        { action, repeatable: true },
+        { action, repeatable: true, isLong: count > 1 },
       );
       pinned ||= Number(header?.revision);
       const last = kvs.at(-1);
@@ -306,31 +312,6 @@ export class EtcdStore implements Store {
     }
   }
 
-  /** Returns this store's last change up to etcd's revision; known once the watch has reached it. */
-  async #ownRevision(revision: number, action: string): Promise<number> {
-    if (revision > this.#hub.reached) {
-      const { clock, etcdLimits: times } = this.#parts;
-      const patience = new AbortController();
-      const timers = [
-        clock.setTimer(times.fenceAfterMs, () => void this.#fence()),
-        clock.setTimer(times.suspectAfterMs, () => this.#feed.suspect()),
-        clock.setTimer(times.requestTimeoutMs, () =>
-          patience.abort(
-            this.#feed.isTorn(revision)
-              ? restoring(action)
-              : unavailable(action, `the watch did not reach revision ${revision} in time`),
-          ),
-        ),
-      ];
-      try {
-        await this.#hub.until(revision, patience.signal);
-      } finally {
-        for (const timer of timers) timer.cancel();
-      }
-    }
-    return this.#hub.lastChange(revision);
-  }
-
   /** Rejects during a replacement, since the read would return neither the old nor the new state. */
   async #quietRevision(): Promise<number> {
     const { revision } = await this.#read("", { limit: 0 }, "find the revision");
@@ -338,20 +319,6 @@ export class EtcdStore implements Store {
     if (!standing) return revision;
     this.#parts.restorer.saw(standing.modRevision);
     throw restoring("find the revision");
-  }
-
-  /** Writes a key so that the watch has an event to deliver. The watch shows whether it succeeded. */
-  async #fence(): Promise<void> {
-    if (this.#fencing) return;
-    this.#fencing = true;
-    const { cluster, space } = this.#parts;
-    await cluster
-      .call(calls.put, create(PutRequestSchema, { key: space.fenceKey }), {
-        action: "fence",
-        repeatable: true,
-      })
-      .catch(() => undefined);
-    this.#fencing = false;
   }
 
   /** Returns whether the record in etcd names this store. A damaged record proves nothing. */

@@ -37,7 +37,7 @@ export class LeaseStream {
 
   /** Returns the lease's TTL in seconds, or 0 when it has ended; undefined when the member did not reply in time. */
   async keepAlive(member: Member, lease: bigint, timeoutMs: number): Promise<number | undefined> {
-    const open = await this.#streamTo(member);
+    const open = await this.#streamTo(member, timeoutMs);
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(timeoutMs, () => this.#end(open));
       const answer: Answer = (ttlSeconds) => {
@@ -55,9 +55,9 @@ export class LeaseStream {
     if (this.#open) this.#end(this.#open);
   }
 
-  async #streamTo(member: Member): Promise<Open> {
+  async #streamTo(member: Member, timeoutMs: number): Promise<Open> {
     if (this.#open?.member === member) return this.#open;
-    const metadata = await this.#cluster.metadata(member);
+    const metadata = await this.#cluster.metadata(member, timeoutMs);
     // Another caller may have opened the stream in the meantime.
     if (this.#open?.member === member) return this.#open;
     this.close();

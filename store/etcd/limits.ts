@@ -2,9 +2,11 @@
 export const etcdLimits = {
   /** A call including all its attempts. */
   requestTimeoutMs: 5000,
-  /** One attempt of a call that another member may serve. */
+  /** The first connection with its name look-up, and a long read from a member that responds to a short one. */
+  slowTimeoutMs: 30_000,
+  /** One attempt of a call that another member may serve. Doubles with each round over all members. */
   attemptTimeoutMs: 1500,
-  /** Time after which a member counts as unreachable. */
+  /** Time after which a member counts as unreachable. Doubles with each round. */
   connectTimeoutMs: 1000,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,

@@ -14,6 +14,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { ServiceError } from "@grpc/grpc-js";
 import type { Clock, Timer } from "../../clock/index.ts";
+import { RevisionWaiters } from "../core/revision-waiters.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";
 import { judge, unavailable } from "./call-failure.ts";
@@ -53,6 +54,10 @@ export class WatchFeed {
   readonly #running: Promise<void>;
   #next: number;
   #lose: ((why: string) => void) | undefined;
+  #askProgress: (() => void) | undefined;
+  /** Time of the last event or progress report. */
+  #dataAtMs = Number.NEGATIVE_INFINITY;
+  readonly #reports = new RevisionWaiters();
   #partial: Event[] = [];
   #compacted = false;
   #closed = false;
@@ -64,9 +69,21 @@ export class WatchFeed {
     this.#running = this.#run();
   }
 
-  /** Reports that the current stream should have delivered events long ago. */
+  /**
+   * Reports that the current stream should have delivered events long ago. The next stream is trusted until it has sent
+   * something, so that a slow one gets its time.
+   */
   suspect(): void {
-    if (!this.#torn.isOpen) this.#lose?.("a read returned changes that the watch missed");
+    const { clock, limits } = this.#options;
+    if (this.#torn.isOpen || clock.monotonicMs() - this.#dataAtMs < limits.suspectAfterMs) return;
+    this.#dataAtMs = Number.POSITIVE_INFINITY;
+    this.#lose?.("a read returned changes that the watch missed");
+  }
+
+  /** Sends a progress request. Resolves when the watch's member reports the revision; possibly never. */
+  reported(revision: number, signal: AbortSignal): Promise<void> {
+    this.#askProgress?.();
+    return this.#reports.add(revision, signal);
   }
 
   /** Returns true when a read at this revision, which the hub has reached, fell into a replacement. */
@@ -83,15 +100,17 @@ export class WatchFeed {
   async #run(): Promise<void> {
     const { cluster, hub, clock, limits } = this.#options;
     let waitMs: number = limits.retryMinMs;
+    let connectMs: number = limits.connectTimeoutMs;
     while (!this.#closed) {
       let why = "";
       for (const member of cluster.inOrder()) {
         if (this.#closed) return;
-        const { served, reason } = await this.#follow(member);
+        const { served, reason } = await this.#follow(member, connectMs);
         if (this.#compacted) await this.#skipHole();
         if (served) {
           why = "";
           waitMs = limits.retryMinMs;
+          connectMs = limits.connectTimeoutMs;
           if (!this.#closed) await clock.sleep(limits.retryMinMs);
           break;
         }
@@ -101,16 +120,17 @@ export class WatchFeed {
       hub.interrupt(unavailable("watch the store", `no member serves a watch (${why})`));
       await clock.sleep(waitMs);
       waitMs = Math.min(waitMs * 2, limits.retryMaxMs);
+      connectMs = Math.min(connectMs * 2, limits.requestTimeoutMs / 2);
     }
   }
 
   /** Follows one stream until it is lost. `served`: etcd accepted the watch. */
-  async #follow(member: Member): Promise<{ served: boolean; reason: string }> {
+  async #follow(member: Member, connectMs: number): Promise<{ served: boolean; reason: string }> {
     const { cluster, space, hub, clock, limits } = this.#options;
     let served = false;
     try {
-      await cluster.admit(member, limits.connectTimeoutMs);
-      const stream = member.stream(calls.watch, await cluster.metadata(member));
+      await cluster.admit(member, connectMs);
+      const stream = member.stream(calls.watch, await cluster.metadata(member, connectMs));
       this.#partial = [];
       const reason = await new Promise<string>((resolve) => {
         let silence: Timer;
@@ -119,15 +139,15 @@ export class WatchFeed {
           stream.cancel();
           resolve(why);
         };
+        const askProgress = () =>
+          stream.write(create(WatchRequestSchema, { requestUnion: { case: "progressRequest", value: {} } }));
         const listen = (stage: "quiet" | "asked") => {
           const delayMs =
             stage === "quiet" ? limits.silenceProbeMs : limits.silenceMaxMs - limits.silenceProbeMs;
           silence = clock.setTimer(delayMs, () => {
             if (stage === "asked")
               return lose(`${member.address} sent nothing for ${limits.silenceMaxMs} ms`);
-            stream.write(
-              create(WatchRequestSchema, { requestUnion: { case: "progressRequest", value: {} } }),
-            );
+            askProgress();
             listen("asked");
           });
         };
@@ -148,6 +168,7 @@ export class WatchFeed {
             lose(response.cancelReason || "etcd canceled it");
           } else if (response.created) {
             served = true;
+            this.#askProgress = askProgress;
             hub.resume();
           } else this.#take(response);
         });
@@ -161,6 +182,7 @@ export class WatchFeed {
       return { served, reason: (error as Error).message };
     } finally {
       this.#lose = undefined;
+      this.#askProgress = undefined;
     }
   }
 
@@ -175,6 +197,8 @@ export class WatchFeed {
   }
 
   #take({ events, fragment, watchId, header }: WatchResponse): void {
+    this.#dataAtMs = this.#options.clock.monotonicMs();
+    if (watchId < 0n) this.#reports.reached(Number(header?.revision));
     this.#partial.push(...events);
     if (fragment) return;
     const whole = this.#partial;

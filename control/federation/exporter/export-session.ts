@@ -55,7 +55,7 @@ export class ExportSession {
   async #handle({ kind }: AgentMessage): Promise<void> {
     const { catalog, registry } = this.#options;
     if (kind.case === "subscribe") {
-      await registry.barrier(this.#call.signal);
+      await registry.barrier();
       await catalog.settled();
       if (this.#unsubscribe) return;
       this.#sent = catalog.view.locate(Number(kind.value.revision), kind.value.digest);

@@ -83,6 +83,7 @@ export class Keys {
   readonly #active: Register[] = [];
   readonly #indexes = new Map<string, Value>();
   #values = 0;
+  #reads = 0;
   #ending = false;
 
   constructor(tally: Tally, registers: number) {
@@ -138,7 +139,9 @@ export class Keys {
 
   async #get(api: ApiClient, register: Register, seen: Map<Register, Seen>): Promise<Outcome> {
     const invokedMs = performance.now();
-    const answer = await attempt(() => api.exchange("GET", `/v1/kv/${register.key}?consistent`));
+    // Default reads promise the same as consistent ones, so both are part of one history.
+    const mode = this.#reads++ % 2 === 0 ? "" : "?consistent";
+    const answer = await attempt(() => api.exchange("GET", `/v1/kv/${register.key}${mode}`));
     // A read without a response proves nothing.
     if (typeof answer === "string" || (answer.status !== 200 && answer.status !== 404)) return "fail";
     const [entry] =

@@ -1,6 +1,6 @@
 /**
- * While two of three etcd members are down, no write may be acknowledged and no consistent read answered.
- * Responses from a server's memory must be marked as stale in time.
+ * While two of three etcd members are down, no write may be acknowledged and no default or consistent read
+ * answered. Responses from a server's memory must be marked as stale in time.
  */
 import { etcdLimits } from "../../../store/index.ts";
 import type { Observation } from "./age/ages.ts";

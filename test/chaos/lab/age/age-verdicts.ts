@@ -3,7 +3,6 @@
  * period.
  */
 import { controlClientLimits } from "../../../../control/index.ts";
-import { etcdLimits } from "../../../../store/index.ts";
 import type { Inflicted, InjectedFault } from "../faults/inflict.ts";
 import { seconds } from "../faults/plan.ts";
 import { groupOf } from "../faults/target-list.ts";
@@ -13,8 +12,6 @@ import type { Writing } from "./beacon.ts";
 
 /** Allowance for other work on the machine. It grows with the load. */
 export const slackMs = 2000;
-/** Time for a server to detect that its store watch has stalled (docs/operations.md, "etcd"). */
-const serverKnowsMs = etcdLimits.silenceMaxMs + etcdLimits.connectTimeoutMs + etcdLimits.retryMaxMs;
 /**
  * Time for an agent to mark its data as stale when its server is silent (docs/dns.md, "When an answer may be
  * old") or has lost its store. A server reports the latter with a heartbeat, after failing to renew the node
@@ -24,7 +21,7 @@ const agentTellsMs = 8000;
 
 function bounds(moreMs: number): Readonly<Record<Observation["by"], AgeBounds>> {
   return {
-    HTTP: { currentMaxMs: serverKnowsMs + moreMs, sinceSlackMs: moreMs },
+    HTTP: { currentMaxMs: moreMs, sinceSlackMs: moreMs },
     DNS: { currentMaxMs: agentTellsMs + moreMs, sinceSlackMs: moreMs },
   };
 }

@@ -1,0 +1,157 @@
+/**
+ * Determines how current the registry's memory is (docs/decisions/040-reads.md). A confirmation reads the store's
+ * revision and waits until the watch has delivered it. Memory then contains every write from before the confirmation began.
+ *
+ * Always holds: the age counts from the start of the last confirmation, so it is right before a loss is noticed. No
+ * caller waits longer than `confirmTimeoutMs`.
+ *
+ * Cost: concurrent callers share one request. An idle server sends a shared store one request per `storeProbeMs`, and an
+ * embedded store none.
+ */
+import type { Clock, Timer } from "../../clock/index.ts";
+import { FabricError } from "../../errors/index.ts";
+import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
+import type { StoreContact } from "../reads.ts";
+
+/** Maximum wait for a confirmation. A store that confirms nothing for this long counts as lost. */
+export const confirmTimeoutMs = 5000;
+/** Age at which a server confirms its memory without a request of a client. */
+export const storeProbeMs = 500;
+
+/** etcd counts all keys of a range, whatever the limit. */
+const emptyPrefix = "no-keys/";
+const inContact: StoreContact = { following: true, lastContactMs: 0 };
+
+export interface FreshnessOptions {
+  readonly store: Pick<Store, "range">;
+  readonly clock: Clock;
+  /** Whether other processes write to the store. */
+  readonly shared: boolean;
+  /** Ends the probes, and all waits with its reason. */
+  readonly ending: AbortSignal;
+  onLost(error: FabricError): void;
+}
+
+export class Freshness {
+  readonly #options: FreshnessOptions;
+  readonly #rounds = new SharedRound(() => this.#confirm({}));
+  /** The round that callers join now, with the time limit of the first of them. */
+  #next: { readonly round: Promise<void>; readonly bounded: Promise<void> } | undefined;
+  readonly #waiters = new RevisionWaiters();
+  #revision = 0;
+  #confirmedAtMs: number;
+  #isWatching = true;
+  #loss = new AbortController();
+  /** Runs from the first probe without an answer. */
+  #silence: Timer | undefined;
+
+  /** The registry must load the store after this call. */
+  constructor(options: FreshnessOptions) {
+    this.#options = options;
+    this.#confirmedAtMs = options.clock.monotonicMs();
+    options.ending.addEventListener("abort", () => {
+      this.#silence?.cancel();
+      this.#waiters.rejectAll(options.ending.reason);
+    });
+  }
+
+  /** Last revision that memory contains; 0 before the first load. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get isAlwaysCurrent(): boolean {
+    return !this.#options.shared && this.#isWatching;
+  }
+
+  get loss(): AbortSignal {
+    return this.#loss.signal;
+  }
+
+  contact(): StoreContact {
+    if (this.isAlwaysCurrent) return inContact;
+    return { following: this.#isWatching && !this.loss.aborted, lastContactMs: Math.ceil(this.#ageMs()) };
+  }
+
+  setWatching(isWatching: boolean): void {
+    if (this.isAlwaysCurrent) this.#confirmedAtMs = this.#options.clock.monotonicMs();
+    this.#isWatching = isWatching;
+  }
+
+  reached(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision);
+    this.#waiters.reached(this.#revision);
+  }
+
+  /** Resolves when memory contains the revision. */
+  async applied(revision: number, signal?: AbortSignal): Promise<void> {
+    if (revision <= this.#revision) return;
+    this.#options.ending.throwIfAborted();
+    await this.#waiters.add(revision, signal);
+  }
+
+  /** @throws STORE_UNAVAILABLE, STORE_CLOSED, REGISTRY_CLOSED */
+  confirm(): Promise<void> {
+    const round = this.#rounds.join();
+    if (this.#next?.round !== round) this.#next = { round, bounded: this.#inTime(() => round) };
+    return this.#next.bounded;
+  }
+
+  /** Keeps the age low, and notices a loss of the store. Never rejects. */
+  async probe(): Promise<void> {
+    const { clock, shared, ending: signal } = this.#options;
+    const pause = (delayMs: number) => clock.sleep(delayMs, signal).catch(() => undefined);
+    while (shared && !signal.aborted) {
+      const dueMs = Math.ceil(storeProbeMs - this.#ageMs());
+      if (dueMs > 0) {
+        await pause(dueMs);
+        continue;
+      }
+      this.#silence ??= clock.setTimer(confirmTimeoutMs, () => this.#lose());
+      await this.#confirm({ probe: true }).catch(() => pause(storeProbeMs));
+    }
+  }
+
+  #ageMs(): number {
+    return this.#options.clock.monotonicMs() - this.#confirmedAtMs;
+  }
+
+  async #confirm(options: RangeOptions): Promise<void> {
+    const { store, clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    await this.#inTime(async (signal) => {
+      const { revision } = await store.range(emptyPrefix, { limit: 1, keysOnly: true, ...options });
+      await this.applied(revision, signal);
+    });
+    this.#confirmedAtMs = Math.max(this.#confirmedAtMs, startMs);
+    this.#silence?.cancel();
+    this.#silence = undefined;
+    if (this.loss.aborted) this.#loss = new AbortController();
+  }
+
+  #inTime(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const late = new AbortController();
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const timer = this.#options.clock.setTimer(confirmTimeoutMs, () => {
+      late.abort(this.#unconfirmed());
+      reject(late.signal.reason);
+    });
+    work(late.signal).then(resolve, reject);
+    return promise.finally(() => timer.cancel());
+  }
+
+  #lose(): void {
+    const error = this.#unconfirmed();
+    this.#loss.abort(error);
+    this.#options.onLost(error);
+  }
+
+  #unconfirmed(): FabricError {
+    const lastContactMs = Math.ceil(this.#ageMs());
+    return new FabricError(
+      "STORE_UNAVAILABLE",
+      `confirm the server's data: no contact with the store for ${lastContactMs} ms; use another server, or read with ?stale`,
+      { details: { lastContactMs } },
+    );
+  }
+}

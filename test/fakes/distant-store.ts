@@ -1,0 +1,34 @@
+/** One server's connection to a shared store. While it is cut, reads and changes hang without an error. */
+import type { Store } from "../../store/index.ts";
+import { gated } from "../fixtures/gated-store.ts";
+
+export class DistantStore {
+  readonly store: Store;
+  /** Number of reads so far. */
+  ranges = 0;
+  #cut: PromiseWithResolvers<void> | undefined;
+
+  constructor(shared: Store) {
+    const arrival = async () => {
+      await new Promise((resolve) => setImmediate(resolve));
+      await this.#cut?.promise;
+    };
+    this.store = gated(shared, {
+      beforeTxn: async () => this.#cut?.promise,
+      beforeBatch: arrival,
+      beforeRange: async () => {
+        this.ranges++;
+        await this.#cut?.promise;
+      },
+    });
+  }
+
+  cut(): void {
+    this.#cut = Promise.withResolvers();
+  }
+
+  join(): void {
+    this.#cut?.resolve();
+    this.#cut = undefined;
+  }
+}

@@ -227,7 +227,7 @@ describe("services in a mesh", () => {
     [{ Kind: "container" }, /Invalid service kind/],
     [{ Kind: "connect-proxy", Port: 1 }, /DestinationServiceName must be non-empty/],
     [{ Kind: "connect-proxy", Proxy: { DestinationServiceName: "web" } }, /Port must be set/],
-    [{ Connect: { SidecarService: {} } }, /SidecarService/],
+    [{ Connect: { Nativ: true } }, /unknown field "Nativ"/],
     [{ Proxy: { DestinationServiceName: "w", Config: { x: "y".repeat(20_000) } } }, /Proxy is longer/],
   ])("%j is 400", async (body, text) => {
     const api = await startApi();

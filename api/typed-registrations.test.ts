@@ -62,6 +62,15 @@ test("the format of Consul's definition files is accepted, with one definition p
   expect(await call(api, register, { service: "web" })).toMatchObject({ text: "Missing service name" });
 });
 
+test("a service with a sidecar is registered without it, with a warning in the response", async () => {
+  const api = await startApi();
+  expect(await call(api, register, { Name: "web", Connect: { SidecarService: {} } })).toMatchObject({
+    status: 200,
+    warning: expect.stringContaining('service "web" is registered without its sidecar'),
+  });
+  expect(Object.keys(JSON.parse((await call(api, "GET /v1/agent/services")).text))).toEqual(["web"]);
+});
+
 test("a name that DNS cannot carry is accepted with a warning in the response", async () => {
   const api = await startApi();
   expect(await call(api, register, { Name: "grün" })).toMatchObject({
@@ -89,6 +98,6 @@ test("a transaction warns about the services that it writes", async () => {
 test("the log contains each warning once", () => {
   const said: string[] = [];
   const warnings = new Warnings((warning) => said.push(warning));
-  for (const names of [["web"], ["my shop"], ["my shop", "grün"]]) warnings.onServices(names);
-  expect(said).toEqual([expect.stringContaining('"my shop"'), expect.stringContaining('"grün"')]);
+  for (const each of [[], ["first"], ["first", "second"]]) warnings.headers(each);
+  expect(said).toEqual(["first", "second"]);
 });

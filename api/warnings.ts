@@ -2,7 +2,7 @@
  * Warnings for registrations that are accepted although a part of them will not work. Each response contains the
  * warning in a header that other clients ignore. The log contains it once, because clients register repeatedly.
  */
-import { isDnsLabel, type TxnOperation } from "../registry/index.ts";
+import { dnsNameWarning, type TxnOperation } from "../registry/index.ts";
 
 /** Maximum number of warnings that are remembered as logged. */
 export const warningsMax = 1000;
@@ -15,22 +15,19 @@ export class Warnings {
     this.#log = log;
   }
 
-  /** Returns the headers for the response to a registration of these services. */
-  onServices(names: readonly string[]): Readonly<Record<string, string>> {
-    const warnings = names
-      .filter((name) => !isDnsLabel(name))
-      .map(
-        (name) => `service ${JSON.stringify(name)} has no DNS name: use only letters, digits, "-" and "_"`,
-      );
+  /** Returns the headers for the response to a registration with these warnings. */
+  headers(warnings: readonly string[]): Readonly<Record<string, string>> {
     for (const warning of warnings) this.#say(warning);
     return warnings.length === 0 ? {} : { "X-Heddle-Warning": asciiOf(warnings.join("; ").slice(0, 1000)) };
   }
 
   /** Returns the same for the services that a transaction writes. */
   onWrites(operations: readonly TxnOperation[]): Readonly<Record<string, string>> {
-    return this.onServices(
+    return this.headers(
       operations.flatMap((one) =>
-        one.kind === "service" && (one.verb === "set" || one.verb === "cas") ? [one.record.name] : [],
+        one.kind === "service" && (one.verb === "set" || one.verb === "cas")
+          ? (dnsNameWarning(one.record.name) ?? [])
+          : [],
       ),
     );
   }

@@ -45,12 +45,19 @@ test.each([
   ["numbers and words", "a = [0, -1.5, 2e3, true, false, null]", { a: [0, -1.5, 2000, true, false, null] }],
   ["escapes", String.raw`a = "x\ty\u00e9\\"`, { a: "x\tyé\\" }],
   ["a text over several lines", "a = <<EOF\n  x\n\n  y\nEOF", { a: "  x\n\n  y\n" }],
-  ["an indented text", "a = <<-EOF\n    x\n      y\n  EOF\nb = 1", { a: "x\n  y\n", b: 1 }],
+  ["an indented text", "a = <<-EOF\n    x\n      y\n  EOF\nb = 1", { a: "  x\n    y\n", b: 1 }],
+  ["a text with a line left of its end", "a = <<-EOF\n    x\n y\n  EOF", { a: "    x\n y\n" }],
   ["blanks of a web page", "a\u00a0=\u00a01", { a: 1 }],
   ["JSON with a comment and a trailing comma", '{"a": [1,], // one\n}', { a: [1] }],
   ["nothing", "\n# nothing\n", {}],
 ])("%s", (_, text, expected) => {
   expect(parsed(text)).toEqual(expected);
+});
+
+test("texts may fill the largest file", () => {
+  const lines = "x\n".repeat(1_000_000);
+  expect(parsed(`a = <<-EOF\n${lines}EOF`)).toEqual({ a: lines });
+  expect(parsed(`a = "${"xy\\n".repeat(1_000_000)}"`)).toEqual({ a: "xy\n".repeat(1_000_000) });
 });
 
 describe("a mistake is reported with its line and cause", () => {

@@ -187,7 +187,7 @@ function tokensOf(text: string, fail: HclOptions["fail"]): Token[] {
   return [...tokens, { kind: "end", text: "", line }];
 }
 
-/** Returns the lines up to the one that consists of `end`. With `<<-`, their common indentation is removed. */
+/** Returns the lines up to the one that consists of `end`. With `<<-`, the indentation of that line is removed if all have it. */
 function hereDocument(
   text: string,
   from: number,
@@ -200,7 +200,8 @@ function hereDocument(
     const next = text.indexOf("\n", at);
     const line = text.slice(at, next < 0 ? text.length : next);
     if (line.trim() === end) {
-      const indent = isIndented ? Math.min(...lines.filter(Boolean).map(indentOf)) : 0;
+      const margin = line.slice(0, line.indexOf(end));
+      const indent = isIndented && lines.every((each) => each.startsWith(margin)) ? margin.length : 0;
       return { content: lines.map((each) => `${each.slice(indent)}\n`).join(""), endsAt: at + line.length };
     }
     lines.push(line);
@@ -208,10 +209,6 @@ function hereDocument(
     at = next + 1;
   }
   return { content: "", endsAt: undefined };
-}
-
-function indentOf(line: string): number {
-  return line.length - line.trimStart().length;
 }
 
 function countLines(text: string): number {

@@ -12,7 +12,7 @@ export { tlsTrust } from "./host-authorities.ts";
 export { losslessBytes, losslessText } from "./lossless-text.ts";
 export { makeDirectory } from "./make-directory.ts";
 export { isNestedDeeper } from "./nesting.ts";
-export { printable, printableJson, printableLines } from "./printable.ts";
+export { printable, printableJson, printableJsonText, printableLines } from "./printable.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeText,

@@ -24,9 +24,13 @@ export function printableLines(text: string): string {
  * terminal would execute.
  */
 export function printableJson(value: unknown): string {
-  return JSON.stringify(value).replace(
-    hidden,
-    (char) => `\\u${(char.codePointAt(0) ?? 0).toString(16).padStart(4, "0")}`,
+  return printableJsonText(JSON.stringify(value));
+}
+
+/** Like `printableJson`, for a value that is encoded already. The white space between its tokens stays. */
+export function printableJsonText(json: string): string {
+  return json.replace(hidden, (char) =>
+    char in short ? char : `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
 

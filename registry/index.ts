@@ -46,7 +46,7 @@ export {
 export { derivedNodeId, type NodeSpec, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
-export { cleanAddress, cleanName, isDnsLabel } from "./catalog/typed-names.ts";
+export { cleanAddress, cleanName, dnsNameWarning, isDnsLabel } from "./catalog/typed-names.ts";
 export {
   type Change,
   type ChangeAction,

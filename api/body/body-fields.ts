@@ -14,6 +14,8 @@ export const bodyDepthMax = 128;
 const bareSecondsBelow = 1000;
 
 export class BodyFields {
+  /** The object as it was sent. */
+  readonly json: Readonly<Record<string, unknown>>;
   readonly #fields = new Map<string, unknown>();
   /** Original spelling of the names. */
   readonly #written = new Map<string, string>();
@@ -39,6 +41,7 @@ export class BodyFields {
   }
 
   private constructor(object: Readonly<Record<string, unknown>>, path: string) {
+    this.json = object;
     this.#path = path;
     for (const [name, value] of Object.entries(object)) {
       const plain = name.toLowerCase().replaceAll("_", "");
@@ -53,12 +56,13 @@ export class BodyFields {
   }
 
   /**
-   * Rejects unknown fields, so that a misspelt field does not count as absent. `known`: names as in `value`. @throws
-   * API_BAD_REQUEST
+   * Rejects unknown fields, so that a misspelt field does not count as absent. `known`: names as in `value`.
+   * `isHarmless` accepts unknown fields by their value. @throws API_BAD_REQUEST
    */
-  refuseUnknown(known: ReadonlySet<string>): void {
+  refuseUnknown(known: ReadonlySet<string>, isHarmless?: (value: unknown) => boolean): void {
     for (const [plain, name] of this.#written)
-      if (!known.has(plain)) throw failed(`json: unknown field ${JSON.stringify(name)}`, name);
+      if (!known.has(plain) && !isHarmless?.(this.#fields.get(plain)))
+        throw failed(`json: unknown field ${JSON.stringify(name)}`, name);
   }
 
   /** Returns the first of the names that is present; names are in lower case without underscores. */
@@ -77,6 +81,12 @@ export class BodyFields {
 
   number(...names: readonly string[]): number | undefined {
     return this.#typed(names, "a number", (value) => (typeof value === "number" ? value : undefined));
+  }
+
+  integer(...names: readonly string[]): number | undefined {
+    return this.#typed(names, "a whole number", (value) =>
+      Number.isSafeInteger(value) ? Number(value) : undefined,
+    );
   }
 
   /** Returns an unsigned 64-bit number. Above 2^53, JSON has already lost the last digits. */
@@ -126,10 +136,26 @@ export class BodyFields {
     return value === undefined ? undefined : BodyFields.of(value, this.#name(names));
   }
 
-  /** Original name → fields. */
+  /** Like `object`, and accepts a list of one object, as converters from HCL to JSON write a block. */
+  block(...names: readonly string[]): BodyFields | undefined {
+    const value = this.value(...names);
+    const single = Array.isArray(value) && value.length < 2 ? value[0] : value;
+    return single === undefined ? undefined : BodyFields.of(single, this.#name(names));
+  }
+
+  /** Like `list`, and accepts a single object, as HCL gives a block that is not repeated. */
+  blocks(...names: readonly string[]): readonly BodyFields[] {
+    const value = this.value(...names);
+    return isObject(value) ? [BodyFields.of(value, this.#name(names))] : this.list(...names);
+  }
+
+  /** Original name → fields, each read as a block. */
   objects(...names: readonly string[]): (readonly [string, BodyFields])[] {
     const map = this.#typed(names, "an object", (value) => (isObject(value) ? value : undefined)) ?? {};
-    return Object.entries(map).map(([name, value]) => [name, BodyFields.of(value, this.#name(names))]);
+    return Object.entries(map).map(([name, value]) => {
+      const single = Array.isArray(value) && value.length === 1 ? value[0] : value;
+      return [name, BodyFields.of(single, this.#name(names))];
+    });
   }
 
   list(...names: readonly string[]): readonly BodyFields[] {

@@ -18,6 +18,7 @@ import { badRequest } from "../query.ts";
 import { assertDatacenterNamed } from "../read-mode.ts";
 import type { BodyFields } from "./body-fields.ts";
 import { externalProbeType, readExternalProbe } from "./external-probe-body.ts";
+import { asksForSidecar } from "./mesh-body.ts";
 import { readService, readStatus } from "./service-body.ts";
 
 /** Keeps the node's current id if the body has none. @throws API_BAD_REQUEST, REGISTRY_INVALID, ADDR_INVALID_IP */
@@ -42,6 +43,10 @@ export function readNode(
 export function readCatalogService(body: BodyFields, node: string): ServiceRecord {
   const name = body.name("service", "name");
   if (name === "") throw badRequest("Must provide service name");
+  if (asksForSidecar(body))
+    throw badRequest(
+      "Connect.SidecarService is not for the catalog; register the proxy as a service of its own",
+    );
   const { service } = planService(node, { ...readService(body, name), checks: [] }, defaultAgentLimits);
   // Go clients cannot omit the weights here, and send zeros instead.
   const isUnset = service.weights.passing === 0 && service.weights.warning === 0;

@@ -69,6 +69,16 @@ describe("a mistake is reported with its line and cause", () => {
     ['service {\n name = "a"\n prot = 80 }', 'line 3: unknown field "prot"'],
     ["service {\n port = 80 }", "line 1: Missing service name"],
     ['service {\n name = "a"\n port = 80\n port = 81 }', "line 4: port is set twice"],
+    ['service {\n name = "a"\n weights {\n pasing = 10 } }', 'line 4: unknown field "pasing"'],
+    ['service { name = "a" tagged_addresses { lan {\n adress = "x" } } }', 'line 2: unknown field "adress"'],
+    [
+      'service { name = "a" proxy { upstreams {\n destination = "x" } } }',
+      'line 2: unknown field "destination"',
+    ],
+    [
+      'service { name = "a" proxy { upstreams {\n local_bind_port = "1" } } }',
+      "line 2: proxy.upstreams.localbindport must be a whole",
+    ],
     ['service = "web"', "line 1: service must be { … }"],
     ['check {\n name = "a"\n ttl = 60 }', 'line 3: ttl is 60 nanoseconds; write "60s"'],
     ['check {\n name = "a"\n ttl = "60" }', 'line 3: time: invalid duration "60" for ttl'],
@@ -90,6 +100,11 @@ test.each([
   ['Token = "x" check = [{ id = "1" ttl = "9s" token = "x" }]', { checks: [{ id: "1" }] }],
   ['check { id = "1" ttl = "9s" } check { id = "2" ttl = "9s" }', { checks: [{ id: "1" }, { id: "2" }] }],
   ["meta { a = <<EOF \ntext\nEOF\n}", { meta: { a: "text\n" } }],
+  [
+    'tagged_addresses = [{ lan = [{ address = "10.0.0.1" }] }]',
+    { taggedAddresses: { lan: { address: "10.0.0.1" } } },
+  ],
+  ['locality = [{ region = "eu" }]', { locality: { region: "eu" } }],
   ["check = null checks = null meta = []", { checks: [] }],
 ])("a service with %s", (fields, service) => {
   expect(read(`service { name = "a" ${fields} }`)).toMatchObject({ definitions: [{ service }], errors: [] });
@@ -97,4 +112,54 @@ test.each([
 
 test("null defines nothing", () => {
   expect(read('{"service": null, "checks": null}')).toMatchObject({ ids: [], errors: [] });
+});
+
+test.each([
+  [
+    "blocks",
+    `proxy {
+       destination_service_name = "web"
+       upstreams { destination_name = "db" local_bind_port = 5432 mesh_gateway { mode = "local" } }
+       expose { paths { path = "/m" local_path_port = 80 } }
+       config { max_conns = 0 }
+     }`,
+  ],
+  [
+    "the lists of a converter",
+    `"proxy": [{
+       "destination_service_name": "web",
+       "upstreams": [{"destination_name": "db", "local_bind_port": 5432, "mesh_gateway": [{"mode": "local"}]}],
+       "expose": [{"paths": [{"path": "/m", "local_path_port": 80}]}],
+       "config": [{"max_conns": 0}]
+     }]`,
+  ],
+])("a proxy in %s gets Consul's names and shapes, except in its own configuration", (_, proxy) => {
+  const [definition] = read(`service { name = "p" kind = "connect-proxy" port = 1 ${proxy} }`).definitions;
+  expect(definition).toHaveProperty("service.proxy", {
+    DestinationServiceName: "web",
+    Upstreams: [{ DestinationName: "db", LocalBindPort: 5432, MeshGateway: { Mode: "local" } }],
+    Expose: { Paths: [{ Path: "/m", LocalPathPort: 80 }] },
+    Config: { max_conns: 0 },
+  });
+});
+
+test("settings of a current Consul agent are no mistakes", () => {
+  const text = 'raft_logstore { backend = "wal" }\nlocality { region = "eu" }\nexperiments = []';
+  expect(readDefinitions(path, text)).toMatchObject({
+    errors: [],
+    settings: ["raft_logstore", "locality", "experiments"],
+  });
+});
+
+test.each([
+  ["services", 'service { name = "a" }\n', "line 4097: the node would exceed servicesMax (4096)"],
+  ["wrong services", "service { }\n", "line 4097: the node would exceed servicesMax"],
+  [
+    "checks of services",
+    'service { name = "a" checks = [{ ttl = "9s" }, { ttl = "9s" }] }\n',
+    "line 2049: the node would exceed checksMax",
+  ],
+  ["unknown keys", "x = 1\n", 'line 1: unknown key "x"'],
+])("a file with very many %s has one error", (_, line, message) => {
+  expect(read(line.repeat(20_000))).toMatchObject({ ids: [], errors: [expect.stringContaining(message)] });
 });

@@ -5,6 +5,7 @@
 import { type CheckDefinition, type CheckStatus, probeFields } from "../../health/index.ts";
 import {
   cleanAddress,
+  dnsNameWarning,
   type NamedPort,
   type ServiceDefinition,
   type TaggedAddress,
@@ -12,7 +13,7 @@ import {
 import { badRequest } from "../query.ts";
 import type { BodyFields } from "./body-fields.ts";
 import { present } from "./field-rules.ts";
-import { readMesh } from "./mesh-body.ts";
+import { asksForSidecar, readMesh } from "./mesh-body.ts";
 import { readProbe } from "./probe-body.ts";
 
 /** Fields of Consul's responses that are accepted, so that clients can send a response back. */
@@ -38,6 +39,8 @@ const serviceFields = new Set([
   ...["enabletagoverride", "kind", "proxy", "connect", "socketpath", "locality", "contenthash", ...echoed],
 ]);
 const localityFields = new Set(["region", "zone"]);
+const weightFields = new Set(["passing", "warning"]);
+const taggedAddressFields = new Set(["address", "port"]);
 const portFields = new Set(["name", "port", "default"]);
 const checkFields = new Set([
   ...ignored,
@@ -58,6 +61,7 @@ export function readService(body: BodyFields, name = body.name("name")): Service
   const check = body.object("check");
   const checks = [...(check ? [check] : []), ...body.list("checks")].filter((one) => !one.isEmpty);
   const weights = body.object("weights");
+  weights?.refuseUnknown(weightFields);
   return {
     ...(id !== undefined && id !== "" && { id }),
     name,
@@ -73,6 +77,15 @@ export function readService(body: BodyFields, name = body.name("name")): Service
     weights: { passing: weights?.number("passing") ?? 1, warning: weights?.number("warning") ?? 1 },
     checks: checks.map(readCheck),
   };
+}
+
+/** Returns one sentence per part of an accepted registration that will not work. */
+export function serviceWarnings(body: BodyFields): readonly string[] {
+  const name = body.name("name");
+  const sidecar = `service ${JSON.stringify(name)} is registered without its sidecar: Heddle starts no proxy; register yours as a service of its own`;
+  return [dnsNameWarning(name), asksForSidecar(body) ? sidecar : undefined].filter(
+    (each) => each !== undefined,
+  );
 }
 
 /** @throws API_BAD_REQUEST, API_UNSUPPORTED */
@@ -121,5 +134,6 @@ function readPort(fields: BodyFields): NamedPort {
 }
 
 function readTaggedAddress([name, fields]: readonly [string, BodyFields]): [string, TaggedAddress] {
+  fields.refuseUnknown(taggedAddressFields);
   return [name, { address: cleanAddress(fields.text("address") ?? ""), port: fields.number("port") ?? 0 }];
 }

@@ -15,7 +15,7 @@ import type { SelfInfo } from "../agent/agent-backend.ts";
 import { type AgentWaitContext, contentHash, waitForOtherHash } from "../agent/agent-wait.ts";
 import { filterOf } from "../blocking.ts";
 import { BodyFields } from "../body/body-fields.ts";
-import { readCheck, readService, readStatus } from "../body/service-body.ts";
+import { readCheck, readService, readStatus, serviceWarnings } from "../body/service-body.ts";
 import { assertNoBrowser } from "../host-guard.ts";
 import { agentCheckJson, agentServiceJson } from "../json/consul-json.ts";
 import { badRequest } from "../query.ts";
@@ -67,10 +67,11 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
       "replace-existing-checks",
       "Invalid value for ?replace-existing-checks",
     );
-    const definition = readService(unwrapped(BodyFields.parse(call.request.body), "service"));
+    const body = unwrapped(BodyFields.parse(call.request.body), "service");
+    const definition = readService(body);
     assertNoRegistrarMeta(definition, (id) => agentOf(call).service(id));
     await agentOf(call).registerService(definition, { replaceChecks });
-    return empty(200, context.warnings.onServices([definition.name]));
+    return empty(200, context.warnings.headers(serviceWarnings(body)));
   };
 
   const deregisterService = async (call: Call) => {

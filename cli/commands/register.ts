@@ -36,7 +36,10 @@ export async function register(files: readonly string[], options: RegisterOption
     kind: "service",
     id,
     body: {
-      ...{ id, name, tags: tag, meta: keyValues("--meta", meta) },
+      id,
+      name,
+      tags: tag,
+      meta: keyValues("--meta", meta),
       ...(address !== undefined && { address }),
       ...(port !== undefined && { port: wholeNumber("--port", port, 0, 65_535) }),
     },
@@ -46,8 +49,11 @@ export async function register(files: readonly string[], options: RegisterOption
   const registrations = given.toSorted((a, b) => Number(a.kind === "check") - Number(b.kind === "check"));
   if (registrations.length === 0) throw definesNothing(files);
   const client = connect(options);
-  for (const { kind, body } of registrations)
-    await client.send("PUT", `/v1/agent/${kind}/register`, JSON.stringify(body));
+  for (const { kind, body } of registrations) {
+    const { headers } = await client.send("PUT", `/v1/agent/${kind}/register`, JSON.stringify(body));
+    const warning = headers["x-heddle-warning"];
+    if (warning) process.stderr.write(`heddle: ${printable(String(warning))}\n`);
+  }
   const registered = registrations.map((one) => ({ kind: one.kind, id: one.id }));
   print(options, { registered }, () => `registered ${named(registered)}`);
 }

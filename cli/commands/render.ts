@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { systemClock as clock } from "../../clock/index.ts";
 import { type LogLevel, openLog } from "../../daemon/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { losslessBytes, losslessText, readBytes, readText } from "../../files/index.ts";
+import { losslessBytes, losslessText, printableLines, readBytes, readText } from "../../files/index.ts";
 import {
   authorTypes,
   evaluate,
@@ -98,10 +98,15 @@ async function preview(
   const single = files[""];
   if (flags.json)
     print(flags, { files: single === undefined ? files : { [flags.output ?? ""]: single } }, () => "");
-  else if (single !== undefined) process.stdout.write(losslessBytes(single));
+  else if (single !== undefined) show(single);
   else
     for (const [path, text] of Object.entries(files))
-      process.stdout.write(losslessBytes(`==> ${path} <==\n${text}${text.endsWith("\n") ? "" : "\n"}`));
+      show(`==> ${path} <==\n${text}${text.endsWith("\n") ? "" : "\n"}`);
+}
+
+/** A terminal must not execute what other people stored in keys and tags. */
+function show(text: string): void {
+  process.stdout.write(process.stdout.isTTY ? printableLines(text) : losslessBytes(text));
 }
 
 async function keepRendering(

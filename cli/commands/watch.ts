@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { BlockingRead } from "../../api/index.ts";
 import { FabricError } from "../../errors/index.ts";
+import { printableJsonText } from "../../files/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";
@@ -50,7 +51,7 @@ export async function watch(command: readonly string[], options: WatchOptions): 
     if (view === undefined || view === last) continue;
     last = view;
     if (command.length > 0) await pass(command, view, read.index);
-    else process.stdout.write(`${view}\n`);
+    else process.stdout.write(`${printableJsonText(view)}\n`);
     if (command.length === 0 && !options.follow) return;
   }
 }

@@ -49,6 +49,12 @@ insecure: no
   });
 });
 
+test("a comma before a space separates values, and another one belongs to its value", () => {
+  expect(flags("node-meta: rack=a1, zone=b , teams=x,y")).toEqual({
+    nodeMeta: ["rack=a1", "zone=b", "teams=x,y"],
+  });
+});
+
 test("a flag wins over the file, and a key of another role is skipped", () => {
   const text = "zone: file\nstore: memory\nserver: 192.0.2.1\nhttp: 127.0.0.1:1\n";
   expect(flags(text, command("up", "--zone", "flag"))).toEqual({ http: "127.0.0.1:1" });

@@ -89,7 +89,14 @@ export class ConfigFile {
       return isOn ? true : undefined;
     }
     if (opposite && isOn !== undefined) return isOn ? undefined : false;
-    if (option.variadic) return typeof value === "string" ? value.trim().split(/\s+/) : value;
+    if (option.variadic)
+      return typeof value === "string"
+        ? value
+            .trim()
+            .split(/\s+/)
+            .map((word) => word.replace(/,$/, ""))
+            .filter(Boolean)
+        : value;
     if (typeof value !== "string") throw fail("expected one value, not a list");
     try {
       return option.parseArg ? option.parseArg(value, undefined) : value;

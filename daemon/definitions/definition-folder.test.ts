@@ -201,3 +201,29 @@ test("a file cannot define an internal record", async () => {
   expect(ids()).toEqual([]);
   expect(JSON.stringify(components())).toContain("is reserved");
 });
+
+test("a sidecar and a name without DNS are warnings, and the services keep their checks", async () => {
+  const { start, write, logged } = host();
+  write("web.json", web(', "connect": {"sidecar_service": {}}'));
+  write("db.hcl", 'service { name = "my.db" }');
+  const { backend, ids, checks, components } = await start();
+  await backend.reload?.();
+  expect([ids(), checks()]).toEqual([["my.db", "web"], ["service:web"]]);
+  const warnings = [
+    expect.stringMatching(/db\.hcl: .* has no DNS name/),
+    expect.stringMatching(/web\.json: .* without its sidecar/),
+  ];
+  expect(components()).toMatchObject([{ state: "ok", details: { warnings } }]);
+  expect(logged.filter((line) => /DNS name|sidecar/.test(line))).toEqual(warnings);
+});
+
+test("a file that takes the node beyond its limit is refused as a whole, and its services stay", async () => {
+  const { start, write } = host();
+  write("a.json", web());
+  write("b.hcl", 'service { name = "kept" }');
+  const { backend, ids } = await start();
+  write("b.hcl", Array.from({ length: 4096 }, (_, at) => `service { name = "s${at}" }\n`).join(""));
+  write("c.hcl", 'service { name = "later" }');
+  await expect(backend.reload?.()).rejects.toThrow(/b\.hcl, line 4096: the node would exceed servicesMax/);
+  expect(ids()).toEqual(["kept", "later", "web"]);
+});

@@ -98,8 +98,10 @@ export class DefinitionFolder {
     const flaws = first === undefined ? "" : `; ${this.#problems.length} problems, first: ${textOf(first)}`;
     const problems = this.#problems.map(textOf);
     const state = first === undefined ? "ok" : "degraded";
-    const details = { folder: this.#options.folder, services, checks, problems };
-    return [{ name: "definitions", state, summary: `${counted}${flaws}`, details }];
+    const warnings = warningsOf(this.#files);
+    const notes = warnings.length === 0 ? "" : `; ${warnings.length} warnings, first: ${warnings[0]}`;
+    const details = { folder: this.#options.folder, services, checks, problems, warnings };
+    return [{ name: "definitions", state, summary: `${counted}${flaws || notes}`, details }];
   }
 
   async close(): Promise<void> {
@@ -142,6 +144,7 @@ export class DefinitionFolder {
         this.#read = await signatureOf(folder).catch(String);
         const files = await readFolder(folder);
         this.#reportSettings(files);
+        this.#reportWarnings(files);
         this.#files = files;
       } catch (error) {
         this.#report([error]);
@@ -237,6 +240,12 @@ export class DefinitionFolder {
         this.#options.log.warn({ path, settings }, "settings of Consul are ignored; use heddle.yaml");
   }
 
+  /** Logs each warning once, while its definition stays. */
+  #reportWarnings(files: readonly ReadFile[]): void {
+    const known = new Set(warningsOf(this.#files));
+    for (const warning of warningsOf(files)) if (!known.has(warning)) this.#options.log.warn({}, warning);
+  }
+
   /** Logs each problem once, until it is solved. */
   #report(problems: readonly unknown[]): void {
     const known = new Set(this.#problems.map(textOf));
@@ -244,6 +253,12 @@ export class DefinitionFolder {
     for (const error of problems)
       if (!known.has(textOf(error))) this.#options.log.warn({ error }, "a service definition is not used");
   }
+}
+
+function warningsOf(files: readonly ReadFile[]): readonly string[] {
+  return files.flatMap(({ path, definitions }) =>
+    definitions.flatMap(({ warnings }) => warnings.map((warning) => `${path}: ${warning}`)),
+  );
 }
 
 function textOf(error: unknown): string {

@@ -115,8 +115,11 @@ function subjectsOf(definition: FileDefinition): readonly Subject[] {
   return [`service ${service.id}`, ...checks.map(({ record }) => `check ${record.id}` as const)];
 }
 
-function digestOf({ body }: FileDefinition): string {
-  return createHash("sha256").update(JSON.stringify(body)).digest("base64");
+/** Covers the result of reading and not the text, so that a release which reads a file differently registers it again. */
+function digestOf(definition: FileDefinition): string {
+  const content =
+    definition.kind === "service" ? definition.service : [definition.serviceId, definition.check];
+  return createHash("sha256").update(JSON.stringify(content)).digest("base64");
 }
 
 function refused(definition: FileDefinition, subject: Subject, why: string): unknown {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type DefinitionFile, readDefinitions } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { readText, systemReason } from "../../files/index.ts";
+import { defaultAgentLimits } from "../../registry/index.ts";
 
 export const definitionFilesMax = 4096;
 
@@ -25,21 +26,22 @@ export async function signatureOf(folder: string): Promise<string> {
   return JSON.stringify(found);
 }
 
-/** A file that cannot be read has an error and no definitions. @throws FILES_READ_FAILED */
+/** A file that cannot be read, or that takes the node beyond its limits, has an error and no definitions. @throws FILES_READ_FAILED */
 export async function readFolder(folder: string): Promise<readonly ReadFile[]> {
   const files: ReadFile[] = [];
-  for (const path of await pathsIn(folder)) files.push({ path, ...(await readFile(path)) });
+  for (const path of await pathsIn(folder))
+    files.push({ path, ...(await readFile(path, files.at(-1)?.room ?? defaultAgentLimits)) });
   return files;
 }
 
-async function readFile(path: string): Promise<DefinitionFile> {
+async function readFile(path: string, room: DefinitionFile["room"]): Promise<DefinitionFile> {
   try {
     // Opening a pipe would wait for its writer.
     if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file; remove it from the folder");
-    return readDefinitions(path, readText("", path));
+    return readDefinitions(path, readText("", path), room);
   } catch (cause) {
     const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, cause);
-    return { definitions: [], errors: [error], settings: [] };
+    return { definitions: [], errors: [error], settings: [], room };
   }
 }
 

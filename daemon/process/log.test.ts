@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
 import { FabricError } from "../../errors/index.ts";
-import { loggedFields, readableLine } from "./log.ts";
+import { loggedFields, openLog, readableLine } from "./log.ts";
 
 const time = new Date(2026, 0, 2, 3, 4, 5).getTime();
 
@@ -20,6 +20,12 @@ test("control characters in received text are escaped", () => {
   expect(line({ key: "a\u001b[2J\nb" }, "x\n\u009by")).toBe(
     '03:04:05 warn  x\\n\\x9by  key="a\\u001b[2J\\nb"\n',
   );
+});
+
+test("JSON lines escape what a terminal would execute", () => {
+  const lines: string[] = [];
+  openLog("info", "up", { write: (each) => void lines.push(each) }).info({ tag: "a\u009b2J\u202e" }, "seen");
+  expect(lines).toEqual([expect.stringMatching(/"tag":"a\\u009b2J\\u202e".*\n$/)]);
 });
 
 test("an error keeps its message and its causes in any field", () => {

@@ -9,7 +9,7 @@ import { styleText } from "node:util";
 import { type DestinationStream, destination, pino } from "pino";
 import type { LogEntry } from "../../api/index.ts";
 import { isFabricError } from "../../errors/index.ts";
-import { printable } from "../../files/index.ts";
+import { printable, printableJsonText } from "../../files/index.ts";
 
 export interface Log {
   debug(fields: object, message: string): void;
@@ -48,7 +48,7 @@ export function openLog(
     const listening = [...followers].filter(wants);
     if (!wants(log) && listening.length === 0) return;
     encoder[level](fields, message);
-    if (wants(log)) output.write(line);
+    if (wants(log)) output.write(printableJsonText(line));
     if (listening.length === 0) return;
     const {
       time,

@@ -11,8 +11,8 @@ const checks = [{ probe: { kind: "ttl", ttlMs: 1000 } }] as const;
 const { proxyDepthMax } = defaultAgentLimits;
 
 it.each([
-  ["a Proxy at the maximum depth", 200, `"Proxy":{"Config":${nested(proxyDepthMax - 1)}}`],
-  ["a Proxy one level deeper", 400, `"Proxy":{"Config":${nested(proxyDepthMax)}}`],
+  ["a Proxy at the maximum depth", 200, `"Proxy":{"Config":{"a":${nested(proxyDepthMax - 2)}}}`],
+  ["a Proxy one level deeper", 400, `"Proxy":{"Config":{"a":${nested(proxyDepthMax - 1)}}}`],
   ["a Proxy of 3,000 levels", 400, `"Proxy":{"Config":${nested(3000)}}`],
   ["another field of 100,000 levels", 400, `"Locality":${nested(100_000)}`],
   ["tags that grow sixfold in JSON", 400, `"Tags":${JSON.stringify(tagsOf("\u0001"))}`],

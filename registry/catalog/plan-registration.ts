@@ -125,11 +125,12 @@ export function planCheck(
 
 /**
  * Returns why `check` cannot replace `held`, which has the same id; undefined if it can. An instance that lost its check
- * to another one would count as healthy forever.
+ * to another owner, or the check of its node, would count as healthy forever.
  */
 export function checkConflict(held: CheckRecord | undefined, check: CheckRecord): string | undefined {
-  if (!held?.serviceId || check.serviceId === "" || held.serviceId === check.serviceId) return undefined;
-  return `register check ${JSON.stringify(check.id)}: it belongs to service ${JSON.stringify(held.serviceId)}; choose another ID, or deregister the check first`;
+  if (!held || held.serviceId === check.serviceId) return undefined;
+  const owner = held.serviceId === "" ? "the node" : `service ${JSON.stringify(held.serviceId)}`;
+  return `register check ${JSON.stringify(check.id)}: it belongs to ${owner}; choose another ID, or deregister the check first`;
 }
 
 /** Returns Consul's name for the type. */

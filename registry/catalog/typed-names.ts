@@ -27,6 +27,12 @@ export function isDnsLabel(name: string): boolean {
   return /^[!-\-/-~]{1,63}$/.test(name);
 }
 
+/** Returns the warning for a service that is registered although DNS cannot express its name. */
+export function dnsNameWarning(name: string): string | undefined {
+  if (isDnsLabel(name)) return undefined;
+  return `service ${JSON.stringify(name)} has no DNS name: use only letters, digits, "-" and "_", and at most 63`;
+}
+
 const hostLabel = /^[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?$/i;
 const unspecified: readonly string[] = ["0.0.0.0", "::"];
 

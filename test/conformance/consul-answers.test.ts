@@ -157,6 +157,13 @@ test("a service cannot take the check of another one", async () => {
   expect(await get("agent/services")).not.toHaveProperty("second");
   await node.register({ Name: "second" });
   expect(await refusal("agent/check/register", { ...Check, ServiceID: "second" })).toContain(owned);
+  expect(await refusal("agent/check/register", Check)).toContain(owned);
+  const ofNode = { CheckID: "of-node", Name: "of-node", TTL: "1m", Status: "passing" };
+  await put("agent/check/register", ofNode);
+  expect(await refusal("agent/service/register", { Name: "second", Check: ofNode })).toContain(
+    "belongs to the node",
+  );
+  await put("agent/check/deregister/of-node", {});
   await node.deregister("first");
   await node.register({ Name: "second", Check });
 

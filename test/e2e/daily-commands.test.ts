@@ -76,6 +76,34 @@ it("keys move between stores as JSON, in Consul's form", () => {
   expect(heddle("kv", "import", '[{"key": "a", "value": "blue!"}]')).toMatchObject({ status: 2 });
 });
 
+it("standard input has the limit and the encodings of a file", () => {
+  const piped = (source: string, ...args: readonly string[]) =>
+    host.tryRun(["sh", "-c", `"$@" <${source}`, "sh", ...host.heddle(...args)]);
+  expect(piped("/dev/zero", "kv", "put", "endless", "-")).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("read standard input: it has more than 4 MiB"),
+  });
+  writeFileSync(inDirectory("utf16.txt"), '\uFEFF[{"key": "wide/a", "value": ""}]', "utf16le");
+  expect(piped(inDirectory("utf16.txt"), "kv", "import").stdout).toBe("imported 1 keys\n");
+});
+
+it("JSON of keys has escapes for what a terminal would execute", () => {
+  heddle("kv", "put", "odd/\u009b2J\u202e", "1");
+  for (const args of [
+    ["kv", "export", "odd/"],
+    ["watch", "--type", "keyprefix", "--prefix", "odd/"],
+  ])
+    expect(heddle(...args).stdout).toContain(String.raw`"odd/\u009b2J\u202e"`);
+});
+
+it("a registration prints the agent's warnings", () => {
+  expect(heddle("service", "register", "--name", "my.db")).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining('service "my.db" has no DNS name'),
+  });
+  heddle("service", "deregister", "my.db");
+});
+
 it("nodes have their metadata", () => {
   const nodes = (filter: string) =>
     host.run(["curl", "-s", `http://127.0.0.1:8500/v1/catalog/nodes?node-meta=${filter}`]);

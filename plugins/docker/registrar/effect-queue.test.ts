@@ -6,6 +6,7 @@ import type { ServiceRegistry } from "./ports.ts";
 function start(fails: (id: string) => boolean = () => false) {
   const done: string[] = [];
   const refused: string[] = [];
+  const logged: string[] = [];
   const registry = {
     services: () => [],
     registerService: async ({ name }: { readonly name: string }) => {
@@ -17,16 +18,16 @@ function start(fails: (id: string) => boolean = () => false) {
   } as unknown as ServiceRegistry;
   const queue = new EffectQueue(
     registry,
-    () => undefined,
+    (_level, message) => void logged.push(message),
     ({ serviceId }, why) => void refused.push(`${serviceId}: ${why}`),
   );
   const register = (serviceId: string, name = serviceId) => {
-    const registration = { serviceId, definition: { name } } as unknown as Registration;
+    const registration = { serviceId, kind: "service", definition: { name } } as unknown as Registration;
     queue.push({ kind: "register", registration });
   };
   const status = (checkId: string, value: "passing" | "critical") =>
     queue.push({ kind: "status", checkId, status: value, output: "" });
-  return { queue, done, refused, register, status };
+  return { queue, done, refused, logged, register, status };
 }
 
 test("effects are performed in order, and a newer one replaces a queued one", async () => {
@@ -49,4 +50,13 @@ test("a refused registration is reported, and the next effect is performed", asy
   register("db");
   await queue.idle();
   expect([refused, done]).toEqual([["web: full"], ["register db"]]);
+});
+
+test("a name that DNS cannot express is registered with a warning", async () => {
+  const { queue, done, logged, register } = start();
+  register("web");
+  register("my.db");
+  await queue.idle();
+  expect(done).toHaveLength(2);
+  expect(logged).toEqual([expect.stringContaining('"my.db" has no DNS name')]);
 });

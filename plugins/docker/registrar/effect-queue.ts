@@ -4,6 +4,7 @@
  */
 import { isFabricError } from "../../../errors/index.ts";
 import { KeyedQueue } from "../../../queue/index.ts";
+import { dnsNameWarning } from "../../../registry/index.ts";
 import { isOwned } from "./owned.ts";
 import type { Registration } from "./plan.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
@@ -69,6 +70,8 @@ export class EffectQueue {
           return;
         }
         await this.#registry.registerService(definition, { replaceChecks: true });
+        const warning = effect.registration.kind === "service" && dnsNameWarning(definition.name);
+        if (warning) this.#log("warn", warning, { serviceId });
         return;
       }
       case "deregister": {

@@ -271,7 +271,7 @@ export async function wireAgent(
     ...policies.components(),
     nodeReleaseComponent({
       view: dataplane.view,
-      policies: policies.facts().policies,
+      hasPolicies: policies.facts().policies.length > 0,
       welcome: client.state.welcome,
       hasServiceAddresses: services.byName.size > 0,
       hasLinks: held.links().length > 0,

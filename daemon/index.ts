@@ -10,6 +10,7 @@ export { aliasNodesMax } from "./node/aliases.ts";
 export { hostChangeLimits } from "./node/limits.ts";
 export { type NodePath, nodePathsMax } from "./node/node-paths.ts";
 export { type PurgeOptions, planPurge, purge } from "./node/purge.ts";
+export { assertMayRollBack, rollBack } from "./node/rollback.ts";
 export { policyMembersWaitMs } from "./policy/node-policies.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, parseHostPort, printHostPort } from "./process/host-port.ts";

@@ -12,14 +12,12 @@ import {
   unknownVersion,
   withheldBy,
 } from "../control/index.ts";
-import type { NetworkPolicy } from "../policy/index.ts";
 import type { FabricView } from "./node/fabric-view.ts";
 
 export const releasesName = "releases";
 
-export interface NodeFacts extends Pick<FabricUse, "hasServiceAddresses" | "hasLinks"> {
+export interface NodeFacts extends Pick<FabricUse, "hasPolicies" | "hasServiceAddresses" | "hasLinks"> {
   readonly view: FabricView;
-  readonly policies: readonly NetworkPolicy[];
   /** From the server that the agent last joined. */
   readonly welcome: ServerWelcome | undefined;
 }
@@ -45,7 +43,7 @@ export function nodeReleaseComponent({ view, welcome, ...facts }: NodeFacts): Co
   return { ...component, state: "degraded", summary };
 }
 
-export function useOfView({ networks, nodes, peers }: FabricView): FabricUse {
+function useOfView({ networks, nodes, peers }: FabricView): FabricUse {
   return { networks: [...networks.values()], nodes: [...nodes.values()], hasBgpPeers: peers.length > 0 };
 }
 

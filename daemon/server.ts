@@ -49,7 +49,7 @@ import { fabricBackend } from "./servers/fabric-backend.ts";
 import { mesosBackend } from "./servers/mesos-backend.ts";
 import { policyBackend } from "./servers/policy-backend.ts";
 import { recoveryBackend, watchRecovery } from "./servers/recovery.ts";
-import { guardedBgp, serverReleaseComponents } from "./servers/releases.ts";
+import { guardedBgp, guardedPools, serverReleaseComponents } from "./servers/releases.ts";
 import { type ServerIdentity, serverIdentity } from "./servers/server-identity.ts";
 import { chooseServiceRanges } from "./servers/service-ranges.ts";
 import { runSingletons, type Singletons } from "./servers/singletons.ts";
@@ -160,7 +160,7 @@ export async function openServerCore(
     version,
     registry,
     writer,
-    pools,
+    pools: guardedPools(pools, registry),
     store,
     http: serveForwarded(forwarded),
     httpStream: serveForwardedStreams(forwarded),

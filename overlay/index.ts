@@ -89,7 +89,9 @@ export {
   type ReconcilerLimits,
   type ReconcilerOptions,
   type ReconcilerStatus,
+  type RollbackTarget,
   reconcilerDefaults,
+  rollBackKernel,
 } from "./reconcile/index.ts";
 export {
   type BalancerDesired,

@@ -1,18 +1,29 @@
 /**
- * `heddle down [--purge] [--dry-run]`: stops the processes of this run directory. Containers stay connected, because
- * the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal of addresses. The
- * store (keys, catalog, address plan) belongs to the fabric and is never removed.
+ * `heddle down [--purge | --rollback RELEASE] [--dry-run]`: stops the processes of this run directory. Containers stay
+ * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
+ * of addresses, `--rollback` only the part that an earlier release does not know. The store (keys, catalog, address
+ * plan) belongs to the fabric and is never removed.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { planPurge, purge, type RunningProcess, runningProcesses } from "../../daemon/index.ts";
+import {
+  assertMayRollBack,
+  planPurge,
+  purge,
+  type RunningProcess,
+  rollBack,
+  runningProcesses,
+} from "../../daemon/index.ts";
 import { FabricError } from "../../errors/index.ts";
+import type { RollbackTarget } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
 
 interface DownFlags extends ProcessFlags {
   readonly purge?: boolean;
+  readonly rollback?: RollbackTarget;
+  readonly force?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -22,12 +33,15 @@ const pollMs = 20;
 export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
   const done = running.map(({ role, pid }) => `stop heddle ${role} (process ${pid})`);
+  if (flags.rollback && !flags.force)
+    assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
   if (flags.dryRun) {
     if (flags.purge) done.push(...(await planPurge(flags, await agentsPlan(flags, running))));
   } else {
     for (const each of running) await stop(each);
     if (flags.purge) done.push(...(await purge(flags)));
   }
+  if (flags.rollback) done.push(...(await rollBack(flags, flags.rollback, flags.dryRun ?? false)));
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>
     done.length === 0 ? "nothing to do: no Heddle process runs here" : done.join("\n"),
   );

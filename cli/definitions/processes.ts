@@ -95,10 +95,20 @@ export function defineProcesses(program: Command): void {
         "stop Heddle on this node; containers stay connected",
         "heddle down",
         "heddle down --purge --dry-run",
+        "heddle down --rollback 0.2.0",
       ),
     ),
   )
     .option("--purge", "also remove all kernel configuration and this node's record of addresses")
+    .addOption(
+      new Option(
+        "--rollback <release>",
+        "also remove the kernel configuration that this earlier release does not know",
+      )
+        .choices(["0.1.0", "0.2.0"])
+        .conflicts("purge"),
+    )
+    .option("--force", "with --rollback: continue although that release lacks a feature in use")
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));
 }

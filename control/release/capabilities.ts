@@ -3,14 +3,13 @@
  * stay. A new feature is one entry here: requests that need it are then refused while a node or server lacks it, and
  * `heddle status` names those that lack it later.
  */
-import type { NetworkRecord } from "../../ipam/index.ts";
-import type { NetworkPolicy } from "../../policy/index.ts";
+import type { NetworkSpec } from "../../ipam/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** What a fabric contains, or what a request would add to it. */
 export interface FabricUse {
-  readonly networks?: readonly Partial<Pick<NetworkRecord, "backend"> & { readonly advertise: boolean }>[];
-  readonly policies?: readonly NetworkPolicy[];
+  readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels">[];
+  readonly hasPolicies?: boolean;
   readonly nodes?: readonly NodeRecord[];
   readonly hasBgpPeers?: boolean;
   readonly hasServiceAddresses?: boolean;
@@ -30,12 +29,13 @@ interface Feature {
 
 const features = {
   "path-probes": { title: "path probes", since: "0.2.0" },
-  policies: { title: "network policies", since: "0.2.0", isUsed: ({ policies = [] }) => policies.length > 0 },
+  policies: { title: "network policies", since: "0.2.0", isUsed: (use) => use.hasPolicies },
   services: { title: "service addresses", since: "0.2.0", isUsed: (use) => use.hasServiceAddresses },
   bridge: { title: "the backend bridge", since: "0.2.0", isUsed: (use) => hasBackend(use, "bridge") },
   bgp: { title: "BGP", since: "0.2.0", isUsed: usesBgp },
   wireguard: { title: "WireGuard", since: "0.2.0", isUsed: usesWireguard },
   links: { title: "links to datacenters", since: "0.2.0", isUsed: (use) => use.hasLinks },
+  "network-labels": { title: "network labels", since: "0.3.0", isUsed: hasNetworkLabels },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;
@@ -53,6 +53,10 @@ export function capabilitiesInUse(use: FabricUse): Capability[] {
 
 function hasBackend({ networks = [] }: FabricUse, name: string): boolean {
   return networks.some(({ backend }) => backend === name);
+}
+
+function hasNetworkLabels({ networks = [] }: FabricUse): boolean {
+  return networks.some(({ labels = {} }) => Object.keys(labels).length > 0);
 }
 
 function usesBgp(use: FabricUse): boolean | undefined {

@@ -19,7 +19,13 @@ export function fabricBackend(
       assertFabricOffers(registry, `create network "${spec.name}"`, { networks: [spec] });
       return pools.createNetwork(spec);
     },
-    labelNetwork: (name, changes) => pools.labelNetwork(name, changes),
+    async labelNetwork(name, changes) {
+      const labels = Object.fromEntries(
+        Object.entries(changes).flatMap(([key, value]) => (value === null ? [] : [[key, value]])),
+      );
+      assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
+      return pools.labelNetwork(name, changes);
+    },
     deleteNetwork: (name, options) => pools.deleteNetwork(name, options),
     async poolUse(network) {
       if (network !== undefined) return pools.poolUse(network);

@@ -1,9 +1,19 @@
 /** The server's checks of releases: refuses what some node or server cannot do, and reports those that fall behind. */
 import type { BgpBackend, ComponentStatus } from "../../api/index.ts";
 import { type Clock, waitAtMost } from "../../clock/index.ts";
-import { assertOffered, type FabricUse, type Federation, membersOf } from "../../control/index.ts";
+import {
+  assertOffered,
+  capabilities,
+  describeShortfall,
+  type FabricUse,
+  type Federation,
+  findShortfalls,
+  membersOf,
+  offers,
+  type PoolService,
+} from "../../control/index.ts";
+import { FabricError } from "../../errors/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import { policyOf } from "../../policy/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
 import { releaseComponent } from "../release-component.ts";
 
@@ -34,6 +44,43 @@ export function guardedBgp(peers: BgpBackend, registry: RegistryReads): BgpBacke
   };
 }
 
+/**
+ * Gives a node no address in a network whose backend it lacks. Such a node may join after the network was created, and
+ * its containers would send the packets of an encrypted network in clear.
+ */
+export function guardedPools(pools: PoolAuthority, registry: RegistryReads): PoolService {
+  const assertCarries = async (name: string, network: string) => {
+    const node = registry.node(name);
+    const release = node?.fabric?.release;
+    if (!release || capabilities.every((capability) => offers(release, capability))) return;
+    const backend = (await pools.networks()).find((each) => each.name === network)?.backend;
+    const [shortfall] = backend ? findShortfalls({ networks: [{ backend }] }, membersOf([node])) : [];
+    if (!shortfall) return;
+    // An earlier agent reports any other code as a lost connection.
+    throw new FabricError(
+      "IPAM_REQUEST_INVALID",
+      `claim addresses of network "${network}": ${describeShortfall(shortfall)}; upgrade its agent`,
+    );
+  };
+  return {
+    async claimBlock(node, epoch, request) {
+      await assertCarries(node, request.network);
+      return pools.claimBlock(node, epoch, request);
+    },
+    async claimStatic(node, epoch, request) {
+      await assertCarries(node, request.network);
+      return pools.claimStatic(node, epoch, request);
+    },
+    joinNode: pools.joinNode.bind(pools),
+    renewNode: pools.renewNode.bind(pools),
+    confirmTerm: pools.confirmTerm.bind(pools),
+    releaseBlock: pools.releaseBlock.bind(pools),
+    releaseStatic: pools.releaseStatic.bind(pools),
+    relinquish: pools.relinquish.bind(pools),
+    restate: pools.restate.bind(pools),
+  };
+}
+
 /** Empty while the store does not respond, which the row `store` reports. */
 export async function serverReleaseComponents(parts: FabricParts): Promise<readonly ComponentStatus[]> {
   const { registry, clock } = parts;
@@ -50,7 +97,7 @@ async function readUse({ registry, pools, bgp, federation }: FabricParts): Promi
   const [networks, peers] = await Promise.all([pools.networks(), bgp.list()]);
   return {
     networks,
-    policies: registry.networkPolicies().map(policyOf),
+    hasPolicies: registry.networkPolicies().length > 0,
     nodes: registry.nodes(),
     hasBgpPeers: peers.length > 0,
     hasServiceAddresses: registry.addressedServices().length > 0,

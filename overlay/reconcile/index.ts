@@ -11,3 +11,4 @@ export {
   type ReconcilerStatus,
   reconcilerDefaults,
 } from "./reconciler.ts";
+export { type RollbackTarget, rollBackKernel } from "./rollback.ts";

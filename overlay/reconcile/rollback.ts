@@ -1,0 +1,64 @@
+/**
+ * Removes the kernel state that an earlier release does not know. That release would neither update nor purge it: a
+ * forgotten policy table closes every new container. All other state stays, so containers keep their connections.
+ */
+import { applyAll, describeOperation, type Kernel, type KernelOperation } from "../../kernel/index.ts";
+import { isDevice, mainTable, nftFamily, type TableEntry, vxlanDevice } from "../entry/index.ts";
+import { planPurge } from "../host/index.ts";
+import { deleteTable } from "../nft/index.ts";
+import { observe, PathCache, type TablesObserved } from "../observed/index.ts";
+import { policyTableName, segmentFamily } from "../policy/index.ts";
+import { servicesTableName } from "../services/index.ts";
+
+/** The releases to which a node can return. */
+export type RollbackTarget = "0.1.0" | "0.2.0";
+
+interface Unknown {
+  readonly tables: readonly (readonly [family: string, name: string])[];
+  readonly hasEntry: (entry: TableEntry) => boolean;
+  readonly hasDevice: (name: string) => boolean;
+}
+
+/** Kernel state of this release that each earlier one does not know. */
+const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
+  "0.1.0": {
+    tables: [
+      [nftFamily, policyTableName],
+      [segmentFamily, policyTableName],
+      [nftFamily, servicesTableName],
+    ],
+    hasEntry: (entry) => entry.kind === "rule" || (entry.kind === "route" && entry.route.table !== mainTable),
+    hasDevice: (name) => name !== vxlanDevice,
+  },
+  "0.2.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+};
+
+/** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
+export async function rollBackKernel(
+  kernel: Kernel,
+  target: RollbackTarget,
+  isDryRun: boolean,
+): Promise<readonly string[]> {
+  const unknown = unknownTo[target];
+  const observed = await observe(kernel, { remotes: [] }, new PathCache());
+  const operations = removals(unknown, observed);
+  const listed = await Promise.all(unknown.tables.map(([family, name]) => kernel.nftTable(family, name)));
+  const tables = unknown.tables.filter((_table, i) => listed[i] !== undefined);
+  if (!isDryRun) {
+    await applyAll(kernel, operations);
+    if (tables.length > 0)
+      await kernel.nftApply(tables.flatMap(([family, name]) => deleteTable(name, family)));
+  }
+  const names = new Map(observed.links.map(({ index, name }) => [index, name]));
+  return [
+    ...operations.map((operation) => describeOperation(operation, (index) => names.get(index))),
+    ...tables.map(([family, name]) => `nft delete table ${family} ${name}`),
+  ];
+}
+
+/** A purge of only the unknown part, which has the safe order of rules, routes and links. */
+function removals({ hasEntry, hasDevice }: Unknown, observed: TablesObserved): readonly KernelOperation[] {
+  const entries = new Map(observed.entries.entries().filter(([, entry]) => hasEntry(entry)));
+  const links = observed.links.filter((link) => isDevice(link) && hasDevice(link.name));
+  return planPurge({ sysctls: [] }, { entries, links });
+}

@@ -1,0 +1,267 @@
+/**
+ * This build beside the earlier releases, under continuous traffic: upgrades in each order, the rollback of
+ * docs/operations/upgrade.md, and features that some host lacks.
+ */
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, it, onTestFailed } from "vitest";
+import { waitFor } from "../lab/command.ts";
+import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
+import { PingStream } from "../lab/ping-stream.ts";
+import { earlierReleases } from "../lab/releases.ts";
+
+const { first, previous } = earlierReleases;
+const backendsOfFirst = ["auto", "direct", "vxlan"];
+const allBackends = [...backendsOfFirst, "bgp", "bridge", "wireguard"];
+
+let fabric: MixedFabric;
+/** Streams that must lose nothing, and streams that a policy closes. */
+let open: PingStream[] = [];
+let closed: PingStream[] = [];
+
+afterEach(async () => {
+  open = [];
+  closed = [];
+  await fabric.dispose();
+});
+
+/** Starts a fabric with one network per backend, named after it, and a stream per network and family. */
+async function start(
+  release: Release,
+  backends: readonly string[],
+  options: { ipv4Only?: true; store?: "etcd" } = {},
+) {
+  fabric = new MixedFabric(release, options.store);
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  await fabric.startServers();
+  for (const [i, backend] of backends.entries()) {
+    const pools = [`10.${90 + i}.0.0/16`, ...(options.ipv4Only ? [] : [`fd9${i}::/64`])];
+    fabric.heddle("s1", "network", "create", backend, "--backend", backend, "--pool", ...pools);
+  }
+  if (backends.includes("bgp")) fabric.heddle("s1", "bgp", "peer", "add", "mesh", "--mesh");
+  fabric.heddle("s1", "kv", "put", "shop/colour", "green");
+  await Promise.all(fabric.agents.map((name) => fabric.start(name)));
+  for (const network of backends) {
+    const from = await fabric.attach("h1", network);
+    const to = await fabric.attach("h2", network);
+    open.push(...(await streams(network, from, to)));
+  }
+}
+
+/** Streams begin when the path works, so that the time before is no loss. */
+async function streams(name: string, from: Workload, to: Workload): Promise<PingStream[]> {
+  await reaches(from, to);
+  return to.addresses.map((address) => new PingStream(`${name} to ${address}`, from.container, address));
+}
+
+async function pings({ container }: Workload, address: string): Promise<boolean> {
+  return (await container.runAsync(["ping", "-c1", "-W1", address])).status === 0;
+}
+
+async function reaches(from: Workload, to: Workload): Promise<void> {
+  for (const address of to.addresses) await waitFor(`a reply from ${address}`, () => pings(from, address));
+}
+
+function policyFile(): string {
+  const file = join(fabric.host("s1").dataDir, "policy.json");
+  const ingress = [{ from: [{ podSelector: { matchLabels: { app: "web" } } }] }];
+  const spec = { podSelector: { matchLabels: { app: "db" } }, ingress };
+  const metadata = { name: "db", namespace: "vxlan" };
+  writeFileSync(
+    file,
+    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
+  );
+  return file;
+}
+
+/** Applies a policy that admits web to db, and returns a check that a new connection of web passes. */
+async function addPolicy(): Promise<() => Promise<void>> {
+  const db = await fabric.attach("h2", "vxlan", "app=db");
+  const web = await fabric.attach("h1", "vxlan", "app=web");
+  const other = await fabric.attach("h1", "vxlan", "app=other");
+  await reaches(other, db);
+  fabric.heddle("s1", "policy", "apply", policyFile());
+  for (const address of db.addresses) {
+    await waitFor("the policy to apply", async () => !(await pings(other, address)));
+    closed.push(new PingStream(`other to ${address}`, other.container, address));
+  }
+  open.push(...(await streams("web", web, db)));
+  return () => reaches(web, db);
+}
+
+/** Registers a service with an address on h2, and returns a check that h1 resolves and reaches it. */
+async function addService(): Promise<() => Promise<void>> {
+  const instance = await fabric.attach("h2", "auto");
+  const client = await fabric.attach("h1", "auto");
+  const { dataDir } = fabric.host("h2");
+  writeFileSync(join(dataDir, "index.html"), "cart");
+  instance.container.serveHttp(8080, dataDir);
+  const meta = { "heddle-virtual": "true", "heddle-virtual-ports": "80" };
+  const service = JSON.stringify({ Name: "cart", Address: instance.addresses[0], Port: 8080, Meta: meta });
+  fabric.host("h2").run(["curl", "-sf", "-XPUT", "-d", service, "127.0.0.1:8500/v1/agent/service/register"]);
+  const dig = ["dig", "+short", "@169.254.1.1", "cart.virtual.consul"];
+  const address = await waitFor(
+    "the service's address",
+    () => /^[\d.]+$/m.exec(client.container.run(dig))?.[0],
+  );
+  const answers = async () => {
+    await waitFor("the service", () => client.container.run(["curl", "-s", "-m2", address]) === "cart");
+  };
+  await answers();
+  return answers;
+}
+
+async function expectUndisturbed(step: string): Promise<void> {
+  await Promise.all(open.map((stream) => stream.flows()));
+  const losses = open.filter(({ lost }) => lost > 0).map(({ name, lost }) => `${name} lost ${lost}`);
+  const leaks = closed.filter(({ replies }) => replies.length > 0).map(({ name }) => `${name} passed`);
+  expect([...losses, ...leaks], step).toEqual([]);
+  expect(fabric.heddle("h2", "kv", "get", "shop/colour").trim(), step).toBe("green");
+}
+
+async function expectNewContainersTalk(network: string): Promise<void> {
+  await reaches(await fabric.attach("h1", network), await fabric.attach("h2", network));
+}
+
+/** Waits until the row `releases` of the host's status has this state and text. */
+async function reports(name: HostName, state: string, text: string): Promise<void> {
+  const expected = { state, summary: expect.stringContaining(text) };
+  await expect.poll(() => fabric.component(name, "releases"), { interval: 250 }).toMatchObject(expected);
+}
+
+function versions(): Readonly<Record<string, string | undefined>> {
+  const nodes = JSON.parse(fabric.heddle("s1", "node", "ls", "--json")) as {
+    name: string;
+    version?: string;
+  }[];
+  return Object.fromEntries(nodes.map(({ name, version }) => [name, version]));
+}
+
+async function upgradeAndRollBack(release: Release, order: string, checks: readonly (() => Promise<void>)[]) {
+  const step = async (name: HostName, to: Release, ...options: readonly string[]) => {
+    await fabric.install(name, to, ...options);
+    for (const check of checks) await check();
+    await expectUndisturbed(`${name} to ${to.version}`);
+  };
+  for (const name of order.split(" ") as HostName[]) await step(name, current);
+  await expect.poll(versions).toEqual({ h1: current.version, h2: current.version });
+  await reports("h1", "ok", current.version);
+  await expectNewContainersTalk("auto");
+  for (const name of [...fabric.agents, ...fabric.servers])
+    await step(name, release, "--rollback", release.version);
+  await expectNewContainersTalk("auto");
+  expect(await fabric.purge("h2", release)).toEqual([]);
+}
+
+describe("an upgrade and its rollback lose no packet", () => {
+  it.each(["s1 h1 h2", "h1 h2 s1"])("from 0.1.0 without any tunnel, in the order %s", async (order) => {
+    await start(first, ["auto"], { ipv4Only: true });
+    await upgradeAndRollBack(first, order, []);
+  });
+
+  it.each([
+    ["s1 h1 h2", {}],
+    ["h1 h2 s1", {}],
+    ["h1 s1 h2 s2", { store: "etcd" }],
+  ] as const)("from 0.1.0 with its backends, in the order %s", async (order, options) => {
+    await start(first, backendsOfFirst, options);
+    await upgradeAndRollBack(first, order, []);
+  });
+
+  it.each([
+    ["s1 h1 h2", {}],
+    ["h1 h2 s1", {}],
+    ["h2 s1 h1 s2", { store: "etcd" }],
+  ] as const)(
+    "from 0.2.0 with all backends, a policy and a service address, in the order %s",
+    async (order, options) => {
+      await start(previous, allBackends, options);
+      await upgradeAndRollBack(previous, order, [await addPolicy(), await addService()]);
+    },
+  );
+});
+
+describe("a feature that a host lacks", () => {
+  const refusal = (...args: readonly string[]) => {
+    const { status, stderr } = fabric.tryHeddle("h1", ...args);
+    return status === 0 ? "accepted" : stderr;
+  };
+  const create = (...options: readonly string[]) =>
+    refusal("network", "create", "next", "--pool", "10.80.0.0/16", ...options);
+
+  it("is refused with the host's name, and accepted after its upgrade", async () => {
+    await start(first, backendsOfFirst);
+    for (const name of ["s1", "h1"] as const) await fabric.install(name, current);
+    expect(versions()).toEqual({ h1: current.version, h2: "0.1.0" });
+    expect(fabric.heddle("h1", "node", "ls")).toMatch(/^h2 .* 0\.1\.0/m);
+    expect(create("--backend", "bridge")).toContain("node h2 (0.1.0) lacks the backend bridge");
+    expect(create("--encrypt")).toContain("node h2 (0.1.0) lacks WireGuard");
+    expect(create("--backend", "bgp")).toContain("node h2 (0.1.0) lacks BGP");
+    expect(refusal("bgp", "peer", "add", "mesh", "--mesh")).toContain("node h2 (0.1.0) lacks BGP");
+    expect(refusal("policy", "apply", policyFile())).toContain("node h2 (0.1.0) lacks network policies");
+    await reports("h1", "ok", "0.1.0");
+
+    await fabric.install("h2", previous);
+    expect(refusal("policy", "apply", policyFile())).toBe("accepted");
+    const label = ["network", "update", "auto", "--label", "stage=dev"];
+    expect(create("--label", "stage=dev")).toContain("node h2 (0.2.0) lacks network labels");
+    expect(refusal(...label)).toContain("node h2 (0.2.0) lacks network labels");
+
+    await fabric.install("h2", current);
+    expect(refusal(...label)).toBe("accepted");
+    await expect(fabric.down("h2", "--rollback", "0.2.0")).rejects.toThrow("lacks network labels");
+    await fabric.install("h2", previous, "--rollback", "0.2.0", "--force");
+    for (const name of ["s1", "h1"] as const)
+      await reports(name, "degraded", "h2 (0.2.0) lacks network labels");
+  });
+
+  it("stays in effect while the server lacks it, also when an agent restarts", async () => {
+    await start(current, allBackends);
+    const checks = [await addPolicy(), await addService()];
+    for (const [name, release] of [
+      ["s1", first],
+      ["h2", current],
+      ["h1", current],
+    ] as const) {
+      await fabric.install(name, release);
+      for (const check of checks) await check();
+      await expectUndisturbed(`${name} to ${release.version}`);
+      await reports("h2", "degraded", "(0.1.0) lacks network policies and BGP");
+    }
+    await fabric.install("s1", current);
+    await reports("h2", "ok", current.version);
+    await expectUndisturbed("the server's upgrade");
+    fabric.heddle("s1", "policy", "rm", "vxlan/db");
+    for (const stream of closed) await stream.flows();
+  });
+
+  it("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
+    await start(current, allBackends);
+    await fabric.down("h2", "--rollback", "0.1.0", "--force");
+    expect(await fabric.purge("h2", first)).toEqual([]);
+    expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
+  });
+
+  it("closes no container after a forced rollback, and the status names the node", async () => {
+    await start(current, backendsOfFirst);
+    await addPolicy();
+    await addService();
+    await expect(fabric.down("h2", "--rollback", "0.1.0")).rejects.toThrow("lacks network policies");
+    await expectUndisturbed("the refused rollback");
+    await fabric.install("h2", first, "--rollback", "0.1.0", "--force");
+    for (const name of ["s1", "h1"] as const)
+      await reports(name, "degraded", "h2 (0.1.0) lacks network policies");
+    await expectNewContainersTalk("vxlan");
+    expect(await fabric.purge("h2", first)).toEqual([]);
+  });
+
+  it("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {
+    fabric = new MixedFabric(current);
+    await fabric.startServers();
+    fabric.heddle("s1", "network", "create", "secret", "--encrypt", "--pool", "10.80.0.0/16");
+    await fabric.start("h1");
+    await fabric.install("h2", first);
+    await reports("h1", "degraded", "node h2 (0.1.0) lacks WireGuard");
+    await expect(fabric.attach("h2", "secret")).rejects.toThrow("lacks WireGuard");
+  });
+});

@@ -149,7 +149,7 @@ export interface LocalBackend {
   /** Explains the answer of this node's DNS to a question; absent on a process without DNS. @throws DNS_INVALID_NAME */
   explain?(question: ExplainQuestion): Promise<Explanation>;
   /** Follows a connection between two ends; absent on a process without a network. @throws DAEMON_TRACE_END */
-  trace?(request: TraceRequest): Promise<Trace>;
+  trace?(request: TraceRequest, caller: { readonly mayProbeHosts: boolean }): Promise<Trace>;
 }
 
 export interface ProcessStatus {

@@ -246,7 +246,7 @@ export async function wireAgent(
 
   const { servers } = options;
   const parts = { client, kernel, dataplane, engine, vxlanPort, names, servers, policies, services };
-  const tracer = openTracer({ ...parts, ranges, ...(trust && { trust }) });
+  const tracer = openTracer({ ...parts, ranges, clock, log, ...(trust && { trust }) });
   const hostWatch = watchHost(
     () => ({
       options,
@@ -314,7 +314,7 @@ export async function wireAgent(
     local: {
       leases: async () => dataplane.ipam.leases(),
       explain: (question) => names.explain(question),
-      trace: (request) => tracer.trace(request),
+      trace: (request, caller) => tracer.trace(request, caller),
       purgePlan: async () => (await dataplane.reconciler.dryPurge()).words,
       status: async () => {
         await dataplane.lookAtJournal();

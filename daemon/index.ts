@@ -37,6 +37,7 @@ export {
   type HostUses,
   hostWatchLimits,
 } from "./surroundings/index.ts";
+export { traceLimits } from "./trace/admission.ts";
 export { traceProbeMs } from "./trace/live.ts";
 export type { UpOptions } from "./up.ts";
 export type { WireguardOptions } from "./wireguard/node-wireguard.ts";

@@ -102,7 +102,7 @@ export {
   serviceSlots,
   servicesTableName,
 } from "./services/index.ts";
-export { fabricMtu, underlayMtu } from "./underlay.ts";
+export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export {
   type Mesh,
   type MeshNode,

@@ -36,7 +36,11 @@ export function underlayMtu(self: FabricSelf, tables: Tables): number {
 
 /** MTU inside the fabric, for an underlay link of `linkMtu` on a node with these underlay addresses. */
 export function fabricMtu(linkMtu: number, underlay: readonly Ip[]): number {
-  return Math.max(mtuMin, linkMtu - overheadBytes[outerFamily(underlay) ?? 6]);
+  return Math.max(mtuMin, linkMtu - vxlanOverheadBytes(underlay));
+}
+
+export function vxlanOverheadBytes(underlay: readonly Ip[]): number {
+  return overheadBytes[outerFamily(underlay) ?? 6];
 }
 
 /** The family of the outer header: IPv4 wherever the node has it. Undefined without any underlay address. */

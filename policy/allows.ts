@@ -8,7 +8,7 @@
 import { cidrContains, type Ip } from "../addr/index.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { Labels, NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
-import { peerGroup, selectsNetwork } from "./peer-group.ts";
+import { hasMembers, peerGroup, selectsNetwork } from "./peer-group.ts";
 
 /** One end of a connection. Without a network it is outside of the fabric. */
 export interface PolicyEnd {
@@ -94,7 +94,7 @@ function isPeer(
 ): boolean {
   if (peer.kind === "block")
     return cidrContains(peer.cidr, ip) && !peer.except.some((block) => cidrContains(block, ip));
-  if (groups && peer.endpoints.length > 0) return groups.has(peerGroup(ownNetwork, peer).id);
+  if (groups && hasMembers(peer)) return groups.has(peerGroup(ownNetwork, peer).id);
   if (network === undefined) return false;
   return (
     selectsNetwork(ownNetwork, peer, { name: network, labels: networkLabels }) &&

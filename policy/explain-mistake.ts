@@ -46,6 +46,7 @@ export function hiddenCause(text: string, line: number): readonly [line: number,
     const code = (indenting ?? separating)?.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
     if (code)
       return [at, `a no-break or other special space (U+${code}) stands for a blank; type a plain space`];
+    if (content.startsWith("```")) return [at, "``` belongs to Markdown; remove these lines"];
     if (/^[^#"']*\{\{/.test(content))
       return [at, "the template {{ … }} is not filled in; apply the output of `helm template`"];
   }

@@ -20,18 +20,23 @@ export {
   type Labels,
   type NetworkPolicy,
   networkNameLabel,
+  nodeLabels,
+  nodesLabel,
+  nodesNetwork,
   type PolicyPeer,
   type PolicyProtocol,
   type PolicyRule,
   type PortRange,
 } from "./network-policy.ts";
 export {
+  hasMembers,
   isGroupMember,
   isGroupNetwork,
   type PeerGroup,
   peerGroup,
   peerGroupsOf,
   selectsNetwork,
+  selectsNodes,
 } from "./peer-group.ts";
 export { policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";

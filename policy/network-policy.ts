@@ -64,4 +64,16 @@ export function networkLabels({ name, labels }: LabelledNetwork): Labels {
   return { ...labels, [networkNameLabel]: name };
 }
 
+/**
+ * The nodes themselves count as endpoints of a network with this label. Only a selector that requires the label selects it,
+ * so that `namespaceSelector: {}` goes on meaning all containers.
+ */
+export const nodesLabel = "heddle.io/nodes";
+export const nodesNetwork = { name: "", labels: { [nodesLabel]: "true" } } as const satisfies LabelledNetwork;
+
+/** The labels of a node as an endpoint: its metadata, and its name under Kubernetes' label. */
+export function nodeLabels(name: string, meta: Labels): Labels {
+  return { ...meta, "kubernetes.io/hostname": name };
+}
+
 export type Labels = Readonly<Record<string, string>>;

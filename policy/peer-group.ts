@@ -9,6 +9,8 @@ import {
   type Labels,
   type NetworkPolicy,
   networkLabels,
+  nodesLabel,
+  nodesNetwork,
   type PolicyPeer,
 } from "./network-policy.ts";
 
@@ -30,7 +32,18 @@ export function peerGroup(policyNetwork: string, peer: EndpointsPeer): PeerGroup
 
 const knownGroups = new WeakMap<NetworkPolicy, readonly PeerGroup[]>();
 
-/** The groups of a policy whose members depend on labels. Entries without a label requirement select whole networks. */
+export function selectsNodes({ networks = [] }: EndpointsPeer): boolean {
+  return networks.some(
+    ({ key, operator }) => key === nodesLabel && (operator === "In" || operator === "Exists"),
+  );
+}
+
+/** Whether the members must be listed. Otherwise the peer is whole networks, which are known by their pools. */
+export function hasMembers(peer: EndpointsPeer): boolean {
+  return peer.endpoints.length > 0 || selectsNodes(peer);
+}
+
+/** The groups of a policy whose members must be listed. */
 export function peerGroupsOf(policy: NetworkPolicy): readonly PeerGroup[] {
   const known = knownGroups.get(policy) ?? groupsOf(policy);
   knownGroups.set(policy, known);
@@ -40,7 +53,7 @@ export function peerGroupsOf(policy: NetworkPolicy): readonly PeerGroup[] {
 function groupsOf({ network, ingress = [], egress = [] }: NetworkPolicy): readonly PeerGroup[] {
   return [...ingress, ...egress].flatMap(({ peers }) =>
     peers.flatMap((peer) =>
-      peer.kind === "endpoints" && peer.endpoints.length > 0 ? [peerGroup(network, peer)] : [],
+      peer.kind === "endpoints" && hasMembers(peer) ? [peerGroup(network, peer)] : [],
     ),
   );
 }
@@ -55,10 +68,7 @@ export function isGroupNetwork({ network = "", peer }: PeerGroup, of: LabelledNe
 }
 
 /** Whether a peer of a policy in `ownNetwork` selects this network. */
-export function selectsNetwork(
-  ownNetwork: string,
-  { networks }: EndpointsPeer,
-  network: LabelledNetwork,
-): boolean {
-  return networks ? matchesLabels(networks, networkLabels(network)) : network.name === ownNetwork;
+export function selectsNetwork(ownNetwork: string, peer: EndpointsPeer, network: LabelledNetwork): boolean {
+  if (network.name === nodesNetwork.name && !selectsNodes(peer)) return false;
+  return peer.networks ? matchesLabels(peer.networks, networkLabels(network)) : network.name === ownNetwork;
 }

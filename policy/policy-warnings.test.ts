@@ -41,6 +41,7 @@ describe("policyWarnings()", () => {
     ],
     ['no network is named "kube-system"', { matchLabels: { "kubernetes.io/metadata.name": "kube-system" } }],
     ["selects no network", { matchLabels: { stage: "prod", owner: "qa" } }],
+    ["selects no node", { matchLabels: { "heddle.io/nodes": "all" } }],
     ["network vault is isolated", { matchLabels: { owner: "security" } }],
   ])("says of a namespaceSelector: %s", (text, selector) => {
     expect(warnings(from(selector))).toEqual([expect.stringContaining(text)]);
@@ -84,7 +85,12 @@ describe("policyWarnings()", () => {
   });
 
   it("is silent about selectors that can match", () => {
-    for (const selector of [{}, allBut("stage", "dev"), { matchLabels: { stage: "dev" } }])
+    for (const selector of [
+      {},
+      { matchLabels: { "heddle.io/nodes": "true" } },
+      allBut("stage", "dev"),
+      { matchLabels: { stage: "dev" } },
+    ])
       expect(
         warnings({
           ...from(selector),

@@ -10,8 +10,11 @@ import {
   type NetworkPolicy,
   networkLabels,
   networkNameLabel,
+  nodesLabel,
+  nodesNetwork,
   type PolicyPeer,
 } from "./network-policy.ts";
+import { selectsNetwork, selectsNodes } from "./peer-group.ts";
 
 interface KnownNetwork extends LabelledNetwork {
   /** Its `--policy`. */
@@ -42,7 +45,10 @@ export function policyWarnings(
 
 function peerWarnings(policy: NetworkPolicy, peer: PolicyPeer, networks: readonly KnownNetwork[]): string[] {
   if (peer.kind === "block") return [];
-  const ofNetworks = peer.networks ? networkWarnings(policy.network, peer.networks, networks) : [];
+  if (selectsNodes(peer) && !selectsNetwork(policy.network, peer, nodesNetwork))
+    return [`namespaceSelector selects no node; write only ${nodesLabel}: "true" in it`];
+  const ofNetworks =
+    peer.networks && !selectsNodes(peer) ? networkWarnings(policy.network, peer.networks, networks) : [];
   return [...ofNetworks, ...containerWarnings(peer.endpoints)];
 }
 

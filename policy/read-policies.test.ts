@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { parseIp } from "../addr/index.ts";
 import { allows, decide, type PolicyConnection, type PolicyEnd } from "./allows.ts";
 import { policyOf } from "./kubernetes-form.ts";
+import { nodeLabels, nodesNetwork } from "./network-policy.ts";
 import { peerGroupsOf } from "./peer-group.ts";
 import { readPolicies } from "./read-policies.ts";
 
@@ -123,6 +124,7 @@ describe("readPolicies", () => {
     ],
     ["a no-break space after a colon", "spec:\n  podSelector:\u00a0{}\n  ingress: []\n", 6, "U+00A0"],
     ["a no-break space as indentation", "spec:\n\u00a0\u00a0podSelector: {}\n", 6, "U+00A0"],
+    ["the end of a Markdown block", "spec: {}\n```\n", 6, "Markdown"],
     ["a template", "spec:\n  {{- if .Values.open }}\n  ingress: [{}]\n", 6, "helm template"],
     ["a repeated field", "spec:\n  ingress: []\n  ingress: [{}]\n", 7, "unique"],
     ["deep brackets", `spec: ${"[".repeat(1_000_000)}`, 5, "nested deeper"],
@@ -233,6 +235,24 @@ describe("the meaning of a policy", () => {
   ])("%s", (_, spec, ingress, egress) => {
     const text = `${head}spec:\n  ${spec}\n`;
     expect([isAllowed(text, project, other), isAllowed(text, other, project)]).toEqual([ingress, egress]);
+  });
+
+  it("admits nodes only by a selector that asks for them", () => {
+    const node = {
+      ...endpoint("192.0.2.1", nodesNetwork.name, nodeLabels("h1", { rack: "a" })),
+      networkLabels: nodesNetwork.labels,
+    };
+    const from = (peer: string) => `${head}spec:\n  ingress: [{from: [{${peer}}]}]\n`;
+    const nodes = 'namespaceSelector: {matchLabels: {heddle.io/nodes: "true"}}';
+    expect(isAllowed(from(nodes), node, db)).toBe(true);
+    expect(isAllowed(from(`${nodes}, podSelector: {matchLabels: {rack: a}}`), node, db)).toBe(true);
+    expect(
+      isAllowed(from(`${nodes}, podSelector: {matchLabels: {kubernetes.io/hostname: h2}}`), node, db),
+    ).toBe(false);
+    expect(isAllowed(from("namespaceSelector: {}, podSelector: {matchLabels: {rack: a}}"), node, db)).toBe(
+      false,
+    );
+    expect(isAllowed(from(nodes), endpoint("10.9.0.4", "default", nodesNetwork.labels), db)).toBe(false);
   });
 
   it("is the sum of all policies", () => {

@@ -40,6 +40,7 @@ export const traceHopShape = z
     state: z
       .enum(["passed", "warning", "failed"])
       .describe("`warning`: not as expected or not checked, but packets pass."),
+    unchecked: z.literal(true).exactOptional().describe("The warning means that the hop was not observed."),
     text: z.string(),
     cure: z.string().exactOptional(),
   })
@@ -65,7 +66,8 @@ export function traceOperation(local: LocalBackend | undefined): Operation {
     needs: "operator:read",
     method: "POST",
     path: "/v1/heddle/trace",
-    summary: "Follows a connection through the nodes of both ends and sends a probe.",
+    summary:
+      'Follows a connection through the nodes of both ends and sends a probe. A probe to the sender\'s own host or out of the fabric is sent only by this node, and needs `agent = "write"`.',
     body: traceRequest,
     answers: { 200: { description: "Every hop, and the first broken one.", schema: traceShape } },
     handle: async (call, { body }) => {
@@ -74,7 +76,8 @@ export function traceOperation(local: LocalBackend | undefined): Operation {
           "API_NO_AGENT",
           "trace a connection: this process has no network; use an agent",
         );
-      return json(call, await local.trace(body));
+      const mayProbeHosts = call.rights().allows("agent", call.node, "write");
+      return json(call, await local.trace(body, { mayProbeHosts }));
     },
   });
 }

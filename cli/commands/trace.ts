@@ -39,8 +39,20 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
   const target = to ? `${showEnd(to)}${port === undefined ? "" : `, port ${port}`}` : "?";
   const end = broken
     ? `Broken at ${broken.hop} on ${broken.node}: ${broken.text}; ${broken.cure ?? "see `heddle status`"}`
-    : "The connection works.";
+    : verdictOf(hops);
   return [`${showEnd(from)} → ${target}`, "", ...lines, "", end].join("\n");
+}
+
+/** Lists the hops that were not checked, with the way to check each. */
+function verdictOf(hops: readonly TraceHop[]): string {
+  const unchecked = hops.filter((hop) => hop.unchecked);
+  const verdict = unchecked.some(({ hop }) => hop === "probe")
+    ? "No hop is broken."
+    : "The connection works.";
+  return [
+    verdict,
+    ...unchecked.map(({ hop, node, cure }) => `Not checked: ${hop} on ${node}; ${cure}.`),
+  ].join("\n");
 }
 
 function showEnd({ kind, address, container, node }: Trace["from"]): string {

@@ -19,8 +19,9 @@ export function defineTrace(program: Command): void {
       `
 A container is given by its name, its id or the start of its id, on its own node. Other nodes know its address
 and its DNS name. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
+A packet to the sender's own host or out of the fabric is sent only if the command runs on the sender's node.
 
-Exit status: 0 if the connection works, 1 if a hop is broken, 4 if an end is unknown.`,
+Exit status: 0 if no hop is broken, 1 if one is, 4 if an end is unknown.`,
     )
     .action(async (from, to, options) => (await import("../commands/trace.ts")).trace(from, to, options));
 }

@@ -32,6 +32,7 @@ export class NodeAddress {
   readonly #options: NodeAddressOptions;
   /** Network → time until which it is not used. */
   readonly #avoided = new Map<string, number>();
+  readonly #listeners = new Set<() => void>();
   #isWanted = false;
   #running: Promise<void> = Promise.resolve();
   #retry: Timer | undefined;
@@ -43,6 +44,12 @@ export class NodeAddress {
   /** The addresses in the journal, available even before a server was reached. */
   get addresses(): readonly Ip[] {
     return this.#options.ipam.leasesOf(owner).map(({ ip }) => ip);
+  }
+
+  /** Calls the listener when the addresses have changed. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Allocates missing addresses, now and after a change of networks or node lease. */
@@ -58,10 +65,10 @@ export class NodeAddress {
 
   /** Releases the address in a network that is being deleted. Resolves when the journal is updated. */
   async leave(network: string): Promise<void> {
-    const { clock, ipam, onChange } = this.#options;
+    const { clock, ipam } = this.#options;
     this.#avoided.set(network, clock.monotonicMs() + avoidMs);
     await this.#run(async () => {
-      if ((await ipam.release(network, owner)).length > 0) onChange();
+      if ((await ipam.release(network, owner)).length > 0) this.#changed();
     });
     this.look();
   }
@@ -72,7 +79,7 @@ export class NodeAddress {
   }
 
   async #take(): Promise<void> {
-    const { ipam, log, onChange } = this.#options;
+    const { ipam, log } = this.#options;
     if (ipam.fenceStatus().kind !== "open") return;
     const had = this.addresses.length;
     for (const network of this.#candidates()) {
@@ -86,7 +93,12 @@ export class NodeAddress {
         this.#tryLater();
       }
     }
-    if (this.addresses.length !== had) onChange();
+    if (this.addresses.length !== had) this.#changed();
+  }
+
+  #changed(): void {
+    this.#options.onChange();
+    for (const listener of this.#listeners) listener();
   }
 
   /** Returns the address families that a network has but the node lacks. */

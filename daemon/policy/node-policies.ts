@@ -24,12 +24,14 @@ import type { Endpoint } from "../../plugins/index.ts";
 import {
   type KubernetesPolicy,
   type NetworkPolicy,
+  nodeLabels,
+  nodesNetwork,
   type PeerGroup,
   peerGroupsOf,
   policyOf,
   policyShape,
 } from "../../policy/index.ts";
-import { networkPoliciesPrefix } from "../../registry/index.ts";
+import { networkPoliciesPrefix, nodeKey } from "../../registry/index.ts";
 import type { Dataplane } from "../node/dataplane.ts";
 import type { Log } from "../process/log.ts";
 import type { Teardown } from "../process/teardown.ts";
@@ -87,9 +89,13 @@ export class NodePolicies {
    * the server forgets whatever is missing then, and other nodes would close out containers that run on.
    */
   restore(teardown: Teardown): void {
-    const { fabric } = this.#options;
+    const { fabric, dataplane } = this.#options;
     this.#read();
     this.#publish();
+    teardown.add(
+      "policy node addresses",
+      dataplane.nodeAddress.onChange(() => this.#publish()),
+    );
     teardown.add(
       "policy changes",
       fabric.onChange((change) => this.#follow(change)),
@@ -177,8 +183,9 @@ export class NodePolicies {
     const keys = [...puts.keys(), ...deletes];
     const hasPolicy = keys.some((key) => key.startsWith(networkPoliciesPrefix));
     if (hasPolicy) this.#read();
-    // Labels of a network decide to which groups its endpoints belong.
-    if (hasPolicy || keys.some((key) => key.startsWith(ipamKeys.networks))) this.#publish();
+    // Labels of networks and the node's own record also decide who belongs to a group.
+    const own = nodeKey(this.#options.node);
+    if (hasPolicy || keys.some((key) => key === own || key.startsWith(ipamKeys.networks))) this.#publish();
     this.#changed();
   }
 
@@ -221,9 +228,16 @@ export class NodePolicies {
   }
 
   /** What this node knows, to explain a decision about one of its endpoints. */
-  facts(): Pick<FilterInput, "policies" | "endpoints" | "remoteMembers"> {
+  facts(): Pick<FilterInput, "policies" | "endpoints" | "remoteMembers"> & {
+    readonly problem: string | undefined;
+  } {
     const remoteMembers = (group: string) => this.#members.of(group);
-    return { policies: this.#policies, endpoints: this.#endpoints(), remoteMembers };
+    return {
+      policies: this.#policies,
+      endpoints: this.#endpoints(),
+      remoteMembers,
+      problem: this.#filter.status.problem?.message,
+    };
   }
 
   #input(): FilterInput {
@@ -263,6 +277,19 @@ export class NodePolicies {
     return endpoints;
   }
 
+  /** The node itself, with each address that its programs send from. */
+  #nodeEndpoint(): PolicyEndpoint {
+    const { node, dataplane } = this.#options;
+    const { meta = {}, fabric } = dataplane.view.nodes.get(node) ?? {};
+    const ips = [...(fabric?.underlay ?? []), ...dataplane.nodeAddress.addresses];
+    return {
+      network: nodesNetwork.name,
+      networkLabels: nodesNetwork.labels,
+      ips,
+      labels: nodeLabels(node, meta),
+    };
+  }
+
   #labelsOf({ request }: Endpoint): PolicyEndpoint["labels"] {
     if (request.origin.plugin === "docker") return this.#options.labels.of(request.containerId);
     return request.labels ?? noLabels;
@@ -273,7 +300,7 @@ export class NodePolicies {
     const present = new Set(dataplane.endpoints.list().map(({ request }) => request.containerId));
     labels.forget(labels.ids().filter((id) => !present.has(id)));
     peers.set(
-      this.#endpoints().flatMap((endpoint) =>
+      [...this.#endpoints(), this.#nodeEndpoint()].flatMap((endpoint) =>
         groupsOf(this.#groups, endpoint).flatMap((group) => endpoint.ips.map((ip) => [group, ip] as const)),
       ),
     );

@@ -6,7 +6,7 @@
  */
 import { cidrContains, type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../control/index.ts";
-import { isGroupNetwork, type PeerGroup } from "../../policy/index.ts";
+import { isGroupNetwork, type PeerGroup, selectsNodes } from "../../policy/index.ts";
 import { isInternal, peerGroupService } from "../../registry/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 
@@ -33,21 +33,15 @@ export class PeerMembers {
   of(group: string): readonly Ip[] {
     this.#used.add(group);
     const { node: self, view } = this.#options;
-    const { prefixes, networks } = view();
+    const { prefixes } = view();
     const known = this.#known.get(group);
     if (known?.prefixes === prefixes) return known.ips;
     const selector = this.#options.group(group);
-    const isSelected = (name: string) =>
-      selector !== undefined && isGroupNetwork(selector, networks.get(name) ?? { name });
     const ips = [...this.#open(group).items.values()].flatMap((item) => {
       const { node, service } = item as ServiceViewItem;
       if (node.name === self || !isInternal(service) || !isIp(service.address)) return [];
       const ip = parseIp(service.address);
-      return prefixes
-        .get(node.name)
-        ?.some(({ cidr, network }) => cidrContains(cidr, ip) && isSelected(network))
-        ? [ip]
-        : [];
+      return selector && mayList(view(), node.name, selector, ip) ? [ip] : [];
     });
     this.#known.set(group, { prefixes, ips });
     return ips;
@@ -87,4 +81,11 @@ export class PeerMembers {
     this.#views.set(group, handle);
     return handle;
   }
+}
+
+function mayList({ prefixes, networks, nodes }: FabricView, node: string, group: PeerGroup, ip: Ip): boolean {
+  const name = prefixes.get(node)?.find(({ cidr }) => cidrContains(cidr, ip))?.network;
+  if (selectsNodes(group.peer))
+    return name !== undefined || (nodes.get(node)?.fabric?.underlay.includes(ip) ?? false);
+  return name !== undefined && isGroupNetwork(group, networks.get(name) ?? { name });
 }

@@ -43,6 +43,14 @@ describe("byLabels()", () => {
     expect(judge(ping)).toEqual(refused);
   });
 
+  it("says when the kernel may lack the rule, and when labels are not known yet", () => {
+    expect(byLabels(() => ({ ...facts, problem: "nft is missing" }))(question)).toMatchObject({
+      problem: "nft is missing",
+    });
+    const endpoints = [{ network: "shop", ips: [db], labels: undefined }];
+    expect(byLabels(() => ({ ...facts, endpoints }))(question)?.rule).toContain("until its labels are known");
+  });
+
   it("says nothing about an open direction, the container's own node and containers of other nodes", () => {
     expect(
       judge({ ...question, side: "sender", from: party(db, "n2"), to: party(web, "n1") }),

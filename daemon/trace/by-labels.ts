@@ -9,6 +9,7 @@ import {
   decide,
   matchesLabels,
   type NetworkPolicy,
+  nodesLabel,
   type PolicyEnd,
   peerGroupsOf,
 } from "../../policy/index.ts";
@@ -21,16 +22,26 @@ export interface LabelPolicies {
   readonly endpoints: readonly PolicyEndpoint[];
   /** Members of a peer group on other nodes; known for the policies that select an endpoint of this node. */
   readonly remoteMembers: (group: string) => readonly Ip[];
+  /** Why the packet filter is not up to date. */
+  readonly problem?: string | undefined;
 }
 
 export function byLabels(read: () => LabelPolicies): PolicyJudge {
   return ({ side, from, to, port }) => {
-    const { policies, endpoints, remoteMembers } = read();
+    const { policies, endpoints, remoteMembers, problem } = read();
     const [own, other] = side === "sender" ? [from, to] : [to, from];
     const endpoint = endpoints.find(({ ips }) => ips.includes(own.ip));
     // A container and its own node always reach each other.
     if (!endpoint || (other.kind === "node" && other.node === own.node)) return undefined;
     const { network, networkLabels, labels = {} } = endpoint;
+    const direction = side === "sender" ? "egress" : "ingress";
+    const selectsByLabels = (policy: NetworkPolicy) =>
+      policy.network === network && policy[direction] && policy.endpoints.length > 0;
+    if (!endpoint.labels && policies.some(selectsByLabels))
+      return {
+        rule: `${own.ip} is closed until its labels are known`,
+        cure: "see the row docker of `heddle status`",
+      };
     const groups = policies
       .filter((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
       .flatMap(peerGroupsOf)
@@ -40,21 +51,26 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
       peerOf(other, endpoints, new Set(groups.map(({ id }) => id))),
     ] as const;
     const [source, target] = side === "sender" ? ends : ends.toReversed();
-    const direction = side === "sender" ? "egress" : "ingress";
     const protocol = port === undefined ? "other" : "tcp";
     const connection = { from: source ?? ends[0], to: target ?? ends[1], protocol, port: port ?? 0 } as const;
     const decision = decide(policies, connection, direction);
     switch (decision.kind) {
       case "open":
-        return undefined;
+        return problem === undefined
+          ? undefined
+          : { rule: `no policy restricts ${direction} of ${own.ip}`, problem };
       case "allowed":
         return {
           rule: `${direction} rule ${decision.rule + 1} of policy ${nameOf(decision.policy)} allows it`,
+          ...(problem !== undefined && { problem }),
         };
       case "refused":
         return {
-          rule: `no ${direction} rule allows it; ${decision.policies.map(nameOf).join(", ")} close ${own.ip}`,
-          cure: `add a rule for ${other.ip} with \`heddle policy apply\``,
+          rule: `no ${direction} rule allows ${other.ip}; ${decision.policies.map(nameOf).join(", ")} close ${own.ip}`,
+          cure:
+            other.kind === "node"
+              ? `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"`
+              : `add a rule for ${other.ip} with \`heddle policy apply\``,
         };
       default:
         return decision satisfies never;

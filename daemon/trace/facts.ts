@@ -97,6 +97,8 @@ export interface LiveFacts {
   readonly service?: ProbeResult;
   /** A packet as long as the MTU allows, if a short one was answered. */
   readonly long?: { readonly bytes: number; readonly result: ProbeResult };
+  /** The same size between the nodes, with the tunnel's headers, if only TCP was answered. */
+  readonly longUnderlay?: { readonly bytes: number; readonly result: ProbeResult };
   /** ICMP echo between the nodes, after silence. */
   readonly underlay?: { readonly to: Ip; readonly result: ProbeResult };
 }
@@ -125,6 +127,8 @@ export interface HalfFacts {
   readonly firewalls: readonly FirewallFinding[];
   /** ICMP echo from this node to its container, after silence. */
   readonly near?: ProbeResult;
+  /** No packet was sent, because the caller may not probe the other end. */
+  readonly isWithheld?: true;
   /** Packets from this end to the other one. */
   readonly live?: LiveFacts;
 }

@@ -3,18 +3,26 @@
 import { familyOf, type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import type { PublishedPort, Reconciler } from "../../overlay/index.ts";
+import {
+  backendOf,
+  hasSegment,
+  type PublishedPort,
+  type Reconciler,
+  vxlanOverheadBytes,
+} from "../../overlay/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 import type { HostView } from "../surroundings/host-view.ts";
+import { isFabricTarget } from "./admission.ts";
 import { type BackendSources, readBackendRoad, tunnelFacts } from "./backend-road.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { HalfFacts, TraceEnd } from "./facts.ts";
 import { type ContainerSources, type FoundContainer, facing, findContainer } from "./find-container.ts";
 import { readFirewalls } from "./firewalls.ts";
 import { readInterface } from "./interface.ts";
-import { hasAnswer, type Probes, readLive, traceProbeMs } from "./live.ts";
+import { hasAnswer, type LiveQuestion, type Probes, readLive, traceProbeMs } from "./live.ts";
 import { readName, targetOf } from "./name.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
+import { chosenRoute } from "./road.ts";
 import { readService, type ServiceSources } from "./service.ts";
 
 export interface HalfSources extends ContainerSources, BackendSources, ServiceSources {
@@ -33,12 +41,14 @@ export interface Sender {
   /** Absent for the node itself. */
   readonly container?: FoundContainer | undefined;
   readonly address: Ip;
+  /** Probes may also go to this host itself and out of the fabric. */
+  readonly mayProbeHosts: boolean;
 }
 
 /** Looks up the target, sends the probes, and reads the path that they took. */
 export async function readSender(
   sources: HalfSources,
-  { container, address }: Sender,
+  { container, address, mayProbeHosts }: Sender,
   to: string,
   askedPort: number | undefined,
 ): Promise<HalfFacts> {
@@ -56,7 +66,7 @@ export async function readSender(
         container: container.name,
         network: found.own.network,
       }
-    : { kind: "node", address, node };
+    : await sendingNode(sources, address, other);
   const facts = found && (await readInterface(sources, found.own));
   const common = {
     side: "sender" as const,
@@ -66,24 +76,15 @@ export async function readSender(
     ...(facts && { interface: facts }),
   };
   if (!other) return { ...common, policies: [], firewalls: [] };
-  const isElsewhere = other.node !== undefined && other.node !== node;
-  const { probed, isEncrypted } = tunnelFacts(sources, own, other);
-  const isFar = probed?.way === "wireguard" || probed?.way === "relay";
-  const tunnelMtu = isFar || isEncrypted ? probed?.wireguard?.mtu : undefined;
-  const live = await readLive(
-    {
-      to: other.address,
-      port,
-      service,
-      netns: found?.own.netns,
-      mtu: facts?.mtu && Math.min(facts.mtu, tunnelMtu ?? facts.mtu),
-      underlay: isElsewhere && !isFar ? nodeEnd(other.node, view())?.address : undefined,
-    },
-    probes,
-  );
+  const mayProbe =
+    mayProbeHosts || (isFabricTarget(other, node, view()) && !(await isOwnAddress(kernel, other.address)));
+  const question = { to: other.address, port, service, netns: found?.own.netns };
+  const live = mayProbe
+    ? await readLive({ ...question, ...sizesAndUnderlay(sources, own, other, facts?.mtu) }, probes)
+    : undefined;
   const compared = await reconciler.compare();
   const road = await readBackendRoad(sources, { own, other, link: found?.own.link, compared });
-  const isSilent = !hasAnswer(live.result);
+  const isSilent = live !== undefined && !hasAnswer(live.result);
   const { masquerade = false } = view().networks.get(own.network ?? "") ?? {};
   const isMasqueraded = masquerade && road.way === "outside" && road.source !== undefined;
   return {
@@ -96,8 +97,39 @@ export async function readSender(
     firewalls: isSilent
       ? await readFirewalls(sources, { side: "sender", own, other, road, port, link: found?.own.link })
       : [],
-    live,
+    ...(live ? { live } : { isWithheld: true }),
   };
+}
+
+/** Linux chooses the source of a node's own packets by the route. Towards containers it is often an address of a pool. */
+async function sendingNode(
+  { node, kernel, view }: HalfSources,
+  named: Ip,
+  other: TraceEnd | undefined,
+): Promise<TraceEnd> {
+  const address = (other && (await chosenRoute(kernel, other.address))?.source) ?? named;
+  const { network } = endAt(address, view());
+  return { kind: "node", address, node, ...(network !== undefined && { network }) };
+}
+
+function sizesAndUnderlay(
+  sources: HalfSources,
+  own: TraceEnd,
+  other: TraceEnd,
+  interfaceMtu: number | undefined,
+): Pick<LiveQuestion, "mtu" | "underlay" | "underlayBytes"> {
+  const { probed, isEncrypted } = tunnelFacts(sources, own, other);
+  const isFar = probed?.way === "wireguard" || probed?.way === "relay";
+  const tunnelMtu = isFar || isEncrypted ? probed?.wireguard?.mtu : undefined;
+  const mtu = interfaceMtu && Math.min(interfaceMtu, tunnelMtu ?? interfaceMtu);
+  const isNear = other.node !== undefined && other.node !== sources.node && !isFar;
+  const underlay = isNear ? nodeEnd(other.node, sources.view())?.address : undefined;
+  if (!mtu || underlay === undefined || isEncrypted) return { mtu, underlay };
+  const { backend = "" } = sources.view().networks.get(other.network ?? "") ?? {};
+  const isTunnelled =
+    hasSegment({ backend }) || (backendOf({ backend })?.usesVxlan && probed?.way !== "direct");
+  const headerBytes = isTunnelled ? vxlanOverheadBytes([underlay]) : 0;
+  return { mtu, underlay, underlayBytes: mtu + headerBytes };
 }
 
 export interface ReceiverQuestion {

@@ -4,6 +4,7 @@ import type { TraceHop } from "../../api/index.ts";
 import type { HalfFacts, LiveFacts, RoadFacts } from "./facts.ts";
 import { conclude, judgeHops } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
+import { hasAnswer } from "./live.ts";
 
 const [web, db, nodeAddress] = [parseIp("10.1.1.2"), parseIp("10.1.2.7"), parseIp("192.0.2.2")];
 const route = "route 10.1.2.0/26 via 10.1.2.0 dev heddle0 proto 72 scope global metric 0 onlink";
@@ -16,7 +17,12 @@ const road: RoadFacts = {
 };
 const reply = { kind: "reply", tookMs: 0.42 } as const;
 const silence = { kind: "silence" } as const;
-const live: LiveFacts = { from: "container", timeoutMs: 1500, result: reply };
+const live: LiveFacts = {
+  from: "container",
+  timeoutMs: 1500,
+  result: reply,
+  long: { bytes: 1450, result: reply },
+};
 const facts: HalfFacts = {
   side: "sender",
   own: { kind: "container", address: web, node: "n1", container: "web", network: "shop" },
@@ -32,15 +38,26 @@ function hopsOf(change: Partial<HalfFacts>): readonly TraceHop[] {
   return judgeHops([...hopKinds, ...probeKinds], "n1", { ...facts, ...change });
 }
 
+function verdict(change: Partial<HalfFacts>) {
+  return conclude(hopsOf(change), !hasAnswer((change.live ?? live).result));
+}
+
 describe("hops", () => {
   it("pass in the order of a packet", () => {
     const hops = hopsOf({});
     expect(hops.map(({ hop }) => hop)).toEqual([
-      ...["interface", "policy", "path", "route", "mtu", "nat", "probe"],
+      "interface",
+      "policy",
+      "path",
+      "route",
+      "mtu",
+      "nat",
+      "probe",
+      "size",
     ]);
     expect(hops.every(({ state }) => state === "passed")).toBe(true);
-    expect(hops.at(-1)?.text).toBe("10.1.2.7 answers after 0.4 ms");
-    expect(conclude(hops).broken).toBeUndefined();
+    expect(hops.at(-2)?.text).toBe("10.1.2.7 answers after 0.4 ms");
+    expect(verdict({}).broken).toBeUndefined();
   });
 
   it.each<[string, Partial<HalfFacts>, string]>([
@@ -79,17 +96,17 @@ describe("hops", () => {
       "packets of 1450 bytes do not arrive",
     ],
   ])("%s is named as the broken one: %j", (hop, change, text) => {
-    const { broken } = conclude(hopsOf(change));
+    const { broken } = verdict(change);
     expect(broken).toMatchObject({ hop, state: "failed" });
     expect(`${broken?.text}; ${broken?.cure}`).toContain(text);
   });
 
   it("a warning is the cause of a silent probe, and harmless beside one that was answered", () => {
     const findings = { table: "ip filter", chain: "FORWARD", command: "iptables -I FORWARD -j ACCEPT" };
-    const silent = conclude(hopsOf({ firewalls: [findings], live: { ...live, result: silence } }));
+    const silent = verdict({ firewalls: [findings], live: { ...live, result: silence } });
     expect(silent.broken).toMatchObject({ hop: "firewall", cure: expect.stringContaining("iptables -I") });
     expect(silent.hops.find(({ hop }) => hop === "firewall")?.state).toBe("failed");
-    expect(conclude(hopsOf({ firewalls: [findings] })).broken).toBeUndefined();
+    expect(verdict({ firewalls: [findings] }).broken).toBeUndefined();
     const nextHop = { ip: nodeAddress, link: "eth0" };
     const unresolved = { ...road, entries: [], nextHop };
     expect(hopsOf({ road: unresolved })).toContainEqual(
@@ -101,6 +118,27 @@ describe("hops", () => {
     );
   });
 
+  it.each<[string, Partial<HalfFacts>]>([
+    ["size", { live: { from: "container", timeoutMs: 1500, port: 80, result: reply, echo: silence } }],
+    ["probe", { live: { ...live, from: "node" } }],
+    ["probe", { isWithheld: true }],
+  ])("%s does not pass if it was not observed: %j", (hop, change) => {
+    const { hops, broken } = verdict(change);
+    expect(hops.filter(({ state }) => state !== "passed")).toMatchObject([
+      { hop, state: "warning", unchecked: true },
+    ]);
+    expect(broken).toBeUndefined();
+  });
+
+  it("neither a hop that was not checked nor a warning beside a refusal is taken for the cause", () => {
+    const { interface: _, ...foreign } = { ...facts, live: { ...live, result: silence } };
+    expect(conclude(judgeHops([...hopKinds, ...probeKinds], "n1", foreign), true).broken?.hop).toBe("probe");
+    const refused = { ...live, port: 80, result: { kind: "refused", tookMs: 1 } } as const;
+    expect(
+      verdict({ live: refused, policies: [{ rule: "yes", problem: "nft is missing" }] }).broken?.hop,
+    ).toBe("probe");
+  });
+
   it("a name without an address and one without a healthy instance are different hops", () => {
     const name = {
       name: "db.service.consul",
@@ -108,11 +146,11 @@ describe("hops", () => {
       addresses: [],
       instances: [],
     };
-    expect(conclude(hopsOf({ name })).broken).toMatchObject({ hop: "name" });
+    expect(verdict({ name }).broken).toMatchObject({ hop: "name" });
     const failing = [{ id: "alive", name: "alive", status: "critical" as const }];
     const critical = { node: "n2", id: "db-1", address: db, port: 0, status: "critical", failing } as const;
     const instances = [{ ...critical, verdict: "critical" as const }];
-    expect(conclude(hopsOf({ name: { ...name, instances } })).broken).toMatchObject({
+    expect(verdict({ name: { ...name, instances } }).broken).toMatchObject({
       hop: "health",
       text: expect.stringContaining('db-1 on n2 (check "alive" is critical)'),
     });

@@ -1,4 +1,5 @@
 /** `heddle trace` on this node: its own traces, and the questions of other nodes. */
+import type { Clock } from "../../clock/index.ts";
 import { askOtherNode, type ControlClient, type ControlClientOptions } from "../../control/index.ts";
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import { echo, type Kernel, tryConnect } from "../../kernel/index.ts";
@@ -6,6 +7,7 @@ import type { EngineClient } from "../../plugins/index.ts";
 import type { Dataplane } from "../node/dataplane.ts";
 import type { RangeWatch } from "../node/range-watch.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
+import type { Log } from "../process/log.ts";
 import { systemHost } from "../surroundings/host-view.ts";
 import { byLabels, withinSegments } from "./by-labels.ts";
 import { byNetworks } from "./policy.ts";
@@ -14,6 +16,8 @@ import { Tracer } from "./tracer.ts";
 
 export interface TracingParts extends Pick<ControlClientOptions, "servers" | "trust"> {
   readonly client: ControlClient;
+  readonly clock: Clock;
+  readonly log: Log;
   readonly kernel: Kernel;
   readonly dataplane: Dataplane;
   readonly policies: Pick<NodePolicies, "facts">;
@@ -29,6 +33,8 @@ export function openTracer(parts: TracingParts): Tracer {
   const { endpoints, reconciler, bgp } = dataplane;
   return new Tracer({
     node: client.node.name,
+    clock: parts.clock,
+    log: parts.log,
     host: systemHost(),
     view: () => dataplane.view,
     paths: () => dataplane.paths,

@@ -25,6 +25,8 @@ export interface LiveQuestion {
   readonly mtu?: number | undefined;
   /** Address of the target's node, if that is another one. */
   readonly underlay?: Ip | undefined;
+  /** Size of that largest packet between the nodes, if it does not pass WireGuard. */
+  readonly underlayBytes?: number | undefined;
   readonly service?: Pick<ServiceFacts, "address" | "port"> | undefined;
 }
 
@@ -39,7 +41,7 @@ export async function readLive(question: LiveQuestion, probes: Probes): Promise<
 }
 
 async function probe(
-  { to, port, netns, mtu, underlay, service }: LiveQuestion,
+  { to, port, netns, mtu, underlay, underlayBytes, service }: LiveQuestion,
   { echo, tryConnect }: Probes,
 ): Promise<LiveFacts> {
   const timeoutMs = traceProbeMs;
@@ -50,9 +52,14 @@ async function probe(
     service?.port === undefined ? undefined : tryConnect({ ...way, to: service.address, port: service.port }),
   ]);
   const result = connected ?? echoed;
-  const [long, between] = await Promise.all([
+  // A policy that admits one port also drops pings. Those between the nodes take the same way.
+  const isTcpOnly = result.kind === "reply" && echoed.kind !== "reply";
+  const [long, between, longUnderlay] = await Promise.all([
     echoed.kind === "reply" && mtu !== undefined ? echo({ ...way, packetBytes: mtu }) : undefined,
     hasAnswer(result) || underlay === undefined ? undefined : echo({ to: underlay, timeoutMs }),
+    isTcpOnly && underlay !== undefined && underlayBytes !== undefined
+      ? measure(echo, underlay, underlayBytes)
+      : undefined,
   ]);
   return {
     from: netns === undefined ? "node" : "container",
@@ -61,8 +68,16 @@ async function probe(
     ...(port !== undefined && { port, echo: echoed }),
     ...(balanced && { service: balanced }),
     ...(long && mtu !== undefined && { long: { bytes: mtu, result: long } }),
+    ...(longUnderlay && { longUnderlay }),
     ...(between && underlay !== undefined && { underlay: { to: underlay, result: between } }),
   };
+}
+
+/** Returns undefined if even a short ping gets no answer. */
+async function measure(echo: Probes["echo"], to: Ip, bytes: number): Promise<LiveFacts["longUnderlay"]> {
+  const way = { to, timeoutMs: traceProbeMs };
+  const [short, result] = await Promise.all([echo(way), echo({ ...way, packetBytes: bytes })]);
+  return short.kind === "reply" ? { bytes, result } : undefined;
 }
 
 /** A refused connection is an answer: the packets pass in both directions. */

@@ -30,6 +30,8 @@ export interface PolicyDecision {
   readonly rule: string;
   /** Absent if the rule allows the connection. */
   readonly cure?: string;
+  /** Why the kernel may not have this rule. */
+  readonly problem?: string;
 }
 
 /** Returns undefined if no policy of its kind applies to this end. */
@@ -42,7 +44,7 @@ const cure = "attach both containers to one network, or use networks with `--pol
 /** The policies of networks. The sending node decides, as the packet filter of overlay/nft/policy.ts does. Pure. */
 export const byNetworks: PolicyJudge = ({ side, from, to }) => {
   if (side === "receiver") return undefined;
-  if (from.kind === "node") return { rule: "nodes reach every container" };
+  if (from.kind === "node") return to.network && { rule: "nodes reach every container" };
   const [own, other] = [from.network, to.network];
   if (own && own.name === other?.name) return { rule: `containers of network ${own.name} reach each other` };
   if (own?.policy === "internal")

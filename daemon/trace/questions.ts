@@ -10,7 +10,13 @@ const hops = z.array(z.object(traceHopShape.shape)).max(100);
 
 export const nodeQuestion = z.discriminatedUnion("kind", [
   /** `from`: an address of this node's containers, or its name. */
-  z.object({ kind: z.literal("send"), from: z.string().max(253), to: z.string().max(253), port }),
+  z.object({
+    kind: z.literal("send"),
+    from: z.string().max(253),
+    to: z.string().max(253),
+    port,
+    askedBy: z.string().max(255).exactOptional(),
+  }),
   z.object({ kind: z.literal("receive"), own: end, other: end, port, isSilent: z.boolean() }),
 ]);
 export type NodeQuestion = z.infer<typeof nodeQuestion>;

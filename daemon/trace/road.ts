@@ -65,7 +65,8 @@ export async function readRoad(ip: Ip, sources: RoadSources): Promise<Road> {
   };
 }
 
-async function chosenRoute(kernel: RoadSources["kernel"], ip: Ip): Promise<RoutePath | undefined> {
+/** Returns undefined if Linux has no route. */
+export async function chosenRoute(kernel: RoadSources["kernel"], ip: Ip): Promise<RoutePath | undefined> {
   try {
     return await kernel.routeTo(ip);
   } catch (error) {

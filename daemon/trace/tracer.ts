@@ -4,12 +4,15 @@
  */
 import { type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
+import type { Clock } from "../../clock/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Log } from "../process/log.ts";
+import { TracePace } from "./admission.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { TraceEnd } from "./facts.ts";
 import { facing, findContainer } from "./find-container.ts";
 import { type HalfSources, readReceiver, readSender } from "./half.ts";
-import { conclude, judgeHops } from "./hop.ts";
+import { agentHop, conclude, judgeHops, unchecked } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
 import { hasAnswer } from "./live.ts";
 import { readName, targetOf } from "./name.ts";
@@ -26,8 +29,15 @@ import {
 const loopback = parseIp("127.0.0.1");
 
 export interface TracerOptions extends HalfSources {
+  readonly clock: Clock;
+  readonly log: Log;
   /** Asks the agent of another node. @throws CONTROL_* */
   readonly ask: (node: string, json: string) => Promise<string>;
+}
+
+interface Caller {
+  /** Probes may also go to this host itself and out of the fabric. Never true for another node. */
+  readonly mayProbeHosts: boolean;
 }
 
 type SendQuestion = Extract<NodeQuestion, { kind: "send" }>;
@@ -35,16 +45,19 @@ type ReceiveQuestion = Extract<NodeQuestion, { kind: "receive" }>;
 
 export class Tracer {
   readonly #options: TracerOptions;
+  readonly #pace: TracePace;
 
   constructor(options: TracerOptions) {
     this.#options = options;
+    this.#pace = new TracePace(options.clock);
   }
 
-  /** @throws DAEMON_TRACE_END, DNS_INVALID_NAME */
-  async trace({ from, to, port }: TraceRequest): Promise<Trace> {
-    const sender = await this.#locate(from);
-    const sent = await this.#send(sender, { from, to, ...(port !== undefined && { port }) });
-    if ("state" in sent) return { from: sender, ...conclude([sent]) };
+  /** @throws DAEMON_TRACE_END, DNS_INVALID_NAME, CONTROL_LIMIT */
+  async trace(request: TraceRequest, caller: Caller): Promise<Trace> {
+    await this.#admit(request);
+    const sender = await this.#locate(request.from);
+    const sent = await this.#send(sender, request, caller);
+    if ("state" in sent) return { from: sender, ...conclude([sent], false) };
     const { own, other, isSilent, hops, probes, port: used } = sent;
     const received =
       other?.node === undefined
@@ -59,16 +72,22 @@ export class Tracer {
       from: own,
       ...(receiver && { to: receiver }),
       ...(used !== undefined && { port: used }),
-      ...conclude(all),
+      ...conclude(all, isSilent),
     };
   }
 
   /** Answers another node. @throws CONTROL_PROTOCOL, DAEMON_TRACE_END, DNS_INVALID_NAME */
   async answer(json: string): Promise<string> {
     const question = readMessage(nodeQuestion, json);
-    return JSON.stringify(
-      question.kind === "send" ? await this.#sendHere(question) : await this.#receiveHere(question),
-    );
+    if (question.kind === "receive") return JSON.stringify(await this.#receiveHere(question));
+    await this.#admit(question);
+    return JSON.stringify(await this.#sendHere(question, { mayProbeHosts: false }));
+  }
+
+  /** Logs after the wait, so that the pace limits the log as well. @throws CONTROL_LIMIT */
+  async #admit({ from, to, port, askedBy }: Omit<SendQuestion, "kind">): Promise<void> {
+    await this.#pace.wait();
+    this.#options.log.info({ from, to, port, askedBy }, "tracing a connection");
   }
 
   /** Finds the node of the sender. @throws DAEMON_TRACE_END */
@@ -83,13 +102,14 @@ export class Tracer {
       };
     const known = nodeEnd(from, view());
     if (known) return known;
-    const ip = isIp(from) ? parseIp(from) : targetOf(await readName(from, loopback, explain))?.ip;
+    const name = isIp(from) ? undefined : await readName(from, loopback, explain);
+    const ip = name ? targetOf(name)?.ip : parseIp(from);
     const end = ip && endAt(ip, view());
     if (end?.node !== undefined) return end;
     throw new FabricError(
       "DAEMON_TRACE_END",
       ip === undefined
-        ? `trace from ${JSON.stringify(from)}: no container of this node, no node and no DNS name is called so; use the container's address`
+        ? `trace from ${JSON.stringify(from)}: no container of this node, no node and no DNS name is called so (${name?.meaning}); use the container's address`
         : `trace from ${from}: no node of the fabric has the address ${ip}; use the address of a container or node`,
     );
   }
@@ -98,19 +118,34 @@ export class Tracer {
   async #send(
     { node = "", address }: TraceEnd,
     request: Omit<SendQuestion, "kind">,
+    caller: Caller,
   ): Promise<SendAnswer | TraceHop> {
-    if (node === this.#options.node) return await this.#sendHere(request);
+    if (node === this.#options.node) return await this.#sendHere(request, caller);
     const to = await this.#addressOf(request.to);
-    const question: SendQuestion = { ...request, kind: "send", from: address, to };
+    const question: SendQuestion = {
+      ...request,
+      kind: "send",
+      from: address,
+      to,
+      askedBy: this.#options.node,
+    };
     const answer = await this.#ask(node, question);
     return typeof answer === "string" ? readMessage(sendAnswer, answer) : { ...answer, state: "failed" };
   }
 
-  async #sendHere({ from, to, port }: Omit<SendQuestion, "kind">): Promise<SendAnswer> {
+  async #sendHere(
+    { from, to, port }: Omit<SendQuestion, "kind">,
+    { mayProbeHosts }: Caller,
+  ): Promise<SendAnswer> {
     const { node } = this.#options;
     const container = await findContainer(from, this.#options);
     const address = container ? facing(container, {})?.address : this.#ownAddress(from);
-    const facts = await readSender(this.#options, { container, address: address ?? loopback }, to, port);
+    const facts = await readSender(
+      this.#options,
+      { container, address: address ?? loopback, mayProbeHosts },
+      to,
+      port,
+    );
     const { own, other, port: used, live } = facts;
     return {
       own,
@@ -148,7 +183,7 @@ export class Tracer {
     } catch (error) {
       if (!isFabricError(error) || !error.code.startsWith("CONTROL_")) throw error;
       const [text = "", cure = "see `heddle status`"] = error.message.split("; ");
-      return { node, hop: "agent", state: "warning", text: `not checked: ${text}`, cure };
+      return { node, hop: agentHop, ...unchecked(text, cure) };
     }
   }
 

@@ -26,6 +26,7 @@ test.each([
   ["is invalid", { "a b": "1" }],
   ["is invalid", { stage: "dev,team=ops" }],
   ["always the network's name", { "kubernetes.io/metadata.name": "other" }],
+  ["reserved for selecting nodes", { "heddle.io/nodes": "true" }],
   ["the maximum is 32", Object.fromEntries(Array.from({ length: 33 }, (_, i) => [`k${i}`, ""]))],
 ])("labels are refused at creation and later: %s", async (why, labels) => {
   const other = { name: "other", pools: [{ cidr: "10.8.0.0/24" }], labels };

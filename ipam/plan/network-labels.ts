@@ -1,5 +1,12 @@
 /** Labels of a network, which the `namespaceSelector` of a policy selects. */
-import { isLabelKey, isLabelValue, type Labels, labelSyntax, networkNameLabel } from "../../policy/index.ts";
+import {
+  isLabelKey,
+  isLabelValue,
+  type Labels,
+  labelSyntax,
+  networkNameLabel,
+  nodesLabel,
+} from "../../policy/index.ts";
 
 /** All nodes receive all networks, so their labels are few. */
 export const networkLabelsMax = 32;
@@ -17,6 +24,7 @@ export function changeLabels(current: Labels, changes: LabelChanges, fail: (why:
   if (Object.hasOwn(changes, networkNameLabel))
     throw fail(`the label ${networkNameLabel} is always the network's name; omit it`);
   for (const [key, value] of labels) {
+    if (key === nodesLabel) throw fail(`the label ${key} is reserved for selecting nodes; choose another`);
     if (!isLabelKey(key)) throw fail(`label name ${JSON.stringify(key)} is invalid; use ${labelSyntax}`);
     if (!isLabelValue(value))
       throw fail(`value ${JSON.stringify(value)} of label ${key} is invalid; use ${labelSyntax}`);

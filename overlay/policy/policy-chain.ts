@@ -6,6 +6,7 @@ import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
 import {
   allPorts,
+  hasMembers,
   type LabelledNetwork,
   type NetworkPolicy,
   type PolicyPeer,
@@ -71,7 +72,7 @@ export function policyChain(
 function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly string[] {
   const ids = new Set<string>();
   for (const peer of peers)
-    if (peer.kind === "endpoints" && peer.endpoints.length > 0) ids.add(peerGroup(ownNetwork, peer).id);
+    if (peer.kind === "endpoints" && hasMembers(peer)) ids.add(peerGroup(ownNetwork, peer).id);
   return [...ids].sort();
 }
 
@@ -97,8 +98,7 @@ function rangeMatches(
   const whole = new Set<Cidr>();
   for (const peer of peers) {
     if (peer.kind === "block") matches.push(blockMatch(peer, side));
-    else if (peer.endpoints.length === 0)
-      for (const pool of poolsOf(ownNetwork, peer, networks)) whole.add(pool);
+    else if (!hasMembers(peer)) for (const pool of poolsOf(ownNetwork, peer, networks)) whole.add(pool);
   }
   for (const { family, ip } of families)
     matches.push(...anyOf(`${ip} ${side}`, [...whole].filter((pool) => cidrFamily(pool) === family).sort()));

@@ -83,6 +83,21 @@ async function withRival<T>(host: Host, remove: string, monitor: string, work: (
   }
 }
 
+function restrictIngress(rule: object): void {
+  const file = join(files, "db.json");
+  const metadata = { name: "db", namespace: "demo" };
+  writeFileSync(
+    file,
+    JSON.stringify({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata,
+      spec: { ingress: [rule] },
+    }),
+  );
+  stage.fabric.ask(h1, "policy", "apply", file);
+}
+
 describe("a connection that works", () => {
   it("shows each hop on both nodes and exits with 0", () => {
     const { status, stdout } = h1.tryRun(h1.heddle("trace", web.container.id, `${service}:${port}`));
@@ -179,6 +194,33 @@ describe("the first broken hop is named when", () => {
     await works(ip);
   });
 
+  it("a policy admits the address of a node, but not the source of its route", async () => {
+    const from = async (peer: object) => {
+      restrictIngress({ from: [peer] });
+      await waitFor("the policy", () => h2.run(["nft", "list", "ruleset"]).includes("demo/db"));
+    };
+    await from({ ipBlock: { cidr: `${h1.address}/32` } });
+    const source = /src (\S+)/.exec(h1.run(["ip", "route", "get", db.ipv4]))?.[1];
+    const refused = await trace("h1", `${db.ipv4}:${port}`);
+    expect(refused.from).toMatchObject({ kind: "node", address: source });
+    expect(refused.broken).toMatchObject({
+      hop: "policy",
+      text: `no ingress rule allows ${source}; demo/db close ${db.ipv4}`,
+      cure: expect.stringContaining("heddle.io/nodes"),
+    });
+    const namespaceSelector = { matchLabels: { "heddle.io/nodes": "true" } };
+    const hop = async (sender: string, name: string) =>
+      (await trace(sender, `${db.ipv4}:${port}`)).hops.findLast((each) => each.hop === name)?.state;
+    await from({ namespaceSelector });
+    await waitFor("nodes to be admitted", async () => (await hop("h1", "probe")) === "passed");
+    expect(await hop("h1", "policy")).toBe("passed");
+    expect(await hop(web.container.id, "probe")).toBe("failed");
+    await from({ namespaceSelector, podSelector: { matchLabels: { "kubernetes.io/hostname": "h3" } } });
+    await waitFor("h1 to be refused", async () => (await hop("h1", "probe")) === "failed");
+    stage.fabric.ask(h1, "policy", "rm", "demo/db");
+    await works();
+  });
+
   it("no node has the address", () =>
     names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }));
 
@@ -234,6 +276,25 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
+  it("a switch drops large packets, and a policy drops pings", async () => {
+    const to = () => `${db.ipv4}:${port}`;
+    restrictIngress({ ports: [{ port }] });
+    const { stdout } = await waitFor("pings to be dropped", async () => {
+      const result = await h1.runAsync(h1.heddle("trace", web.container.id, to()));
+      return /^! h1 +size /m.test(result.stdout) ? result : undefined;
+    });
+    expect(stdout).toMatch(
+      /1500 bytes pass between the nodes\n\nThe connection works\.\nNot checked: size on h1/,
+    );
+    const port1 = ["ip", "link", "set", "p-h1", "mtu"];
+    stage.lab.router.run([...port1, "1480"]);
+    await names({ hop: "size", text: "packets of 1500 bytes do not pass between the nodes", to });
+    stage.lab.router.run([...port1, "1500"]);
+    for (const host of [h1, h2]) host.run(["ip", "route", "flush", "cache"]);
+    stage.fabric.ask(h1, "policy", "rm", "demo/db");
+    await works(db.ipv4);
+  });
+
   it("a firewall of the other node drops the packets", async () => {
     h2.run(["nft", "add table inet office"]);
     h2.run(["nft", "add chain inet office guard { type filter hook forward priority 0 ; }"]);
@@ -285,6 +346,32 @@ describe("the first broken hop is named when", () => {
     expect(hops).toContainEqual(expect.objectContaining({ node: "h2", hop: "agent", state: "warning" }));
     await stage.startAgent(h2);
     await works();
+  });
+});
+
+describe("a probe of the sender's own host or of the outside", () => {
+  const probeOf = ({ hops }: Trace) => hops.find(({ hop }) => hop === "probe");
+
+  it("is not sent for another node, and the request is logged", async () => {
+    const ownPoolAddress = /src (\S+)/.exec(h2.run(["ip", "route", "get", web.ipv4]))?.[1];
+    for (const [from, to] of [
+      ["h2", "127.0.0.1"],
+      ["h2", "h2"],
+      ["h2", ownPoolAddress],
+      ["h2", "10.77.1.1"],
+      [db.ipv4, "127.0.0.1"],
+    ] as const)
+      expect(probeOf(await trace(from, `${to}:${port}`)), to).toMatchObject({
+        state: "warning",
+        unchecked: true,
+      });
+    await expect
+      .poll(() => stage.fabric.agent(h2).stderr)
+      .toMatch(/"to":"127.0.0.1","port":5432,"askedBy":"h1"/);
+  });
+
+  it("is sent for root on that node", async () => {
+    expect(probeOf(await trace(db.ipv4, "10.77.1.1", h2))).toMatchObject({ state: "passed" });
   });
 });
 

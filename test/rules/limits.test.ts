@@ -45,6 +45,7 @@ import {
   policyMembersWaitMs,
   resourceLimits,
   tokenTtlMs,
+  traceLimits,
   traceProbeMs,
   viewCatalogLimits,
 } from "../../daemon/index.ts";
@@ -123,6 +124,7 @@ const limits: Readonly<Record<string, object>> = {
     policyMembersWaitMs,
     tokenTtlMs,
     traceProbeMs,
+    ...traceLimits,
   },
   dns: dnsLimitDefaults,
   files: { textBytesMax, importBytesMax, ...yamlLimits },

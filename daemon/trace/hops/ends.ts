@@ -1,7 +1,7 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
 import type { ExplainedInstance } from "../../../dns/index.ts";
 import type { TraceEnd } from "../facts.ts";
-import { failed, type HopKind, passed } from "../hop.ts";
+import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
 
 export const interfaceHop: HopKind = {
   hop: "interface",
@@ -12,7 +12,11 @@ export const interfaceHop: HopKind = {
         `no container of this node has the address ${own.address}`,
         "start the container, or look up its current address",
       );
-    if (!facts) return passed(`another plugin created the interface of ${showEnd(own)}`);
+    if (!facts)
+      return unchecked(
+        `another plugin created the interface of ${showEnd(own)}`,
+        "check it with `ip address` in the container",
+      );
     if (facts.isGone)
       return failed(
         `${own.container} does not run: its network namespace is gone`,
@@ -73,6 +77,12 @@ export const policy: HopKind = {
   judge: ({ policies }) => {
     if (policies.length === 0) return undefined;
     for (const { rule, cure } of policies) if (cure !== undefined) return failed(rule, cure);
+    const doubt = policies.find(({ problem }) => problem !== undefined);
+    if (doubt)
+      return warning(
+        `${doubt.rule}, but the packet filter is not up to date: ${doubt.problem}`,
+        "see `heddle status`",
+      );
     return passed(policies.map(({ rule }) => rule).join("; "));
   },
 };

@@ -1,6 +1,6 @@
 /** Hops that packets were sent to, and the packet filters that may drop them. */
 import type { ProbeResult } from "../../../kernel/index.ts";
-import { failed, type HopKind, passed, probeHop, warning } from "../hop.ts";
+import { failed, type HopKind, passed, probeHop, unchecked, warning } from "../hop.ts";
 
 export const firewall: HopKind = {
   hop: "firewall",
@@ -41,13 +41,23 @@ export const container: HopKind = {
 
 export const answer: HopKind = {
   hop: probeHop,
-  judge: ({ live, other }) => {
+  judge: ({ live, own, other, isWithheld }) => {
+    if (isWithheld)
+      return unchecked(
+        `${other?.address} is neither a container nor another node, so no packet was sent`,
+        `run the trace on node ${own.node}, as root or with a token that has agent = "write"`,
+      );
     if (!live || !other) return undefined;
     const { result, port, echo, timeoutMs, from } = live;
     const by = from === "node" ? ", sent by the node itself" : "";
     const target = port === undefined ? other.address : `TCP port ${port} of ${other.address}`;
     switch (result.kind) {
       case "reply":
+        if (from === "node" && own.kind === "container")
+          return unchecked(
+            `the container's network namespace is not visible; ${target} answers the node`,
+            "let the agent see the namespaces of containers",
+          );
         return passed(`${target} answers after ${result.tookMs.toFixed(1)} ms${by}`);
       case "refused":
         return failed(
@@ -69,17 +79,34 @@ export const answer: HopKind = {
   },
 };
 
+const sizeCure =
+  "raise the MTU of the links and switches between the nodes, or create the network with a smaller --mtu";
+
 export const size: HopKind = {
   hop: "size",
-  judge: ({ live }) => {
-    if (!live?.long) return undefined;
-    const { bytes, result } = live.long;
-    return result.kind === "reply"
-      ? passed(`a packet of ${bytes} bytes arrives, too`)
-      : failed(
-          `packets of ${bytes} bytes do not arrive, but small ones do${reasonOf(result)}`,
-          "raise the MTU of the links and switches between the nodes, or create the network with a smaller --mtu",
-        );
+  judge: ({ live, own }) => {
+    if (!live) return undefined;
+    const { long, longUnderlay, result } = live;
+    if (long)
+      return long.result.kind === "reply"
+        ? passed(`a packet of ${long.bytes} bytes arrives, too`)
+        : failed(
+            `packets of ${long.bytes} bytes do not arrive, but small ones do${reasonOf(long.result)}`,
+            sizeCure,
+          );
+    if (result.kind !== "reply") return undefined;
+    if (longUnderlay && longUnderlay.result.kind !== "reply")
+      return failed(
+        `packets of ${longUnderlay.bytes} bytes do not pass between the nodes, but small ones do${reasonOf(longUnderlay.result)}`,
+        sizeCure,
+      );
+    if (own.kind !== "container" || live.echo?.kind === "reply" || live.port === undefined)
+      return unchecked(
+        "large packets are sent only from containers that Heddle attached",
+        "trace from such a container",
+      );
+    const between = longUnderlay ? `; ${longUnderlay.bytes} bytes pass between the nodes` : "";
+    return unchecked(`pings get no answer, so no large packet was sent${between}`, "try a large transfer");
   },
 };
 

@@ -106,7 +106,7 @@ export const mtu: HopKind = {
   judge: ({ interface: own, road }) => {
     if (!road || own?.mtu === undefined || road.way === "none") return undefined;
     if (road.way === "container" || own.mtu <= road.mtu)
-      return passed(`packets of ${own.mtu} bytes fit the path`);
+      return passed(`the links of this node carry packets of ${own.mtu} bytes`);
     if (road.way === "wireguard")
       return passed(
         `the path carries ${road.mtu} bytes; TCP gets a lower MSS, and larger packets an ICMP error`,
@@ -127,8 +127,8 @@ export const nat: HopKind = {
     if (service) return passed(`the destination ${service.address} becomes ${other.address}`);
     return passed(
       masqueradedAs === undefined
-        ? `none; ${other.address} sees ${own.address}`
-        : `${other.address} sees the node's address ${masqueradedAs}`,
+        ? `no rule of Heddle changes the source ${own.address}`
+        : `the source is masqueraded as the node's address ${masqueradedAs}`,
     );
   },
 };

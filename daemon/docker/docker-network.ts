@@ -2,7 +2,6 @@
  * The backend of the Docker network driver on this node. Networks come from the `fabric` view, changes of the address
  * plan go through a server, and addresses and interfaces come from the dataplane.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hostCidr } from "../../addr/index.ts";
 import type { ComponentStatus } from "../../api/index.ts";
@@ -10,19 +9,19 @@ import type { Clock } from "../../clock/index.ts";
 import type { ControlClient, ViewHandle } from "../../control/index.ts";
 import { type ErrorCode, errorCodes, FabricError, isFabricError } from "../../errors/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
-import { DockerDriver, driverName, type EngineClient, type FabricPlan } from "../../plugins/index.ts";
+import { DockerDriver, type EngineClient, type FabricPlan, Restarter } from "../../plugins/index.ts";
 import type { Store } from "../../store/index.ts";
-import { readJson, writeJson } from "../node/agent-journal.ts";
 import type { Dataplane } from "../node/dataplane.ts";
 import type { Log } from "../process/log.ts";
 import { dockerSocket } from "../process/options.ts";
 import type { Teardown } from "../process/teardown.ts";
+import { driverComponent } from "./driver-component.ts";
+import { PluginSocket } from "./plugin-socket.ts";
 
-/** The first directory in which engines look for plugins. It exists if an engine has run since boot. */
-const engineDir = "/run/docker";
+/** The first directory in which engines look for plugins. */
+const defaultPluginDir = "/run/docker/plugins";
 /** Timeout for a change of the plan to appear in the view; engines wait for at most 2 s. */
 const changeMs = 1700;
-const dockerSocketsKey = "docker-sockets";
 
 export interface DockerNetworkOptions {
   readonly dataplane: Dataplane;
@@ -49,8 +48,16 @@ export interface DockerNetworkService {
 /** Must run before the first reconciliation, so that it includes all published ports. */
 export async function openDockerNetwork(options: DockerNetworkOptions): Promise<DockerNetworkService> {
   const { dataplane, kernel, journal, clock, runDir, engine, graceMs, log } = options;
-  const pluginDir = options.pluginDir ?? (existsSync(engineDir) ? join(engineDir, "plugins") : undefined);
-  const sockets = [join(runDir, dockerSocket)];
+  const canAllocate = () => dataplane.ipam.fenceStatus().kind === "open";
+  const restarter: Restarter | undefined =
+    engine &&
+    new Restarter({
+      engine,
+      isOwnNetwork: (id) => driver.journal.networks.get(id) !== undefined,
+      canAllocate,
+      clock,
+      log: (level, message, details) => log[level](details, `docker: ${message}`),
+    });
   const driver = await DockerDriver.open({
     store: journal,
     plan: fabricPlan(options),
@@ -62,8 +69,9 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
     onPublished: () => dataplane.republish(),
     onAnswer: ({ method, durationMs, error }) => {
-      if (error === undefined) log.debug({ method, durationMs }, "docker: call");
-      else log.warn({ method, durationMs, error }, "docker: call failed");
+      if (error === undefined) return log.debug({ method, durationMs }, "docker: call");
+      log.warn({ method, durationMs, error }, "docker: call failed");
+      restarter?.look();
     },
     onCollected: ({ errors, ...report }) => {
       log.info(report, "docker: removed leftovers that the engine does not list");
@@ -72,47 +80,35 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     },
   });
   dataplane.publishFrom(() => driver.published());
+  const ownSocket = join(runDir, dockerSocket);
+  const pluginSocket = new PluginSocket({
+    directory: options.pluginDir ?? defaultPluginDir,
+    isConfigured: options.pluginDir !== undefined,
+    listen: (path) => driver.listen(path),
+    journal,
+    clock,
+    log,
+  });
   return {
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());
-      for (const path of sockets) await driver.listen(path);
-      if (pluginDir !== undefined) {
-        const path = join(pluginDir, `${driverName}.sock`);
-        await rememberSocket(journal, path);
-        try {
-          await driver.listen(path);
-          sockets.push(path);
-        } catch (error) {
-          // The directory was detected, not configured: another agent of this host may use it.
-          if (options.pluginDir !== undefined) throw error;
-          log.warn(
-            { error },
-            "docker: engines of this host find the plugin only after `heddle docker install`",
-          );
-        }
-      }
+      teardown.add("Docker plugin socket", () => pluginSocket.stop());
+      teardown.add("Docker restarts", () => restarter?.stop());
+      await driver.freeDeadPorts();
+      await driver.listen(ownSocket);
+      await pluginSocket.start();
       driver.collector.start();
+      if (driver.journal.pools.list().length > 0) restarter?.look();
     },
-    component: () => {
-      const { networks, endpoints } = driver.journal;
-      return {
-        name: "docker-driver",
-        state: "ok",
-        summary: `${networks.list().length} Docker networks, ${endpoints.list().length} endpoints; ${sockets.join(", ")}`,
-        details: { sockets, networks: networks.list(), endpoints: endpoints.list().length },
-      };
-    },
+    component: () =>
+      driverComponent({
+        journal: driver.journal,
+        ownSocket,
+        pluginSocket,
+        waiting: restarter?.status().waiting ?? [],
+        canAllocate: canAllocate(),
+      }),
   };
-}
-
-/** Returns the sockets outside of the run directory that a purge must remove. */
-export async function rememberedSockets(journal: Store): Promise<readonly string[]> {
-  return (await readJson<readonly string[]>(journal, dockerSocketsKey)) ?? [];
-}
-
-async function rememberSocket(journal: Store, path: string): Promise<void> {
-  const known = await rememberedSockets(journal);
-  if (!known.includes(path)) await writeJson(journal, dockerSocketsKey, [...known, path]);
 }
 
 function fabricPlan({ dataplane, client, fabric, clock }: DockerNetworkOptions): FabricPlan {

@@ -10,7 +10,7 @@ import { systemClock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { type HostStateJournal, type NodePlan, Reconciler } from "../../overlay/index.ts";
-import { rememberedSockets } from "../docker/docker-network.ts";
+import { rememberedSockets } from "../docker/plugin-socket.ts";
 import { apiSockets, cniSocket, controlSocket, dockerSocket, netavarkSocket } from "../process/options.ts";
 import { startWhole } from "../process/teardown.ts";
 import { plannedUndo, undoFixes } from "../surroundings/fixes.ts";

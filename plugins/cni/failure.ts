@@ -35,6 +35,11 @@ const numbers: Partial<Record<ErrorCode, CniErrorNumber>> = {
   OVERLAY_QUEUE_FULL: cniErrorNumbers.tryAgainLater,
 };
 
+/** Returns true if the same call can succeed later without any change by the user. */
+export function isTemporary(code: ErrorCode): boolean {
+  return numbers[code] === cniErrorNumbers.tryAgainLater;
+}
+
 /** STATUS has only one error for "no container can be added now". */
 export function unavailableAnswer(version: CniVersion, error: unknown): CniAnswer {
   return answerOf(version, error, cniErrorNumbers.unavailable);

@@ -2,3 +2,4 @@
 export * from "./driver/index.ts";
 export * from "./engine/index.ts";
 export * from "./registrar/index.ts";
+export * from "./restarter/index.ts";

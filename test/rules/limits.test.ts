@@ -75,6 +75,7 @@ import {
   engineLimits,
   pluginServerLimits,
   registrarLimits,
+  restarterLimits,
 } from "../../plugins/index.ts";
 import { defaultAgentLimits, failbackLimits, registryLimits } from "../../registry/index.ts";
 import { renderLimits } from "../../render/index.ts";
@@ -149,6 +150,7 @@ const limits: Readonly<Record<string, object>> = {
     ...dockerJournalLimits,
     ...pluginServerLimits,
     ...collectorLimits,
+    ...restarterLimits,
   },
   "plugins: endpoints": endpointLimits,
   "plugins: engine": engineLimits,

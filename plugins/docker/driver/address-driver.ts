@@ -196,7 +196,9 @@ export class AddressDriver {
     if (endpoint) await buryIfDead(endpoint);
     const lease = addresses.leaseAt(ip);
     if (lease && isDockerOwner(lease.owner) && !journal.endpointOf(ip)) {
-      // Requested again before an endpoint uses it: a retry, or swarm's leader and worker on one node.
+      // Requested again before an endpoint uses it: a retry, or swarm's leader and worker on one node. The lease
+      // may also be from before a reboot, so the allocator must confirm that the node is not fenced.
+      await addresses.allocate({ network, owner: lease.owner, addresses: [ip], families: [familyOf(ip)] });
       this.#holds.set(ip, (this.#holds.get(ip) ?? 1) + 1);
       return ip;
     }

@@ -44,7 +44,7 @@ export class DockerDriver {
   readonly plugin: DockerPlugin;
   readonly collector: Collector;
   readonly #networks: NetworkDriver;
-  readonly #servers: PluginServer[] = [];
+  readonly #servers = new Map<string, PluginServer>();
 
   /** Reads the journal. @throws DOCKER_JOURNAL_INVALID */
   static async open(options: DockerDriverOptions): Promise<DockerDriver> {
@@ -59,7 +59,7 @@ export class DockerDriver {
       const { containerId, ifname } = endpointRef(endpoint.id);
       return !(await hasLink(hostInterfaceName(containerId, ifname)));
     };
-    const networks = new NetworkDriver({ ...parts, endpoints, probe: probePort, onPublished });
+    const networks = new NetworkDriver({ ...parts, endpoints, isDead, probe: probePort, onPublished });
     const addresses = new AddressDriver({
       ...parts,
       random: randomBytes,
@@ -97,17 +97,24 @@ export class DockerDriver {
     return this.#networks.published();
   }
 
-  /** Accepts calls of engines on an additional socket. @throws DOCKER_SOCKET_IN_USE */
+  /** Frees the published ports of containers that ended without a call of the engine, as in a power cut. */
+  freeDeadPorts(): Promise<void> {
+    return this.#networks.freeDeadPorts();
+  }
+
+  /** Accepts calls of engines on a socket, in place of an earlier one at this path. @throws DOCKER_SOCKET_IN_USE */
   async listen(socketPath: string): Promise<void> {
     const answer = (method: string, body: Uint8Array) => this.plugin.answer(method, body);
-    this.#servers.push(await PluginServer.listen({ socketPath, answer }));
+    await this.#servers.get(socketPath)?.close();
+    this.#servers.delete(socketPath);
+    this.#servers.set(socketPath, await PluginServer.listen({ socketPath, answer }));
   }
 
   /** Accepts no further call and waits for running ones. @throws the first failure, after all have been tried */
   async close(): Promise<void> {
     const outcomes = await Promise.allSettled([
       this.collector.stop(),
-      ...this.#servers.map((server) => server.close()),
+      ...this.#servers.values().map((server) => server.close()),
       this.plugin.idle(),
     ]);
     for (const outcome of outcomes) {

@@ -341,6 +341,48 @@ describe("a requested address", () => {
   });
 });
 
+describe("after a power cut, of which Docker reports nothing", () => {
+  async function removeInterfaces({ endpoints, node }: DockerRig): Promise<void> {
+    await node.kernel.apply(
+      endpoints.links().map(({ hostIfname }) => ({ op: "link.delete", link: hostIfname })),
+    );
+  }
+
+  test("a published port is free for the next container", async () => {
+    const rig = await dockerRig(await dockerNode(demo));
+    const pool = await createNetwork(rig, "n1", { Pool: "10.1.0.0/24" });
+    const publish = (id: string, port: number) =>
+      rig.call("NetworkDriver.ProgramExternalConnectivity", {
+        NetworkID: "n1",
+        EndpointID: id,
+        Options: {
+          "com.docker.network.portmap": [
+            { Proto: 6, IP: "", Port: 80, HostIP: "127.0.0.1", HostPort: port, HostPortEnd: port },
+          ],
+        },
+      });
+    await startContainer(rig, "n1", pool, "e1");
+    expect(await publish("e1", 0)).toEqual({});
+    const port = rig.driver.published()[0]?.hostPort ?? 0;
+    await startContainer(rig, "n1", pool, "e2");
+    expect((await publish("e2", port))["Err"]).toContain("DOCKER_PORT_TAKEN");
+    await removeInterfaces(rig);
+    const address = await startContainer(rig, "n1", pool, "e3");
+    expect(await publish("e3", port)).toEqual({});
+    expect(rig.driver.published().map(({ ip }) => `${ip}/32`)).toEqual([address]);
+  });
+
+  test("a fenced node does not hand out a fixed address again", async () => {
+    const rig = await dockerRig(await dockerNode(demo));
+    const pool = await createNetwork(rig, "n1", { Pool: "10.1.0.0/24" });
+    await startContainer(rig, "n1", pool, "e1", "10.1.0.77");
+    await removeInterfaces(rig);
+    await rig.node.clock.advance(23.5 * 3600_000);
+    const answer = await rig.call("IpamDriver.RequestAddress", { PoolID: pool.PoolID, Address: "10.1.0.77" });
+    expect(answer["Error"]).toContain("IPAM_FENCED");
+  });
+});
+
 describe("after a restart of the agent", () => {
   test("networks, pools, endpoints and addresses are restored, because Docker does not repeat its calls", async () => {
     const node = await dockerNode(demo);

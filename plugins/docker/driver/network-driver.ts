@@ -39,6 +39,8 @@ export interface NetworkDriverOptions {
   readonly endpoints: EndpointService;
   readonly clock: Clock;
   readonly probe: PortProbe;
+  /** True when the endpoint's interface is gone. */
+  readonly isDead: (endpoint: DockerEndpoint) => Promise<boolean>;
   /** Resolves when the packet filter contains the current result of `published`. */
   readonly onPublished: () => Promise<void>;
 }
@@ -189,8 +191,10 @@ export class NetworkDriver {
     const { journal, probe, onPublished } = this.#options;
     const endpoint = this.#endpoint(message.EndpointID);
     if (this.#network(message.NetworkID).internal) return {};
+    const bindings = bindingsIn(message.Options);
+    if (bindings.length > 0) await this.freeDeadPorts();
     const others = this.published((id) => id !== endpoint.id);
-    const ports = await publish(bindingsIn(message.Options), endpoint.addresses, others, probe);
+    const ports = await publish(bindings, endpoint.addresses, others, probe);
     if (ports.length === 0 && endpoint.ports.length === 0) return {};
     await journal.endpoints.put({ ...endpoint, ports });
     await onPublished();
@@ -204,6 +208,13 @@ export class NetworkDriver {
     await journal.endpoints.put({ ...endpoint, ports: [] });
     await onPublished();
     return {};
+  }
+
+  /** Removes endpoints that have published ports but no interface. The collector frees their addresses. */
+  async freeDeadPorts(): Promise<void> {
+    const { journal, isDead } = this.#options;
+    for (const endpoint of journal.endpoints.list())
+      if (endpoint.ports.length > 0 && (await isDead(endpoint))) await this.forget(endpoint.id);
   }
 
   /** Host ports published for containers. */

@@ -46,6 +46,16 @@ const says =
 const event = (action: string, more: object = {}) =>
   JSON.stringify({ Type: "container", Action: action, Actor: { ID: "c1" }, timeNano: 2e9, ...more });
 
+test.each([204, 304])("start() posts to the container and accepts status %i", async (status) => {
+  const calls: string[] = [];
+  answer = (request, response) => {
+    calls.push(`${request.method} ${request.url}`);
+    response.writeHead(status).end();
+  };
+  await client.start("c1");
+  expect(calls).toEqual(["POST /containers/c1/start"]);
+});
+
 describe("the version of the API", () => {
   test.each([
     ["an old engine's", { "Api-Version": "1.41" }, "/v1.41/info"],

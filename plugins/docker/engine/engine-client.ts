@@ -33,6 +33,16 @@ const watchedEvents = [
   ...podmanActions.keys(),
 ];
 
+/** `start` is a POST without a body in either direction. */
+type RequestKind = "answer" | "stream" | "start";
+
+/** The statuses of a success. 404: no such object; 304: the container runs already. */
+const expectedStatuses: Readonly<Record<RequestKind, readonly number[]>> = {
+  answer: [200, 201, 404],
+  stream: [200, 201],
+  start: [204, 304],
+};
+
 export interface EngineClientOptions {
   readonly socketPath: string;
   readonly clock: Clock;
@@ -67,8 +77,23 @@ export class EngineClient {
   }
 
   /** Ids of the running containers, paused ones included. @throws DOCKER_ENGINE_* */
-  async running(signal?: AbortSignal): Promise<readonly string[]> {
-    const list = await this.#getJson("/containers/json", signal);
+  running(signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#containers("", signal);
+  }
+
+  /** Ids of the containers that have run and do not run now. @throws DOCKER_ENGINE_* */
+  exited(signal?: AbortSignal): Promise<readonly string[]> {
+    const filters = JSON.stringify({ status: ["exited", "restarting"] });
+    return this.#containers(`?all=1&filters=${encodeURIComponent(filters)}`, signal);
+  }
+
+  /** Starts a container, unless it runs. @throws DOCKER_ENGINE_* */
+  async start(id: string, signal?: AbortSignal): Promise<void> {
+    (await this.#get(`/containers/${encodeURIComponent(id)}/start`, signal, "start")).resume();
+  }
+
+  async #containers(query: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
+    const list = await this.#getJson(`/containers/json${query}`, signal);
     if (!Array.isArray(list)) throw unreadable("/containers/json", "it is no list");
     return list.flatMap((item: { readonly Id?: unknown } | null) =>
       typeof item?.Id === "string" ? [item.Id] : [],
@@ -192,7 +217,7 @@ export class EngineClient {
   async #get(
     path: string,
     signal: AbortSignal | undefined,
-    kind: "answer" | "stream",
+    kind: RequestKind,
     body?: object,
   ): Promise<IncomingMessage> {
     this.#api ??= this.#ask("/_ping", undefined, "answer").then((response) => {
@@ -210,17 +235,20 @@ export class EngineClient {
   #ask(
     path: string,
     outer: AbortSignal | undefined,
-    kind: "answer" | "stream",
+    kind: RequestKind,
     body?: object,
   ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const timeout = new AbortController();
       const signal = AbortSignal.any([timeout.signal, ...(outer ? [outer] : [])]);
-      const timer = this.#clock.setTimer(this.#limits.requestTimeoutMs, () => timeout.abort());
+      const { startTimeoutMs, requestTimeoutMs } = this.#limits;
+      const timer = this.#clock.setTimer(kind === "start" ? startTimeoutMs : requestTimeoutMs, () =>
+        timeout.abort(),
+      );
       const req = request({
         socketPath: this.socketPath,
         path,
-        method: body ? "POST" : "GET",
+        method: body || kind === "start" ? "POST" : "GET",
         headers: { host: "docker", ...(body && { "content-type": "application/json" }) },
         signal,
         ...(kind === "answer" && { agent: this.#agent }),
@@ -233,8 +261,7 @@ export class EngineClient {
         if (kind === "stream") timer.cancel();
         else response.once("close", () => timer.cancel());
         const { statusCode = 0 } = response;
-        if (statusCode === 200 || statusCode === 201 || (statusCode === 404 && kind === "answer"))
-          return resolve(response);
+        if (expectedStatuses[kind].includes(statusCode)) return resolve(response);
         response.destroy();
         timer.cancel();
         reject(unreadable(path, `status ${statusCode}`));

@@ -2,6 +2,8 @@
 export interface EngineLimits {
   /** Maximum wait for a reply, and for the first byte of the event stream. */
   readonly requestTimeoutMs: number;
+  /** Maximum wait for the start of a container. */
+  readonly startTimeoutMs: number;
   /** Maximum size of a reply: an inspection of one container, or the list of all. */
   readonly bodyBytesMax: number;
   /** Maximum length of a line in the event stream; an event contains all labels of its container. */
@@ -12,6 +14,7 @@ export interface EngineLimits {
 
 export const engineLimits: EngineLimits = {
   requestTimeoutMs: 5000,
+  startTimeoutMs: 120_000,
   bodyBytesMax: 8 * 1024 * 1024,
   eventBytesMax: 256 * 1024,
   requestsMax: 8,

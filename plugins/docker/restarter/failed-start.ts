@@ -1,0 +1,75 @@
+/**
+ * Reads from the inspection of a container whether its last start failed, and why. The engine keeps the error in
+ * `State.Error` until the container runs again (moby, daemon/start.go), also across its own restarts.
+ */
+import * as z from "zod";
+import { type ErrorCode, errorCodes } from "../../../errors/index.ts";
+import { isTemporary } from "../../cni/index.ts";
+
+export type FailureCause =
+  /** Heddle refused for a reason that passes by itself, or no agent responded. */
+  | { readonly kind: "temporary" }
+  /** Heddle refused for another reason, such as a port that is taken. */
+  | { readonly kind: "refused" }
+  /** It shares namespaces of other containers (`--network container:NAME`), and one of them did not run. */
+  | { readonly kind: "dependent"; readonly on: readonly string[] };
+
+export interface FailedStart {
+  readonly id: string;
+  readonly name: string;
+  readonly error: string;
+  readonly cause: FailureCause;
+}
+
+const text = z.string().catch("");
+
+const inspectionSchema = z.object({
+  Id: z.string().min(1),
+  Name: text,
+  State: z.object({ Status: z.enum(["exited", "restarting"]), Error: text }),
+  HostConfig: z.object({
+    RestartPolicy: z.object({ Name: z.enum(["always", "unless-stopped", "on-failure"]) }),
+    NetworkMode: text,
+    IpcMode: text,
+    PidMode: text,
+  }),
+});
+
+/** The engine's words for a plugin that it does not find, and for a call without a response. */
+const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock\/(?:Plugin|NetworkDriver|IpamDriver)\./;
+
+/**
+ * Returns undefined unless the container has a restart policy and is down because of Heddle or of another container. A
+ * container that never ran does not count: its user saw `docker run` fail, and the engine would not start it either.
+ */
+export function readFailedStart(inspection: unknown): FailedStart | undefined {
+  const parsed = inspectionSchema.safeParse(inspection);
+  if (!parsed.success) return undefined;
+  const { Id: id, Name, State, HostConfig } = parsed.data;
+  const cause = causeOf(State.Error, [HostConfig.NetworkMode, HostConfig.IpcMode, HostConfig.PidMode]);
+  return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause };
+}
+
+const runningSchema = z.object({
+  State: z.object({ Status: z.literal("running") }),
+  NetworkSettings: z.object({ Networks: z.record(z.string(), z.object({ NetworkID: text })) }),
+});
+
+/** Returns the ids of the networks of a container; none unless it runs. */
+export function readNetworks(inspection: unknown): readonly string[] {
+  const networks = runningSchema.safeParse(inspection).data?.NetworkSettings.Networks ?? {};
+  return Object.values(networks).map(({ NetworkID }) => NetworkID);
+}
+
+function causeOf(error: string, namespaceModes: readonly string[]): FailureCause | undefined {
+  const code = error.match(/\b[A-Z]+(?:_[A-Z]+)+(?=: )/g)?.find(isErrorCode);
+  // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
+  if (code) return { kind: isTemporary(code) || code === "IPAM_POOL_EXHAUSTED" ? "temporary" : "refused" };
+  if (noAgent.test(error)) return { kind: "temporary" };
+  const on = namespaceModes.flatMap((mode) => /^container:(.+)/.exec(mode)?.[1] ?? []);
+  return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
+}
+
+function isErrorCode(word: string): word is ErrorCode {
+  return word in errorCodes;
+}

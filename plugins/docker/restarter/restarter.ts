@@ -1,0 +1,181 @@
+/**
+ * Completes the engine's restart policies. An engine tries once to start a container, at its own start or after the
+ * container's exit, and gives up if the network driver refuses (moby issue 39559). This module starts such containers as
+ * soon as the node can assign addresses. See docs/decisions/042-boot.md.
+ *
+ * Always holds: it starts only containers that have a restart policy and whose last start failed because of Heddle. The
+ * engine's record of that failure is the only state, so it survives a restart of the agent.
+ *
+ * Cost: one list and one inspection per exited container, at the start and after a refused call; nothing otherwise.
+ */
+import type { Clock, Timer } from "../../../clock/index.ts";
+import { isFabricError } from "../../../errors/index.ts";
+import { type FailedStart, readFailedStart, readNetworks } from "./failed-start.ts";
+
+export const restarterLimits = {
+  /** Delay before the first attempt; doubled after each round that leaves a container down. */
+  restartMinMs: 1000,
+  restartMaxMs: 30_000,
+  /** Maximum number of concurrent starts. */
+  restartsMax: 4,
+} as const;
+
+export interface RestartEngine {
+  /** Returns the ids of containers that have run before and do not run now. @throws DOCKER_ENGINE_* */
+  exited(signal: AbortSignal): Promise<readonly string[]>;
+  /** Returns undefined if the id is unknown. @throws DOCKER_ENGINE_* */
+  inspect(id: string, signal: AbortSignal): Promise<unknown>;
+  /** Resolves when the container runs. @throws DOCKER_ENGINE_* */
+  start(id: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface RestarterOptions {
+  readonly engine: RestartEngine;
+  /** Returns true for the id of a Docker network of this driver. */
+  readonly isOwnNetwork: (id: string) => boolean;
+  /** False while the node is fenced. */
+  readonly canAllocate: () => boolean;
+  readonly clock: Clock;
+  readonly log: (level: "debug" | "info" | "warn", message: string, details: Record<string, unknown>) => void;
+}
+
+export interface RestarterStatus {
+  readonly waiting: readonly Pick<FailedStart, "name" | "error">[];
+}
+
+export class Restarter {
+  readonly #options: RestarterOptions;
+  readonly #stopped = new AbortController();
+  #waiting: ReadonlyMap<string, FailedStart> = new Map();
+  /** True if containers other than the waiting ones may have failed. */
+  #mustList = false;
+  #delayMs: number = restarterLimits.restartMinMs;
+  #dueMs = 0;
+  #couldAllocate = false;
+  #timer: Timer | undefined;
+  #round: Promise<void> = Promise.resolve();
+
+  constructor(options: RestarterOptions) {
+    this.#options = options;
+  }
+
+  /** Looks for failed starts soon. To be called at the start of the agent, and after each refused call. */
+  look(): void {
+    this.#mustList = true;
+    if (!this.#timer) this.#schedule();
+  }
+
+  status(): RestarterStatus {
+    return { waiting: [...this.#waiting.values()].map(({ name, error }) => ({ name, error })) };
+  }
+
+  /** Resolves when no round is running. */
+  idle(): Promise<void> {
+    return this.#round;
+  }
+
+  stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#timer?.cancel();
+    return this.#round;
+  }
+
+  #schedule(): void {
+    if (this.#stopped.signal.aborted) return;
+    this.#timer = this.#options.clock.setTimer(restarterLimits.restartMinMs, () => {
+      this.#round = this.#tick();
+    });
+  }
+
+  /** Runs a round when its delay is over, or at once when the fence has opened. */
+  async #tick(): Promise<void> {
+    const { clock, canAllocate, log } = this.#options;
+    const { restartMinMs, restartMaxMs } = restarterLimits;
+    if (canAllocate() && !this.#couldAllocate) {
+      this.#delayMs = restartMinMs;
+      this.#dueMs = 0;
+    }
+    this.#couldAllocate = canAllocate();
+    if (clock.monotonicMs() >= this.#dueMs) {
+      try {
+        await this.#find();
+        if (canAllocate()) await this.#startWaiting();
+      } catch (error) {
+        this.#mustList = true;
+        const level = isFabricError(error, "DOCKER_ENGINE_UNREACHABLE") ? "debug" : "warn";
+        log(level, "look for containers that could not start; retrying", { error });
+      }
+      this.#dueMs = clock.monotonicMs() + this.#delayMs;
+      this.#delayMs = Math.min(this.#delayMs * 2, restartMaxMs);
+    }
+    if (this.#mustList || this.#waiting.size > 0) return this.#schedule();
+    this.#timer = undefined;
+    this.#couldAllocate = false;
+  }
+
+  async #find(): Promise<void> {
+    const { engine, log } = this.#options;
+    const { signal } = this.#stopped;
+    const mustList = this.#mustList;
+    this.#mustList = false;
+    const failed: FailedStart[] = [];
+    for (const id of mustList ? await engine.exited(signal) : this.#waiting.keys()) {
+      const found = readFailedStart(await engine.inspect(id, signal));
+      if (found) failed.push(found);
+    }
+    // A container that waits already goes on waiting whatever Heddle's next refusal is, for example while its fixed
+    // address still belongs to an earlier node lease.
+    const own = failed.filter(({ id, cause }) => cause.kind === "temporary" || this.#waiting.has(id));
+    const dependents: FailedStart[] = [];
+    for (const each of failed)
+      if (own.some((other) => dependsOn(each, other)) || (await this.#wasTooEarly(each)))
+        dependents.push(each);
+    const waiting = new Map([...own, ...dependents].map((each) => [each.id, each]));
+    for (const { id, name, error } of waiting.values())
+      if (!this.#waiting.has(id))
+        log("warn", "a container could not start; the agent will start it", {
+          container: name,
+          reason: error,
+        });
+    this.#waiting = waiting;
+  }
+
+  /** An engine starts all containers at once, so one can fail while the driver still attaches the one that it needs. */
+  async #wasTooEarly({ cause }: FailedStart): Promise<boolean> {
+    const { engine, isOwnNetwork } = this.#options;
+    for (const id of cause.kind === "dependent" ? cause.on : [])
+      if (readNetworks(await engine.inspect(id, this.#stopped.signal)).some(isOwnNetwork)) return true;
+    return false;
+  }
+
+  async #startWaiting(): Promise<void> {
+    const all = [...this.#waiting.values()];
+    const first = all.filter(({ cause }) => cause.kind !== "dependent");
+    await this.#startAll(first);
+    await this.#startAll(all.filter((each) => !first.includes(each)));
+  }
+
+  async #startAll(containers: readonly FailedStart[]): Promise<void> {
+    const queue = containers.values();
+    const work = async () => {
+      for (const container of queue) await this.#start(container);
+    };
+    await Promise.all(Array.from({ length: restarterLimits.restartsMax }, work));
+  }
+
+  async #start({ id, name }: FailedStart): Promise<void> {
+    const { engine, log } = this.#options;
+    try {
+      await engine.start(id, this.#stopped.signal);
+    } catch (error) {
+      // The next round reads the engine's reason.
+      return log("debug", "start a container", { container: name, error });
+    }
+    this.#waiting = new Map([...this.#waiting].filter(([other]) => other !== id));
+    log("info", "started a container that the engine had given up on", { container: name });
+  }
+}
+
+function dependsOn({ cause }: FailedStart, { id, name }: FailedStart): boolean {
+  return cause.kind === "dependent" && cause.on.some((each) => each === name || id.startsWith(each));
+}

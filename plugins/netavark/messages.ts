@@ -25,6 +25,8 @@ export const podmanNetwork = z.looseObject({
   name: z.string().min(1),
   internal: z.boolean().default(false),
   subnets: z.array(z.unknown()).nullish(),
+  routes: z.array(z.unknown()).nullish(),
+  network_dns_servers: z.array(z.unknown()).nullish(),
   options: z
     .looseObject({
       network: z.string().min(1).optional(),

@@ -68,6 +68,8 @@ describe("create", () => {
   test.each([
     ["a network that is not there", { name: "none" }, /no network "none"; create it with/],
     ["a subnet", { subnets: [{ subnet: "10.0.0.0/8" }] }, /omit --subnet/],
+    ["a route", { routes: [{ destination: "10.9.0.0/16", gateway: "10.1.0.1" }] }, /omit --route/],
+    ["a DNS server", { network_dns_servers: ["10.9.0.53"] }, /omit --dns/],
     ["an MTU that is none", { options: { mtu: "many" } }, /options.mtu/],
   ])("refuses %s in one sentence", async (_, more, says) => {
     expect(await call(["create"], { ...network, ...more })).toEqual({

@@ -78,6 +78,12 @@ export class NetavarkPlugin {
       throw invalid(
         "addresses come from Heddle's network; omit --subnet, and set the network with -o network=NAME",
       );
+    if ((network.routes ?? []).length > 0)
+      throw invalid(
+        "containers reach all destinations through their node; omit --route, and add the route there",
+      );
+    if ((network.network_dns_servers ?? []).length > 0)
+      throw invalid("Heddle's DNS resolves names; omit --dns, and set the agent's --upstream or --forward");
     const name = fabricNetwork(network);
     if (!this.#options.networks.network(name)) {
       throw new FabricError(

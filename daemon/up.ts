@@ -1,5 +1,6 @@
 /** `heddle up`: server and agent in one process. They use the same protocol as over a network, on a Unix socket. */
 import type { Cidr } from "../addr/index.ts";
+import type { ComponentStatus } from "../api/index.ts";
 import { type RunningAgent, wireAgent } from "./agent.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
 import { startWhole } from "./process/teardown.ts";
@@ -9,7 +10,10 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
     ServerOptions,
     "store" | "grpc" | "mesosDomain" | "acl" | "aclInitialToken" | "defaultPool" | "serviceRanges"
-  >;
+  > & {
+    /** Describes an option that has no effect, for `heddle status`. */
+    readonly ignored?: string;
+  };
 
 export interface RunningUp extends RunningAgent {
   /** Pools of the default network. */
@@ -20,12 +24,16 @@ export interface RunningUp extends RunningAgent {
 export function startUp(options: UpOptions): Promise<RunningUp> {
   return startWhole(async (teardown) => {
     const core = await openServerCore(options, teardown);
+    const ignored: readonly ComponentStatus[] =
+      options.ignored === undefined
+        ? []
+        : [{ name: "configuration", state: "degraded", summary: options.ignored }];
     const local = {
       api: core.api,
       trust: core.trust,
       certificates: core.certificates,
       registry: core.registry,
-      components: () => core.components(),
+      components: () => [...ignored, ...core.components()],
       announce: core.announce,
       meter: core.meter,
       grpc: options.grpc,

@@ -1,5 +1,6 @@
 /** `heddle up | server | agent`: turns flags into the options of a process and prints its startup summary. */
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import {
   type AgentOptions,
@@ -40,12 +41,17 @@ import { runProcess } from "./run-process.ts";
 type UpFlags = AgentFlags &
   Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange"> & {
     readonly grpc?: string;
+    readonly store?: string;
+    readonly server?: readonly string[];
   };
+type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
 type JoiningFlags = AgentFlags & { readonly server?: readonly string[] };
 
 export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void> {
   const log = openLog(flags.logLevel, "up");
   const store = `sqlite:${join(flags.dataDir, "store.sqlite")}`;
+  const ignored = ignoredByUp(flags, join(flags.dataDir, "store.sqlite"));
+  if (ignored !== undefined) log.warn({}, ignored);
   await runProcess({
     role: "up",
     flags,
@@ -58,6 +64,7 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void>
       ...defaultPoolOption(now),
       ...serviceRangeOption(now),
       store,
+      ...(ignored !== undefined && { ignored }),
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
     }),
     start: startUp,
@@ -74,7 +81,33 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void>
   });
 }
 
-export async function server(flags: ServerFlags, reread: Reread<ServerFlags>): Promise<void> {
+/**
+ * Refuses to found a fabric when the options describe another one. A fabric that exists goes on, because its nodes
+ * depend on it; the result then says what has no effect. @throws CLI_USAGE
+ */
+function ignoredByUp({ store, server: servers }: UpFlags, storeFile: string): string | undefined {
+  let problem: string;
+  if (store !== undefined && store !== `sqlite:${storeFile}`)
+    problem =
+      "--store has no effect, as `up` uses its embedded store; remove it, or run heddle-server and heddle-agent";
+  else if (servers !== undefined)
+    problem = "--server has no effect, as `up` is its own server; remove it, or run heddle-agent";
+  else return undefined;
+  if (existsSync(storeFile)) return problem;
+  throw new FabricError("CLI_USAGE", `start heddle up: ${problem}`);
+}
+
+function withOwnAddresses(flags: SharingServerFlags): ServerFlags {
+  const { serverHttp: http = flags.http, serverHttps: https = flags.https } = flags;
+  return { ...flags, http, ...(https !== undefined && { https }) };
+}
+
+export async function server(
+  given: SharingServerFlags,
+  rereadGiven: Reread<SharingServerFlags>,
+): Promise<void> {
+  const flags = withOwnAddresses(given);
+  const reread: Reread<ServerFlags> = (use) => rereadGiven((now) => use(withOwnAddresses(now)));
   const log = openLog(flags.logLevel, "server");
   const storeOf = ({ store, dataDir }: ServerFlags) => store ?? `sqlite:${join(dataDir, "store.sqlite")}`;
   await runProcess({

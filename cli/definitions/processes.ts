@@ -30,6 +30,9 @@ export function defineProcesses(program: Command): void {
     )
     .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
+    // `up` cannot follow these two, and must not skip them in a configuration file.
+    .addOption(new Option("--store <engine>", "an option of heddle server").hideHelp())
+    .addOption(new Option("--server <host:port...>", "an option of heddle agent").hideHelp())
     .option(...defaultPool)
     .option(...serviceRange)
     .action((_, command) =>
@@ -62,6 +65,11 @@ export function defineProcesses(program: Command): void {
     )
     .addOption(new Option("--dialect <name...>", "former name of --naming").hideHelp())
     .option("--http <host:port>", "listen address for HTTP", "127.0.0.1:8500")
+    .option(
+      "--server-http <host:port>",
+      "replaces --http, for a configuration file that the server shares with an agent",
+    )
+    .option("--server-https <host:port>", "replaces --https in the same way")
     .action((_, command) =>
       configured<ServerFlags>(command, async (flags, reread) =>
         (await import("../commands/run.ts")).server(flags, reread),

@@ -12,10 +12,12 @@ import {
   ResponseTimes,
   type TrustBackend,
 } from "../../api/index.ts";
+import { systemClock } from "../../clock/index.ts";
 import { type HostPort, requireLoopback } from "../process/host-port.ts";
-import type { ServerOptions } from "../process/options.ts";
+import { apiSockets, type ServerOptions } from "../process/options.ts";
 import type { Teardown } from "../process/teardown.ts";
 import { type FabricIssuer, openHttpsCertificate } from "./https-certificate.ts";
+import { SharedPorts } from "./shared-ports.ts";
 
 export interface ApiHandlers {
   readonly tcp: ApiHandler;
@@ -77,22 +79,29 @@ export async function listenHttp(
     const isOpen = httpHosts === undefined ? !isLoopback(ip) : httpHosts.includes("any");
     return isOpen ? handle : guarded;
   };
-  const tcp = await HttpServer.listen({
-    handle: handlerAt(http),
-    times,
-    listen: { kind: "tcp", host: http.ip, port: http.port },
-  });
-  teardown.add("HTTP", () => tcp.close());
+  const ports = new SharedPorts({ runDir, clock: systemClock, log });
+  teardown.add("HTTP and HTTPS", () => ports.close());
+  const hasAgent = sockets.includes(apiSockets.agent);
+  const listen = (address: HostPort, open: () => Promise<HttpServer>) =>
+    hasAgent ? ports.take(address, open) : ports.borrow(address, open);
+  await listen(http, () =>
+    HttpServer.listen({
+      handle: handlerAt(http),
+      times,
+      listen: { kind: "tcp", host: http.ip, port: http.port },
+    }),
+  );
   if (!https || !certificate) return;
-  const secure = await HttpServer.listen({
-    handle: handlerAt(https.listen),
-    times,
-    listen: { kind: "tcp", host: https.listen.ip, port: https.listen.port },
-    tls: {
-      certificate,
-      demandsClientCertificate: https.clientCaFile !== undefined,
-      onRefused: (address, why) => log.debug({ address, why }, "HTTPS: a handshake failed"),
-    },
-  });
-  teardown.add("HTTPS", () => secure.close());
+  await listen(https.listen, () =>
+    HttpServer.listen({
+      handle: handlerAt(https.listen),
+      times,
+      listen: { kind: "tcp", host: https.listen.ip, port: https.listen.port },
+      tls: {
+        certificate,
+        demandsClientCertificate: https.clientCaFile !== undefined,
+        onRefused: (address, why) => log.debug({ address, why }, "HTTPS: a handshake failed"),
+      },
+    }),
+  );
 }

@@ -1,12 +1,56 @@
-/**
- * Tells systemd that this process is ready (sd_notify(3)), so that units ordered after it start
- * when it responds. Uses systemd-notify, because Node has no Unix datagram sockets.
- */
-import { spawn } from "node:child_process";
+/** The two exchanges with systemd: a process reports that it is ready, and `heddle down` stops units. */
+import { spawn, spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { FabricError } from "../errors/index.ts";
 
-/** Returns at once; does nothing without a service manager. */
+const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-server.service"];
+
+/**
+ * Tells systemd that this process is ready (sd_notify(3)), so that units ordered after it start when it responds. Uses
+ * systemd-notify, because Node has no Unix datagram sockets. Returns at once; does nothing without a service manager.
+ */
 export function notifyReady(env: NodeJS.ProcessEnv = process.env): void {
   if (!env["NOTIFY_SOCKET"]) return;
   const notifier = spawn("systemd-notify", ["--ready"], { env, stdio: "ignore" });
   notifier.on("error", (error) => process.stderr.write(`heddle: notify systemd: ${error.message}\n`));
+}
+
+/** Returns the unit whose main process this is. A process that only runs in a unit, such as that of sshd, has none. */
+export function unitOf(pid: number): string | undefined {
+  const groups = `/proc/${pid}/cgroup`;
+  if (!hasSystemd() || !existsSync(groups)) return undefined;
+  const unit = /\/([^/\n]+\.service)$/m.exec(readFileSync(groups, "utf8"))?.[1];
+  return unit !== undefined && show(unit, "--property=MainPID") === `MainPID=${pid}` ? unit : undefined;
+}
+
+/** Returns the packaged units that are starting, or between two attempts to start. They may have no process right now. */
+export function startingUnits(): readonly string[] {
+  if (!hasSystemd()) return [];
+  return packagedUnits.filter((unit) => {
+    // One question for both, because a unit that fails at each start alternates between them.
+    const state = show(unit, "--property=ActiveState,Job");
+    return /^(?:ActiveState=(?:de)?activating|Job=\d)/m.test(state);
+  });
+}
+
+/** Returns when the unit has stopped. @throws DAEMON_STOP_FAILED */
+export function stopUnit(unit: string): void {
+  const { status, stderr, error } = spawnSync("systemctl", ["stop", "--", unit], { encoding: "utf8" });
+  if (status === 0) return;
+  const reason = error?.message ?? stderr.trim().split("\n")[0];
+  throw new FabricError(
+    "DAEMON_STOP_FAILED",
+    `stop ${unit}: ${reason}; run \`systemctl stop ${unit}\` as root`,
+  );
+}
+
+/** See sd_booted(3). */
+function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
+
+/** Returns lines of `NAME=VALUE`; none if systemd does not respond. */
+function show(unit: string, properties: string): string {
+  const { status, stdout } = spawnSync("systemctl", ["show", properties, "--", unit], { encoding: "utf8" });
+  return status === 0 ? stdout.trim() : "";
 }

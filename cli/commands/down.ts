@@ -3,6 +3,8 @@
  * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
  * of addresses, `--rollback` only the part that an earlier release does not know. The store (keys, catalog, address
  * plan) belongs to the fabric and is never removed.
+ *
+ * A process of a systemd unit is stopped through systemd, which would otherwise restart it. The unit stays enabled.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,6 +21,7 @@ import type { RollbackTarget } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
+import { startingUnits, stopUnit, unitOf } from "../service-manager.ts";
 
 interface DownFlags extends ProcessFlags {
   readonly purge?: boolean;
@@ -29,16 +32,26 @@ interface DownFlags extends ProcessFlags {
 
 const stopTimeoutMs = 15_000;
 const pollMs = 20;
+/** The run directory of the packaged units. */
+const packagedRunDir = "/run/heddle";
 
 export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
-  const done = running.map(({ role, pid }) => `stop heddle ${role} (process ${pid})`);
   if (flags.rollback && !flags.force)
     assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
+  const units = new Set([
+    ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
+    ...(flags.runDir === packagedRunDir ? startingUnits() : []),
+  ]);
+  const done = [
+    ...running.map(({ role, pid }) => `stop heddle ${role} (process ${pid})`),
+    ...units.values().map((unit) => `systemctl stop ${unit}`),
+  ];
   if (flags.dryRun) {
     if (flags.purge) done.push(...(await planPurge(flags, await agentsPlan(flags, running))));
   } else {
-    for (const each of running) await stop(each);
+    for (const unit of units) stopUnit(unit);
+    for (const each of runningProcesses(flags.runDir)) await stop(each);
     if (flags.purge) done.push(...(await purge(flags)));
   }
   if (flags.rollback) done.push(...(await rollBack(flags, flags.rollback, flags.dryRun ?? false)));

@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { installFor } from "../setup/packages.ts";
-import { prepareDebianRoot } from "./lab/debian-root.ts";
+import { containerDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
 import { projectRoot } from "./rules/source-files.ts";
@@ -18,8 +18,8 @@ function main(): number {
 }
 
 function runLong(filters: readonly string[]): number {
-  prepareDebianRoot();
   buildEarlierReleases();
+  prepareDebianRoot(containerDebian);
   return runVitest(["--config", "test/long.config.ts", ...filters]);
 }
 

@@ -2,15 +2,19 @@
  * A full Debian system on a lab host: systemd as PID 1, in the host's network namespace, on a disposable copy
  * of the base system. It sees no outside processes and can change only the kernel's network settings.
  */
+import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type Background, type Finished, type RunOptions, run, tryRun, waitFor } from "./command.ts";
-import { debianRoot } from "./debian-root.ts";
+import { type DebianRoot, minimalDebian } from "./debian-root.ts";
 import type { Host } from "./host.ts";
 
 /** systemd units that would change settings of the real machine. */
 const masked = ["systemd-sysctl.service", "systemd-binfmt.service", "proc-sys-fs-binfmt_misc.automount"];
+
+/** Generous: Docker alone takes more than a minute to start while a plugin is missing. */
+const bootMs = 240_000;
 
 /** Runs in namespaces of its own, with the root folder and the folder of the control groups as arguments. */
 const boot = `
@@ -30,40 +34,51 @@ exec unshare --cgroup --pid --fork --kill-child --mount --uts --ipc sh -ec '
     mount --bind /dev/$device $root/dev/$device
   done
   for folder in run tmp; do mount -t tmpfs tmpfs $root/$folder; done
-  exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin chroot $root /lib/systemd/systemd
+  cat /proc/sys/kernel/random/uuid >$root/run/boot-id
+  mount --bind $root/run/boot-id $root/proc/sys/kernel/random/boot_id
+  # Container runtimes cannot start containers below a chroot.
+  cd $root
+  pivot_root . mnt
+  umount --lazy /mnt
+  exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd
 ' sh $root
 `;
 
 export class DebianMachine {
   /** Its files, as seen from outside. */
   readonly root: string;
-  readonly #host: Host;
+  readonly host: Host;
   readonly #directory = mkdtempSync(join(tmpdir(), "heddle-debian-"));
   readonly #groups: string;
   #process: Background | undefined;
 
-  constructor(host: Host) {
-    if (!existsSync(debianRoot))
-      throw new Error(`${debianRoot} is missing; run "npm test -- test/packages", which makes it`);
-    this.#host = host;
+  constructor(host: Host, { path: base }: DebianRoot = minimalDebian) {
+    if (!existsSync(base)) throw new Error(`${base} is missing; run the test through npm, which makes it`);
+    this.host = host;
     run(["mount", "-t", "tmpfs", "tmpfs", this.#directory]);
     const [files, work, hierarchy] = ["files", "work", "groups"].map((name) => this.#folder(name));
     this.root = this.#folder("root");
-    const layers = `lowerdir=${debianRoot},upperdir=${files},workdir=${work}`;
+    const layers = `lowerdir=${base},upperdir=${files},workdir=${work}`;
     run(["mount", "-t", "overlay", "-o", layers, "overlay", this.root]);
     run(["mount", "-t", "cgroup2", "none", hierarchy ?? ""]);
     this.#groups = join(hierarchy ?? "", basename(this.#directory));
-    mkdirSync(this.#groups);
     writeFileSync(join(this.root, "etc/hostname"), `${host.name}\n`);
+    writeFileSync(join(this.root, "etc/machine-id"), `${randomBytes(16).toString("hex")}\n`);
     for (const unit of masked) run(["ln", "-sf", "/dev/null", join(this.root, "etc/systemd/system", unit)]);
   }
 
+  /** Resolves when systemd has finished all jobs of the boot. Each boot has a new boot id and an empty /run. */
   async boot(): Promise<void> {
-    this.#process = this.#host.start(["sh", "-ec", boot, "sh", this.root, this.#groups]);
-    await waitFor("Debian to be up", () => {
-      const { stdout } = this.tryRun(["systemctl", "is-system-running"]);
-      return /^(running|degraded)/.test(stdout) || undefined;
-    });
+    mkdirSync(this.#groups);
+    this.#process = this.host.start(["sh", "-ec", boot, "sh", this.root, this.#groups]);
+    await waitFor(
+      "Debian to be up",
+      () => {
+        const { stdout } = this.tryRun(["systemctl", "is-system-running"]);
+        return /^(running|degraded)/.test(stdout) || undefined;
+      },
+      bootMs,
+    );
   }
 
   run(command: readonly string[], options: RunOptions = {}): string {
@@ -74,11 +89,24 @@ export class DebianMachine {
     return tryRun([...this.#enter, ...command], options);
   }
 
-  async dispose(): Promise<void> {
+  /** Stops all units in order. */
+  async shutDown(): Promise<void> {
+    this.tryRun(["systemctl", "--no-block", "poweroff"]);
+    await this.#process?.ended;
+    await this.cutPower();
+  }
+
+  /** Kills all processes at once. Files keep what was written to them, flushed or not. */
+  async cutPower(): Promise<void> {
     await this.#process?.killHard();
+    if (!existsSync(this.#groups)) return;
     // A cgroup can be removed only when it is empty. The kernel kills its processes when PID 1 exits.
     const remove = ["find", this.#groups, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"];
     await waitFor("the processes of Debian to end", () => tryRun(remove).status === 0 || undefined);
+  }
+
+  async dispose(): Promise<void> {
+    await this.cutPower();
     for (const mounted of [this.root, join(this.#directory, "groups"), this.#directory])
       tryRun(["umount", "--lazy", mounted]);
     rmSync(this.#directory, { recursive: true, force: true });

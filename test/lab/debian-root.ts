@@ -1,26 +1,50 @@
 /**
- * A minimal Debian with systemd and with Heddle's dependencies in the apt cache. It is built once per
- * machine, online, and used by lab machines, which are offline.
+ * Debian systems with systemd, for lab machines. Each is built once per machine, online; lab machines are
+ * offline.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** The number changes with the recipe. */
-export const debianRoot = "/var/cache/heddle-test/debian-bookworm-1";
+export interface DebianRoot {
+  /** The number at its end changes with the recipe. */
+  readonly path: string;
+  readonly packages: readonly string[];
+  /** A shell command that runs in the finished system. */
+  readonly lastStep: string;
+}
+
+/** A minimal Debian with Heddle's dependencies in the apt cache. */
+export const minimalDebian: DebianRoot = {
+  path: "/var/cache/heddle-test/debian-bookworm-1",
+  packages: [],
+  lastStep: "apt-get install -y --download-only --no-install-recommends nftables",
+};
+
+/** A host for containers. Docker, podman and etcd are installed, and their units are disabled. */
+export const containerDebian: DebianRoot = {
+  path: "/var/cache/heddle-test/debian-bookworm-containers-1",
+  packages: ["nftables", "dbus", "docker.io", "podman", "crun", "etcd-server", "busybox-static"],
+  lastStep:
+    "rm -f /etc/systemd/system/*.wants/docker.* /etc/systemd/system/*.wants/containerd.* /etc/systemd/system/*.wants/podman* /etc/systemd/system/*.wants/etcd.*",
+};
 
 /** Takes a minute the first time. */
-export function prepareDebianRoot(): void {
-  if (existsSync(debianRoot)) return;
-  const making = `${debianRoot}.${process.pid}`;
-  mkdirSync(dirname(debianRoot), { recursive: true });
-  process.stderr.write(`building a minimal Debian for the package tests: ${debianRoot}\n`);
-  const download = 'chroot "$1" apt-get install -y --download-only --no-install-recommends nftables';
+export function prepareDebianRoot({ path, packages, lastStep }: DebianRoot = minimalDebian): void {
+  if (existsSync(path)) return;
+  const making = `${path}.${process.pid}`;
+  mkdirSync(dirname(path), { recursive: true });
+  process.stderr.write(`building a Debian for the package tests: ${path}\n`);
   const { status, stderr } = spawnSync(
     "mmdebstrap",
     [
-      ...["--variant=apt", "--mode=root", "--skip=cleanup/apt,cleanup/reproducible"],
-      ...["--include=systemd,systemd-sysv", `--customize-hook=${download}`, "bookworm", making],
+      "--variant=apt",
+      "--mode=root",
+      "--skip=cleanup/apt,cleanup/reproducible",
+      `--include=${["systemd", "systemd-sysv", ...packages].join(",")}`,
+      `--customize-hook=chroot "$1" sh -ec '${lastStep}'`,
+      "bookworm",
+      making,
     ],
     { encoding: "utf8", stdio: ["ignore", "ignore", "pipe"] },
   );
@@ -28,5 +52,5 @@ export function prepareDebianRoot(): void {
     rmSync(making, { recursive: true, force: true });
     throw new Error(`make an empty Debian: status ${status}\n${stderr}`);
   }
-  renameSync(making, debianRoot);
+  renameSync(making, path);
 }

@@ -58,8 +58,28 @@ export class Lab {
   addHost(name: string, segment: number, options: LabHostOptions = {}): Host {
     const { mtu = 1500, root = false } = options;
     this.#segment(segment, mtu);
-    this.#netns(name);
     const number = this.#hosts.length + 10;
+    this.#connect(name, segment, number, mtu);
+    const own = root ? openHostRoot({ hostname: name, netns: this.path(name) }) : undefined;
+    const host = this.#host(name, `10.77.${segment}.${number}`, own);
+    this.#hosts.push(host);
+    return host;
+  }
+
+  /** Gives a host of `addHost` an empty network namespace with the same addresses, as a reboot does. */
+  resetNetwork(host: Host): void {
+    const [, , segment = 0, number = 0] = host.address.split(".").map(Number);
+    const [uplink] = JSON.parse(host.run(["ip", "-j", "link", "show", "eth0"])) as [
+      { mtu: number; address: string },
+    ];
+    this.router.run(["ip", "link", "delete", `p-${host.name}`]);
+    run(["ip", "netns", "delete", `${this.#prefix}${host.name}`]);
+    this.#connect(host.name, segment, number, uplink.mtu);
+    host.run(["ip", "link", "set", "eth0", "address", uplink.address]);
+  }
+
+  #connect(name: string, segment: number, number: number, mtu: number): void {
+    this.#netns(name);
     const port = `p-${name}`;
     const inCore = ["nsenter", `--net=${this.path(core)}`];
     const inHost = ["nsenter", `--net=${this.path(name)}`];
@@ -89,10 +109,6 @@ export class Lab {
     run([...inHost, "ip", "link", "set", "eth0", "up"]);
     run([...inHost, "ip", "route", "add", "default", "via", `10.77.${segment}.1`]);
     run([...inHost, "ip", "-6", "route", "add", "default", "via", `fd77:0:0:${segment}::1`]);
-    const own = root ? openHostRoot({ hostname: name, netns: this.path(name) }) : undefined;
-    const host = this.#host(name, `10.77.${segment}.${number}`, own);
-    this.#hosts.push(host);
-    return host;
   }
 
   /** Adds a link on another segment to a host, with an address but no gateway. */

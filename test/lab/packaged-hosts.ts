@@ -1,0 +1,87 @@
+/**
+ * Debian machines with Heddle's package, Docker, podman and etcd, all run by systemd with the units of their packages.
+ * A machine that boots again has its files, and nothing else of its previous life.
+ */
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { architectures } from "../../packaging/architecture.ts";
+import { buildDebian } from "../../packaging/debian.ts";
+import { stage } from "../../packaging/stage.ts";
+import { projectRoot } from "../rules/source-files.ts";
+import { DebianMachine } from "./debian-machine.ts";
+import { containerDebian } from "./debian-root.ts";
+import { Lab } from "./lab.ts";
+
+/** Makes the file system of a container: busybox, and a page for its web server. */
+const makeImage = `
+mkdir -p /srv/box/bin /srv/box/www
+cp /bin/busybox /srv/box/bin
+for applet in sh httpd wget sleep; do ln -s busybox /srv/box/bin/$applet; done
+echo hello >/srv/box/www/index.html
+tar -C /srv/box -cf /srv/box.tar .`;
+
+/** The machines have cgroups without controllers, and their files are on an overlay already. */
+const engineSettings = {
+  "etc/docker/daemon.json": JSON.stringify({ "storage-driver": "vfs" }),
+  "etc/containers/storage.conf":
+    '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n',
+  "etc/containers/containers.conf":
+    '[containers]\npids_limit = 0\ndefault_ulimits = []\n[engine]\nruntime = "runc"\n[network]\nnetwork_backend = "cni"\n',
+};
+
+export class PackagedHost extends DebianMachine {
+  write(path: string, text: string): void {
+    const file = join(this.root, path);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, text);
+  }
+
+  configure(settings: Readonly<Record<string, string>>): void {
+    const lines = Object.entries(settings).map(([key, value]) => `${key}: "${value}"\n`);
+    this.write("etc/heddle/heddle.yaml", lines.join(""));
+  }
+
+  /** Runs a command line that must succeed. */
+  sh(line: string): string {
+    return this.run(["sh", "-ec", line], { timeoutMs: 200_000 }).trim();
+  }
+
+  property(unit: string, name: string): string {
+    return this.sh(`systemctl show --value --property=${name} ${unit}`);
+  }
+}
+
+export class PackagedHosts {
+  readonly #lab = new Lab();
+  readonly #hosts: PackagedHost[] = [];
+  #package: Promise<string> | undefined;
+
+  /** Returns a running machine with the package installed and nothing enabled. `/srv/box.tar` is an image to import. */
+  async add(name: string): Promise<PackagedHost> {
+    const machine = new PackagedHost(this.#lab.addHost(name, 1), containerDebian);
+    this.#hosts.push(machine);
+    for (const [path, text] of Object.entries(engineSettings)) machine.write(path, text);
+    this.#package ??= this.#build();
+    const [file] = await Promise.all([this.#package, machine.boot()]);
+    copyFileSync(file, join(machine.root, "srv/heddle.deb"));
+    machine.sh(`dpkg --install /srv/heddle.deb\n${makeImage}`);
+    return machine;
+  }
+
+  async powerOn(machine: PackagedHost): Promise<void> {
+    this.#lab.resetNetwork(machine.host);
+    await machine.boot();
+  }
+
+  async dispose(): Promise<void> {
+    for (const machine of this.#hosts) await machine.dispose();
+    await this.#lab.dispose();
+  }
+
+  async #build(): Promise<string> {
+    const architecture = architectures.find(({ npm }) => npm === process.arch);
+    if (!architecture) throw new Error(`there are no packages for ${process.arch}`);
+    await stage(projectRoot);
+    return buildDebian(projectRoot, architecture, { output: this.#lab.directory, fast: true });
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * The packaged units under systemd, with Docker, podman and etcd: hosts come back without a person, in whichever order
+ * their parts start. The tests of a group build on each other.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFailed, test } from "vitest";
+import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
+import { waitFor } from "../lab/command.ts";
+import { type PackagedHost, PackagedHosts } from "../lab/packaged-hosts.ts";
+
+const hosts = new PackagedHosts();
+afterAll(() => hosts.dispose());
+
+const createNetwork =
+  "docker network create -d heddle --ipam-driver heddle --subnet 10.50.0.0/16 -o heddle.network=shop shop";
+/** The shell ends at once on SIGTERM, which a first process otherwise ignores. */
+const webServer = "box sh -c 'trap exit TERM; httpd -f -p 80 -h /www & wait'";
+const idler = "box sh -c 'trap exit TERM; sleep 9999 & wait'";
+
+const running = (host: PackagedHost) => host.sh("docker ps --format '{{.Names}}' | sort | xargs");
+const component = (host: PackagedHost, name: string): ComponentStatus | undefined =>
+  (JSON.parse(host.sh("heddle status --json")) as ProcessStatus).components.find(
+    (each) => each.name === name,
+  );
+
+function showLogsOnFailure(...machines: readonly PackagedHost[]): void {
+  onTestFailed(() => {
+    const look = `
+      journalctl -b -o short-monotonic -u 'heddle*' -u docker -u podman-restart | grep -v 'level=info' | tail -n 60 | cut -c1-500
+      timeout 9 docker inspect -f '{{.Name}} {{.State.Status}} {{.State.Error}}' $(timeout 9 docker ps -aq)
+      heddle status`;
+    for (const machine of machines) process.stderr.write(machine.tryRun(["sh", "-c", look]).stdout);
+  });
+}
+
+describe("a server over etcd with an agent beside it, and a second host", () => {
+  let first: PackagedHost;
+  let second: PackagedHost;
+  const fixedAddress = "10.50.200.7";
+
+  beforeAll(async () => {
+    [first, second] = await Promise.all([hosts.add("first"), hosts.add("second")]);
+  });
+
+  async function expectEverythingBack(): Promise<void> {
+    await expect.poll(() => running(first), { interval: 500 }).toBe("client");
+    await expect.poll(() => running(second), { interval: 500 }).toBe("fixed local sidecar web");
+    const urls = ["web.service.consul", fixedAddress, `${second.host.address}:8080`];
+    for (const url of urls)
+      await waitFor(url, () => first.sh(`timeout 5 docker exec client wget -qO- http://${url}`) === "hello");
+    await waitFor("podman's container", () => second.sh("podman ps --format '{{.Names}}'") === "pod");
+    for (const host of [first, second]) {
+      await waitFor("the driver to be ok", () => component(host, "docker-driver")?.state === "ok");
+      expect(host.property("heddle-agent", "NRestarts")).toBe("0");
+    }
+  }
+
+  async function cutPower(): Promise<void> {
+    showLogsOnFailure(first, second);
+    await Promise.all([first.cutPower(), second.cutPower()]);
+  }
+
+  test("server and agent share one configuration file, and the agent gets the HTTP port", () => {
+    showLogsOnFailure(first);
+    const server = `${first.host.address}:8502`;
+    const joining = { server, "join-token": "@/etc/heddle/token" };
+    first.configure({ ...joining, grpc: server, store: "etcd:http://127.0.0.1:2379" });
+    second.configure(joining);
+    first.sh("systemctl enable --now etcd heddle-server");
+    const { token } = JSON.parse(first.sh("heddle token create --uses 2 --json")) as { token: string };
+    for (const host of [first, second]) host.write("etc/heddle/token", token);
+    const answering = () =>
+      JSON.parse(first.host.run(["curl", "-sf", "127.0.0.1:8500/v1/heddle/status"])).mode;
+    expect(answering()).toBe("server");
+    first.sh("systemctl enable --now heddle-agent");
+    expect(answering()).toBe("agent");
+    first.sh("systemctl restart heddle-server");
+    expect(answering()).toBe("agent");
+  });
+
+  test("Docker finds the plugin, whether it starts after the agent or before it", async () => {
+    showLogsOnFailure(first, second);
+    expect(first.sh("ls /run").split("\n")).not.toContain("docker");
+    for (const host of [first, second])
+      host.sh("systemctl enable --now docker; docker import /srv/box.tar box");
+    second.sh("systemctl enable --now heddle-agent");
+    for (const host of [first, second]) {
+      await waitFor("a server", () => component(host, "server")?.state === "ok");
+      await waitFor("the network", () => host.sh(createNetwork));
+    }
+    const run = "docker run -d --network shop --name";
+    first.sh(`${run} client --restart always --dns 169.254.1.1 ${idler}`);
+    second.sh(`
+      ${run} web --restart always -p 8080:80 -l heddle.service=web -l heddle.port=80 ${webServer}
+      ${run} fixed --restart unless-stopped --ip ${fixedAddress} ${webServer}
+      ${run} once ${idler}
+      ${run} stopped --restart unless-stopped ${idler}
+      docker stop stopped
+      docker run -d --name sidecar --restart always --network container:web ${idler}
+      docker run -d --name local --restart always ${idler}
+      heddle cni install
+      podman import -q /srv/box.tar box
+      podman run -d --name pod --restart always --network heddle ${idler.replace("box sh", "box /bin/sh")}
+      systemctl enable --now podman-restart`);
+    expect(running(second)).toBe("fixed local once sidecar web");
+  });
+
+  test("containers with a restart policy are back after a reboot, and the others stay down", async () => {
+    showLogsOnFailure(first, second);
+    await second.shutDown();
+    await hosts.powerOn(second);
+    await expectEverythingBack();
+  });
+
+  test("they are back after a power cut when the server boots first", async () => {
+    await cutPower();
+    await hosts.powerOn(first);
+    await hosts.powerOn(second);
+    await expectEverythingBack();
+  });
+
+  test("a host boots without its server, assigns no address, and says which containers wait", async () => {
+    await cutPower();
+    await hosts.powerOn(second);
+    expect(running(second)).toBe("local");
+    const waiting = () => component(second, "docker-driver")?.details?.["waiting"];
+    await expect.poll(waiting, { interval: 500 }).toHaveLength(3);
+    expect(component(second, "docker-driver")).toMatchObject({
+      state: "degraded",
+      summary: expect.stringContaining("they start when the agent reaches a server"),
+    });
+    expect(second.sh("ls /sys/class/net")).not.toMatch(/^hd/m);
+  });
+
+  test("the containers start when the server is back, also after a restart of the agent", async () => {
+    showLogsOnFailure(first, second);
+    second.sh("systemctl restart heddle-agent");
+    await hosts.powerOn(first);
+    await expectEverythingBack();
+  });
+
+  test("they are back after a power cut when the store starts last", async () => {
+    first.sh("systemctl disable etcd");
+    await cutPower();
+    await Promise.all([hosts.powerOn(second), hosts.powerOn(first)]);
+    expect([running(first), running(second)]).toEqual(["", "local"]);
+    first.sh("systemctl start etcd");
+    await expectEverythingBack();
+  });
+
+  test("systemd restarts the agent after a crash", () => expectRestart(first, "heddle-agent"));
+
+  test("systemctl reload reaches server and agent, and heddle down stops both units", async () => {
+    await expectReload(first, "heddle-server");
+    await expectReload(first, "heddle-agent");
+    first.sh("heddle down");
+    for (const unit of ["heddle-server", "heddle-agent"])
+      expect(first.property(unit, "ActiveState")).toBe("inactive");
+    expect(running(first)).toBe("client");
+    await Promise.all([first.cutPower(), second.cutPower()]);
+  });
+});
+
+describe("one host with heddle.service", () => {
+  let host: PackagedHost;
+  let untouched: readonly string[];
+
+  beforeAll(async () => {
+    host = await hosts.add("single");
+    untouched = host.host.snapshot();
+  });
+
+  test("it refuses to found a fabric when the configuration names another store", () => {
+    showLogsOnFailure(host);
+    host.configure({ store: "etcd:http://127.0.0.1:2379" });
+    expect(host.tryRun(["systemctl", "start", "heddle"]).status).toBe(1);
+    expect(host.sh("heddle down")).toContain("systemctl stop heddle.service");
+    expect(host.property("heddle", "ActiveState")).not.toBe("activating");
+    expect(host.sh("journalctl --sync; journalctl -u heddle")).toMatch(
+      /heddle.yaml, line 1: .*--store has no effect/,
+    );
+    expect(existsSync(join(host.root, "var/lib/heddle/store.sqlite"))).toBe(false);
+  });
+
+  test("a fabric that exists goes on with such a configuration, and status reports it", () => {
+    host.configure({ "log-level": "info" });
+    host.sh("systemctl enable --now heddle");
+    host.configure({ store: "etcd:http://127.0.0.1:2379" });
+    host.sh("systemctl restart heddle");
+    expect(component(host, "configuration")?.summary).toContain("--store has no effect");
+    host.configure({ "log-level": "info" });
+    host.sh("systemctl restart heddle");
+    expect(component(host, "configuration")).toBeUndefined();
+  });
+
+  test("systemctl reload reaches the process", () => expectReload(host, "heddle"));
+
+  test("systemd restarts it after a crash", () => expectRestart(host, "heddle"));
+
+  test("heddle down --purge stops the unit and leaves the network as it was", () => {
+    expect(host.host.snapshot()).not.toEqual(untouched);
+    host.sh("heddle down --purge");
+    expect(host.property("heddle", "ActiveState")).toBe("inactive");
+    expect(host.host.snapshot()).toEqual(untouched);
+  });
+
+  test("a container is back after a power cut", async () => {
+    showLogsOnFailure(host);
+    host.sh(`
+      systemctl enable --now heddle docker
+      docker import /srv/box.tar box
+      ${createNetwork}
+      docker run -d --network shop --name web --restart always -p 8080:80 ${webServer}`);
+    await host.cutPower();
+    await hosts.powerOn(host);
+    await expectPage();
+  });
+
+  test("it is back when Docker has given up before the agent starts", async () => {
+    showLogsOnFailure(host);
+    host.sh("systemctl disable heddle");
+    await host.cutPower();
+    await hosts.powerOn(host);
+    expect(running(host)).toBe("");
+    host.sh("systemctl start heddle");
+    await expectPage();
+  });
+
+  test("an upgrade restarts nothing where policy-rc.d forbids it", () => {
+    const before = host.property("heddle", "MainPID");
+    host.write("usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n");
+    host.sh("chmod +x /usr/sbin/policy-rc.d; dpkg --install /srv/heddle.deb; rm /usr/sbin/policy-rc.d");
+    expect(host.property("heddle", "MainPID")).toBe(before);
+  });
+
+  test("a removal takes the netavark driver with it", () => {
+    const driver = join(host.root, "usr/local/lib/netavark/heddle");
+    host.sh("docker rm --force web; heddle netavark install");
+    expect(existsSync(driver)).toBe(true);
+    host.sh("dpkg --remove heddle");
+    expect(existsSync(driver)).toBe(false);
+  });
+
+  async function expectPage(): Promise<void> {
+    const page = () => host.host.run(["curl", "-sf", "-m", "5", `${host.host.address}:8080`]);
+    await waitFor("the published port", () => page() === "hello\n");
+  }
+});
+
+async function expectRestart(host: PackagedHost, unit: string): Promise<void> {
+  host.sh(`systemctl kill --kill-who=main --signal=KILL ${unit}`);
+  await waitFor("a new process", () => host.property(unit, "NRestarts") === "1");
+  await waitFor("the unit", () => host.property(unit, "ActiveState") === "active");
+}
+
+async function expectReload(host: PackagedHost, unit: string): Promise<void> {
+  const pid = host.property(unit, "MainPID");
+  host.sh(`systemctl reload ${unit}`);
+  await waitFor("the reload", () => host.sh(`journalctl -b -u ${unit}`).includes("certificates reloaded"));
+  expect(host.property(unit, "MainPID")).toBe(pid);
+}

@@ -17,7 +17,7 @@ import {
 } from "../../daemon/index.ts";
 import { type NameServer, parseForwardZone, parseNameServer } from "../../dns/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import type { Reread } from "../config/configured.ts";
+import { configPath, type Reread } from "../config/configured.ts";
 import { invocation } from "../invocation.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
 import {
@@ -41,16 +41,15 @@ import { runProcess } from "./run-process.ts";
 type UpFlags = AgentFlags &
   Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange"> & {
     readonly grpc?: string;
-    readonly store?: string;
-    readonly server?: readonly string[];
   };
 type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
 type JoiningFlags = AgentFlags & { readonly server?: readonly string[] };
 
-export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void> {
+export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: string): Promise<void> {
   const log = openLog(flags.logLevel, "up");
-  const store = `sqlite:${join(flags.dataDir, "store.sqlite")}`;
-  const ignored = ignoredByUp(flags, join(flags.dataDir, "store.sqlite"));
+  const storeFile = join(flags.dataDir, "store.sqlite");
+  const store = `sqlite:${storeFile}`;
+  const ignored = await ignoredStore(storeFile, config);
   if (ignored !== undefined) log.warn({}, ignored);
   await runProcess({
     role: "up",
@@ -82,19 +81,18 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>): Promise<void>
 }
 
 /**
- * Refuses to found a fabric when the options describe another one. A fabric that exists goes on, because its nodes
- * depend on it; the result then says what has no effect. @throws CLI_USAGE
+ * Checks the key `store` of the configuration file, which `up` cannot follow. A fabric that exists goes on, because its
+ * nodes depend on it; the result then describes the problem. @throws CLI_USAGE instead of founding one in the wrong store
  */
-function ignoredByUp({ store, server: servers }: UpFlags, storeFile: string): string | undefined {
-  let problem: string;
-  if (store !== undefined && store !== `sqlite:${storeFile}`)
-    problem =
-      "--store has no effect, as `up` uses its embedded store; remove it, or run heddle-server and heddle-agent";
-  else if (servers !== undefined)
-    problem = "--server has no effect, as `up` is its own server; remove it, or run heddle-agent";
-  else return undefined;
+async function ignoredStore(storeFile: string, config: string | undefined): Promise<string | undefined> {
+  if (config === undefined && !existsSync(configPath)) return undefined;
+  const { ConfigFile } = await import("../config/config-file.ts");
+  const file = ConfigFile.read(config ?? configPath);
+  const wanted = file.text("store");
+  if (wanted === undefined || wanted === `sqlite:${storeFile}`) return undefined;
+  const problem = `${file.path} sets store, but heddle up has only its embedded store; remove the key, or run heddle-server and heddle-agent`;
   if (existsSync(storeFile)) return problem;
-  throw new FabricError("CLI_USAGE", `start heddle up: ${problem}`);
+  throw new FabricError("CLI_USAGE", `found a fabric: ${problem}`);
 }
 
 function withOwnAddresses(flags: SharingServerFlags): ServerFlags {

@@ -30,14 +30,11 @@ export function defineProcesses(program: Command): void {
     )
     .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
-    // `up` cannot follow these two, and must not skip them in a configuration file.
-    .addOption(new Option("--store <engine>", "an option of heddle server").hideHelp())
-    .addOption(new Option("--server <host:port...>", "an option of heddle agent").hideHelp())
     .option(...defaultPool)
     .option(...serviceRange)
     .action((_, command) =>
       configured<AgentFlags>(command, async (flags, reread) =>
-        (await import("../commands/run.ts")).up(flags, reread),
+        (await import("../commands/run.ts")).up(flags, reread, command.getOptionValue("config")),
       ),
     );
   stored(

@@ -149,6 +149,11 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
     await expectEverythingBack();
   });
 
+  test("the addresses of the containers from before the power cuts are released", async () => {
+    const leases = () => second.sh("heddle ipam show").match(/^10\.50\.\S+ +shop +docker/gm) ?? [];
+    await expect.poll(leases, { interval: 1000 }).toHaveLength(2);
+  });
+
   test("systemd restarts the agent after a crash", () => expectRestart(first, "heddle-agent"));
 
   test("systemctl reload reaches server and agent, and heddle down stops both units", async () => {
@@ -177,9 +182,7 @@ describe("one host with heddle.service", () => {
     expect(host.tryRun(["systemctl", "start", "heddle"]).status).toBe(1);
     expect(host.sh("heddle down")).toContain("systemctl stop heddle.service");
     expect(host.property("heddle", "ActiveState")).not.toBe("activating");
-    expect(host.sh("journalctl --sync; journalctl -u heddle")).toMatch(
-      /heddle.yaml, line 1: .*--store has no effect/,
-    );
+    expect(host.sh("journalctl --sync; journalctl -u heddle")).toMatch(/heddle.yaml sets store, but/);
     expect(existsSync(join(host.root, "var/lib/heddle/store.sqlite"))).toBe(false);
   });
 
@@ -188,7 +191,7 @@ describe("one host with heddle.service", () => {
     host.sh("systemctl enable --now heddle");
     host.configure({ store: "etcd:http://127.0.0.1:2379" });
     host.sh("systemctl restart heddle");
-    expect(component(host, "configuration")?.summary).toContain("--store has no effect");
+    expect(component(host, "configuration")?.summary).toContain("heddle.yaml sets store, but");
     host.configure({ "log-level": "info" });
     host.sh("systemctl restart heddle");
     expect(component(host, "configuration")).toBeUndefined();

@@ -104,6 +104,7 @@ export {
 } from "./services/index.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export {
+  isNarrow,
   type Mesh,
   type MeshNode,
   type MeshPath,

@@ -4,7 +4,7 @@
  */
 import type { ComponentStatus } from "../../api/index.ts";
 import { printEndpoint } from "../../kernel/index.ts";
-import type { MeshPath } from "../../overlay/index.ts";
+import { isNarrow, type MeshPath } from "../../overlay/index.ts";
 import type { WireguardIdentity } from "../../registry/index.ts";
 
 export interface WireguardFacts {
@@ -38,11 +38,21 @@ function pathsComponent(paths: readonly MeshPath[]): ComponentStatus {
   const ways = [...Map.groupBy(paths, ({ way }) => way)].map(([way, { length }]) => `${length} ${way}`);
   const counts = ways.join(", ") || "no other node";
   const silent = paths.find(({ way, wireguard }) => way === "silent" || wireguard.way === "silent");
-  if (!silent) return { name: "paths", state: "ok", summary: counts };
-  const { reason } = silent.way === "silent" ? silent : silent.wireguard;
+  const narrow = paths.find((path) => path !== silent && isNarrow(path.wireguard.mtu));
+  const faults = [...(silent ? [silentFault(silent)] : []), ...(narrow ? [narrowFault(narrow)] : [])];
   return {
     name: "paths",
-    state: "degraded",
-    summary: `${counts}; node ${silent.node}: ${reason}; ${silentPathCure}`,
+    state: faults.length > 0 ? "degraded" : "ok",
+    summary: [counts, ...faults].join("; "),
   };
+}
+
+function silentFault(path: MeshPath): string {
+  const { reason } = path.way === "silent" ? path : path.wireguard;
+  return `node ${path.node}: ${reason}; ${silentPathCure}`;
+}
+
+/** 1,360 bytes are IPv6's minimum and WireGuard's overhead. */
+function narrowFault({ node, wireguard }: MeshPath): string {
+  return `node ${node}: the path drops packets of 1280 bytes, so IPv4 uses an MTU of ${wireguard.mtu} and large IPv6 packets are lost; let UDP packets of 1360 bytes, or fragments, pass`;
 }

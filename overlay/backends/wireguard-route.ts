@@ -1,7 +1,7 @@
 /** The route to a block through WireGuard. It has no next hop, because the device finds the peer by the destination. */
 import { type Cidr, cidrFamily } from "../../addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
-import { firstOf } from "../underlay.ts";
+import { firstOf, mtuMin } from "../underlay.ts";
 import { type BackendContext, blockRoute, type CarryResult, unable } from "./backend.ts";
 
 export function carryByWireguard(
@@ -11,7 +11,13 @@ export function carryByWireguard(
 ): CarryResult {
   if (link === undefined)
     return unable("this node has no WireGuard device", "see wireguard in `heddle status`");
-  if (!tunnel) return unable("a WireGuard key is not published", "upgrade both nodes and the servers");
-  const source = firstOf(cidrFamily(prefix), self.fabric ?? []);
-  return { kind: "entries", entries: [blockRoute(prefix, { link, source, mtu: tunnel.mtu })] };
+  if (!tunnel)
+    return unable(
+      "one of the two nodes has no published WireGuard key of its own",
+      "see `heddle status` on both",
+    );
+  const family = cidrFamily(prefix);
+  const source = firstOf(family, self.fabric ?? []);
+  const mtu = tunnel.mtu && Math.max(tunnel.mtu, family === 6 ? mtuMin : 0);
+  return { kind: "entries", entries: [blockRoute(prefix, { link, source, mtu })] };
 }

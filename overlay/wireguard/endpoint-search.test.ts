@@ -32,3 +32,14 @@ it("leaves an endpoint alone while packets arrive", () => {
 it("tries a neighbour's underlay address a limited number of times", () => {
   expect(attempts(100, (turn) => ({ ...receiving(turn), isNear: true }))).toEqual([inside, inside, inside]);
 });
+
+it("reports a peer as silent after 20 turns without a packet, until it is recreated or a packet arrives", () => {
+  const search = new EndpointSearch();
+  const peerWith = (receivedBytes: number) => ({ endpoint: outside, receivedBytes });
+  const isSilentAfter = (turns: number, receivedBytes: number) => {
+    for (let i = 0; i < turns; i++) search.advance({ ...silent, peer: peerWith(receivedBytes) });
+    return search.hasFallenSilent(peerWith(receivedBytes));
+  };
+  expect([isSilentAfter(20, 148), isSilentAfter(1, 148)]).toEqual([false, true]);
+  expect([isSilentAfter(0, 180), isSilentAfter(0, 0), isSilentAfter(100, 0)]).toEqual([false, false, false]);
+});

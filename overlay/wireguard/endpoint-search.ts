@@ -9,7 +9,7 @@ import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kerne
 import { wireguardLimits } from "./limits.ts";
 import type { MeshNode } from "./members.ts";
 
-const { endpointTurns, endpointIdleTurns, underlayTriesMax } = wireguardLimits;
+const { endpointTurns, endpointIdleTurns, peerResetTurns, underlayTriesMax } = wireguardLimits;
 
 export interface EndpointFacts {
   readonly node: Pick<MeshNode, "underlay" | "port" | "publicAddress">;
@@ -28,6 +28,12 @@ export class EndpointSearch {
   #attempts = 0;
   #underlayTries = 0;
   #best = "";
+
+  /** Returns true if packets have arrived from the peer since it was created, but none for `peerResetTurns`. */
+  hasFallenSilent(peer: EndpointFacts["peer"]): boolean {
+    const isUnchanged = this.#receivedBytes > 0 && peer?.receivedBytes === this.#receivedBytes;
+    return isUnchanged && this.#silentTurns >= peerResetTurns;
+  }
 
   /** Ends a turn. Returns the endpoint to set, if any. */
   advance(facts: EndpointFacts): UdpEndpoint | undefined {

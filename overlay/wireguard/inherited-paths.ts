@@ -35,7 +35,8 @@ export async function readInheritedPaths(kernel: Kernel, linkName: string): Prom
     return {
       hop: (relay ?? member).name,
       avoidsVxlan: own.every(({ linkIndex }) => linkIndex === link.index),
-      mtu: own.find(({ mtu }) => mtu !== undefined)?.mtu,
+      // Routes of IPv6 may have a higher one than the path.
+      mtu: own.flatMap(({ mtu }) => mtu ?? []).sort((a, b) => a - b)[0],
     };
   };
 }

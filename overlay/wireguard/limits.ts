@@ -9,6 +9,7 @@ export const wireguardLimits = {
   spareRelayTurns: 5,
   endpointTurns: 6,
   endpointIdleTurns: 12,
+  peerResetTurns: 20,
   underlayTriesMax: 3,
   mtuTurns: 30,
   keepaliveSeconds: 25,

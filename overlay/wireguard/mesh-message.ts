@@ -1,7 +1,7 @@
 /** Probes of the mesh: JSON, padded with spaces where the size of the packet matters. Other packets are ignored. */
 import { isIp, parseIp } from "../../addr/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
-import { mtuMin } from "../underlay.ts";
+import { probeBytesMin } from "./mtu-search.ts";
 
 export interface MeshMessage {
   /** A pong repeats `nonce`, `sentAtMs` and `bytes` of its ping, and returns by the same path. */
@@ -36,9 +36,13 @@ export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
   if (!isText(from) || !isText(to) || !isText(nonce)) return undefined;
   const { ip, port } = fieldsOf(seenAt);
   return {
-    ...{ kind, from, to, nonce, sentAtMs },
+    kind,
+    from,
+    to,
+    nonce,
+    sentAtMs,
     ...(isText(relay) && { relay }),
-    ...(isWithin(bytes, mtuMin, kind === "ping" ? payload.length + headerBytes : 65_535) && { bytes }),
+    ...(isWithin(bytes, probeBytesMin, kind === "ping" ? payload.length + headerBytes : 65_535) && { bytes }),
     ...(isText(ip) && isIp(ip) && isWithin(port, 1, 65_535) && { seenAt: { ip: parseIp(ip), port } }),
   };
 }

@@ -8,7 +8,7 @@ import { EndpointSearch } from "./endpoint-search.ts";
 import { wireguardMtu } from "./link.ts";
 import type { Member } from "./members.ts";
 import type { MeshMessage } from "./mesh-message.ts";
-import { MtuSearch } from "./mtu-search.ts";
+import { isNarrow, MtuSearch } from "./mtu-search.ts";
 import { type PathStart, PeerPath } from "./peer-path.ts";
 
 /** Larger packets would pass the internet too, but as fragments. */
@@ -79,6 +79,11 @@ export class MeshPeer {
     return this.#endpoint;
   }
 
+  /** True once per loss of contact, because a recreated peer has received nothing. */
+  get needsReset(): boolean {
+    return this.#endpoints.hasFallenSilent(this.#current);
+  }
+
   get tunnel(): RemoteTunnel {
     const { mtu } = this.#mtus;
     return {
@@ -122,7 +127,7 @@ export class MeshPeer {
   turn(relays: readonly string[], linkMtu: number): (readonly [Channel, MeshMessage])[] {
     const { path, member: node } = this;
     const wasNear = path.isNear;
-    path.advance(this.#answers);
+    path.advance({ ...this.#answers, isNarrow: isNarrow(this.#mtus.mtu) });
     this.#rttMs = this.#answers.rttMs.get(path.hop);
     this.#answers = { byVxlan: false, rttMs: new Map() };
     this.#record();
@@ -135,9 +140,12 @@ export class MeshPeer {
       peer: this.#current,
       seenAt: [...this.#seenAt.values()],
     });
-    const sizes = this.#mtus.advance(isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu));
+    const bytesMax = isNear && this.isDirect ? linkMtu : Math.min(linkMtu, internetMtu);
+    const sizes = this.#mtus.advance(bytesMax, this.#rttMs !== undefined);
     const ping: MeshMessage = {
-      ...{ kind: "ping", from: this.#self, to: node.name },
+      kind: "ping",
+      from: this.#self,
+      to: node.name,
       nonce: this.#nonce,
       sentAtMs: this.#clock.monotonicMs(),
       ...(hop !== node.name && { relay: hop }),

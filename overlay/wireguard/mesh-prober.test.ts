@@ -131,6 +131,23 @@ describe("MeshProber", () => {
   });
 
   it.each([
+    [1279, 1200],
+    [1100, 1024],
+    [500, 576],
+  ])("gives a path of %d bytes the MTU %d, and avoids VXLAN until it widens", async (mtu, expected) => {
+    const network = await new Network().turns(10, { near: ["a-b"], mtu });
+    expect(network.tunnel).toMatchObject({ mtu: expected, avoidsVxlan: true });
+    expect((await network.turns(35, { mtu: 1420 })).tunnel).toMatchObject({ mtu: 1420, avoidsVxlan: false });
+  });
+
+  it("keeps the MTU of a path that is cut, in whichever turn of a search", async () => {
+    for (let turns = 28; turns < 36; turns++) {
+      const network = await new Network().turns(turns, { mtu: 1380 });
+      expect((await network.turns(40, { stopped: ["b"] })).tunnel?.mtu).toBe(1380);
+    }
+  });
+
+  it.each([
     ["by VXLAN", "vxlan", "a", ping],
     ["from a third node that is no relay", "wireguard", "c", ping],
     ["of a node that is no relay", "wireguard", "a", { ...ping, relay: "c" }],

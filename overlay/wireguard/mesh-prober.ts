@@ -109,7 +109,8 @@ export class MeshProber {
     return peers.map((peer) => {
       const { publicKey, probeAddress } = peer.member;
       const prefixes: Cidr[] = carried.get(peer)?.flatMap(({ member }) => member.prefixes) ?? [];
-      return { publicKey, allowed: [hostCidr(probeAddress), ...prefixes], endpoint: peer.nextEndpoint };
+      const allowed = [hostCidr(probeAddress), ...prefixes];
+      return { publicKey, allowed, endpoint: peer.nextEndpoint, needsReset: peer.needsReset };
     });
   }
 

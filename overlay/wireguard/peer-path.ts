@@ -20,6 +20,8 @@ export interface Answers {
   readonly byVxlan: boolean;
   /** Round-trip time by hop. */
   readonly rttMs: ReadonlyMap<string, number>;
+  /** The hop drops packets of the size that every container sends. */
+  readonly isNarrow: boolean;
 }
 
 export interface PathStart {
@@ -86,7 +88,7 @@ export class PeerPath {
   }
 
   /** Ends a turn. */
-  advance({ byVxlan, rttMs }: Answers): void {
+  advance({ byVxlan, rttMs, isNarrow }: Answers): void {
     this.#turns++;
     this.#answered.direct = rttMs.has(this.#node) ? this.#answered.direct + 1 : 0;
     this.#answered.vxlan = byVxlan ? this.#answered.vxlan + 1 : 0;
@@ -97,6 +99,8 @@ export class PeerPath {
     else if (rttMs.size > 0) this.#vxlanFailures++;
     if (this.#vxlanFailures >= silentTurnsMax) this.#avoidsVxlan = true;
     if (this.#answered.vxlan >= proofTurns) this.#avoidsVxlan = false;
+    // VXLAN takes the same way, and its routes have no MTU.
+    if (isNarrow && rttMs.has(this.#node) && this.#hop === this.#node) this.#avoidsVxlan = true;
     if (this.#isChooser) this.#chooseHop(rttMs);
   }
 

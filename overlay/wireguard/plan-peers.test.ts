@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCidr } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../addr/index.ts";
 import { planPeers } from "./plan-peers.ts";
 
 const [one, two] = [parseCidr("10.0.1.0/24"), parseCidr("10.0.2.0/24")];
@@ -21,4 +21,12 @@ it("removes prefixes and peers that have left the fabric", () => {
     { allowed: [one], replacesAllowed: true },
   ]);
   expect(planPeers([], [relay])).toEqual([{ publicKey: "relay", isRemoved: true }]);
+});
+
+it("recreates a peer with its prefixes and its endpoint", () => {
+  const endpoint = { ip: parseIp("203.0.113.2"), port: 1 };
+  expect(planPeers([{ ...relay, needsReset: true }], [{ ...relay, endpoint }])).toEqual([
+    { publicKey: "relay", isRemoved: true },
+    { publicKey: "relay", allowed: [one, two], replacesAllowed: false, keepaliveSeconds: 25, endpoint },
+  ]);
 });

@@ -15,6 +15,11 @@ export interface DesiredPeer {
   readonly allowed: readonly Cidr[];
   /** Absent: the current one stays, because an endpoint that WireGuard has learned is not drift. */
   readonly endpoint?: UdpEndpoint | undefined;
+  /**
+   * Recreates the peer. WireGuard refuses a handshake with an earlier timestamp than the peer's last one (WireGuard
+   * paper, section 5.1), which locks out a node whose clock went back.
+   */
+  readonly needsReset?: boolean;
 }
 
 export function planPeers(
@@ -24,9 +29,12 @@ export function planPeers(
   const remaining = new Map(current.map((peer) => [peer.publicKey, peer]));
   const inUse = new Set(desired.flatMap(({ allowed }) => allowed));
   const changes: WireguardPeerChange[] = [];
-  for (const { publicKey, allowed: all, endpoint } of desired) {
-    const peer = remaining.get(publicKey);
+  for (const { publicKey, allowed: all, endpoint: next, needsReset } of desired) {
+    const found = remaining.get(publicKey);
     remaining.delete(publicKey);
+    if (needsReset) changes.push({ publicKey, isRemoved: true });
+    const peer = needsReset ? undefined : found;
+    const endpoint = needsReset ? (next ?? found?.endpoint) : next;
     const present = new Set(peer?.allowed);
     const replacesAllowed = present.values().some((prefix) => !inUse.has(prefix));
     const allowed = replacesAllowed ? all : all.filter((prefix) => !present.has(prefix));

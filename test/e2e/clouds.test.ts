@@ -48,6 +48,10 @@ function pathBecomes(from: Host, to: Host, expected: object): Promise<NodePath> 
   return waitFor(`the path from ${from.name} to ${to.name}`, matching, healingMs);
 }
 
+function wg(host: Host, field: string): string {
+  return host.run(["wg", "show", wireguardLinkOf(host), field]).trim();
+}
+
 let port = 9000;
 
 /** Opens a TCP connection that streams lines. Returns a function that waits for further lines on the same connection. */
@@ -98,6 +102,28 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
+  it("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
+    const ends = `{ ${fabric.a.publicAddress}, ${fabric.b.publicAddress} }`;
+    const large = `ip saddr ${ends} ip daddr ${ends} ip protocol udp ip length gt 1300`;
+    const input = `table ip narrow { chain forward { type filter hook forward priority 0; ${large} drop; }; }`;
+    fabric.clouds.internet.run(["nft", input]);
+    for (const [from, to] of [
+      [a2, b1],
+      [b1, a2],
+    ] as const)
+      await waitFor("the MTU", () => from.run(["ip", "route", "get", on(to).ipv4]).includes("mtu 1200"));
+    expect(a2.run(["ip", "route", "get", on(b1).ipv6])).toContain("mtu 1280");
+    expect(fabric.component(a2, "paths")).toMatchObject({
+      state: "degraded",
+      summary: expect.stringMatching(/node b\d: the path drops packets of 1280 bytes/),
+    });
+    on(b1).container.start(["busybox", "nc", "-l", "-p", "8999", "-e", "head", "-c", "100000", "/dev/zero"]);
+    await waitFor("the listener", () => on(b1).container.run(["ss", "-ltn"]).includes(":8999"));
+    const client = on(a2).container.start(["bash", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);
+    await waitFor("the transfer", () => client.stdout.trim() === "100000");
+    fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
+  });
+
   it("keeps a TCP connection from the direct path to a relay and back", async () => {
     const flows = await connect(on(a2), on(b2));
     const direct = "udp sport 51873 udp dport 51873";
@@ -123,6 +149,9 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await pathBecomes(a2, c2, { way: "silent" });
     expect(fabric.component(a2, "paths")?.state).toBe("degraded");
     await allPairsTalk([on(c1), on(c2)]);
+    // Otherwise b1 would refuse the handshakes of c2 if the clock of c2 went back.
+    const forgotten = `${wg(c2, "public-key")}\t0`;
+    await waitFor("b1 to forget the handshake", () => wg(b1, "latest-handshakes").includes(forgotten));
     fabric.clouds.heal();
     await flows();
     await allPairsTalk(workloads);
@@ -130,7 +159,6 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
 
   it("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
     const flows = await connect(on(a2), on(c2));
-    const wg = (host: Host, field: string) => host.run(["wg", "show", wireguardLinkOf(host), field]).trim();
     const first = wg(c2, "public-key");
     expect(wg(b1, "peers")).toContain(first);
     await fabric.killAgent(c2);

@@ -51,6 +51,14 @@ export interface AuthorityBackend {
 }
 
 /** Membership of nodes; present on servers, for their own host only. */
+export interface Relays {
+  /** Absent if every node may be a relay. */
+  readonly allowed?: readonly string[];
+  readonly relays: readonly string[];
+  /** Nodes that offer to be relays and are not allowed. */
+  readonly refused: readonly string[];
+}
+
 export interface TrustBackend {
   /** The token's text is returned only once. @throws CONTROL_TOKEN_INVALID, CONTROL_LIMIT */
   createToken(spec: {
@@ -64,6 +72,9 @@ export interface TrustBackend {
   /** @throws CONTROL_TOKEN_NOT_FOUND */
   removeToken(id: string): Promise<void>;
   revokeNode(node: string): Promise<void>;
+  relays(): Promise<Relays>;
+  /** Undefined allows every node. @throws CONTROL_CAPABILITY_MISSING, CONTROL_INVALID_NODE */
+  allowRelays(nodes: readonly string[] | undefined): Promise<Relays>;
   /** Returns everything that turns another store into the same fabric, including its secrets. */
   backup(): Promise<{ readonly revision: number; readonly records: Iterable<SnapshotRecord> }>;
   /** @throws CONTROL_AUTHORITY_LOST */

@@ -36,6 +36,7 @@ export type {
   ProcessStatus,
   RecoveryBackend,
   RecoveryReport,
+  Relays,
   TrustBackend,
 } from "./fabric-backend.ts";
 export { fanoutLimits } from "./fanout/limits.ts";

@@ -159,7 +159,7 @@ export async function wireAgent(
     },
     registrations: { ...peers.beside(registrationSource(registrations.state)), onSynced },
     cache,
-    log: controlLog(log),
+    log: controlLog(log, (error) => wireguard.refused(error)),
   });
   if (trust && options.servers.some((server) => !server.startsWith("unix:")))
     followAuthorities(trust, client);

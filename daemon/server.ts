@@ -151,6 +151,7 @@ export async function openServerCore(
   const trust = trustBackend({
     issuer,
     registry,
+    writer,
     nowMs: () => clock.wallMs(),
     isGathering: () => isGathering(store),
     backup: () => wholeBackup(store, registry),
@@ -208,7 +209,8 @@ export async function openServerCore(
     containerPools,
     meter: () =>
       serverMetrics({ ...{ datacenter, clock, registry, control, singletons }, ...api, store: storeTimes }),
-    releaseComponents: () => serverReleaseComponents({ registry, pools, bgp: api.bgp, federation, clock }),
+    releaseComponents: () =>
+      serverReleaseComponents({ registry, writer, pools, bgp: api.bgp, federation, clock }),
     components: () => {
       const gathering = recovering.component();
       const links = federation.linked().map((link) => link.status());

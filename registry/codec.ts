@@ -40,6 +40,7 @@ const wireguardSchema = z.object({
   publicKey: z.string(),
   port,
   isRelay: z.boolean(),
+  isRelayRefused: z.literal(true).exactOptional(),
   publicAddress: z.object({ ip, port }).exactOptional(),
 });
 

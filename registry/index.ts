@@ -176,5 +176,7 @@ export {
 export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
+export { refusedWireguardKey } from "./wireguard/key-claims.ts";
+export { type RelayList, readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
 export type { KvPutOptions, KvWriteResult, NodeSync, RegistryWrites, WriteResult } from "./writes.ts";

@@ -36,6 +36,7 @@ import type { SnapshotRecord } from "./snapshot/snapshot-records.ts";
 import { SnapshotWriter } from "./snapshot/snapshot-writer.ts";
 import type { TxnAnswer, TxnOperation } from "./txn/txn-model.ts";
 import { TxnWriter } from "./txn/txn-writer.ts";
+import { offersRelay, type RelayList, writeRelayList } from "./wireguard/relay-list.ts";
 import { writeQueue } from "./write-queue.ts";
 import type { KvPutOptions, KvWriteResult, NodeSync, RegistryWrites, WriteResult } from "./writes.ts";
 
@@ -48,6 +49,7 @@ export interface RegistryWriterOptions {
 }
 
 export class RegistryWriter implements RegistryWrites {
+  readonly #store: Store;
   readonly #registry: RegistryReads;
   readonly #clock: Clock;
   readonly #catalog: CatalogWriter;
@@ -65,9 +67,10 @@ export class RegistryWriter implements RegistryWrites {
   readonly #queryQuota = new Quota(queriesMax, () => this.#registry.queries().length, writeQueue());
 
   constructor(options: RegistryWriterOptions) {
+    this.#store = options.store;
     this.#registry = options.registry;
     this.#clock = options.clock;
-    this.#catalog = new CatalogWriter(options.store, options.registry);
+    this.#catalog = new CatalogWriter(options.store, options.registry, options.clock);
     const keeping = withHistory(options.store, options.registry, options.clock);
     this.#kv = new KvWriter(keeping, options.registry);
     this.#txns = new TxnWriter(keeping, options.registry);
@@ -85,6 +88,17 @@ export class RegistryWriter implements RegistryWrites {
 
   async removeNode(node: string): Promise<WriteResult> {
     return this.#seen(await this.#catalog.removeNode(node));
+  }
+
+  relayList(): Promise<RelayList> {
+    return this.#catalog.relayList();
+  }
+
+  /** Nodes that joined before the list was written are in the registry afterwards. Later ones join under the list. */
+  async setRelayList(list: RelayList): Promise<void> {
+    await this.#seen(await this.#store.txn({ success: [writeRelayList(list)] }));
+    for (const { name } of this.#registry.nodes().filter(offersRelay))
+      await this.#seen(await this.#catalog.applyRelayList(name));
   }
 
   async syncNode(node: string, epoch: number, sync: NodeSync): Promise<WriteResult> {

@@ -8,6 +8,8 @@ export interface WireguardIdentity {
   readonly port: number;
   /** The node forwards packets between nodes that do not reach each other. */
   readonly isRelay: boolean;
+  /** The node offers to be a relay, but the operator has not allowed it. Set by servers. */
+  readonly isRelayRefused?: true;
   /** Address at which nodes of other networks reach that port. */
   readonly publicAddress?: { readonly ip: Ip; readonly port: number };
 }

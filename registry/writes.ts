@@ -55,7 +55,10 @@ export interface KvPutOptions {
 }
 
 export interface RegistryWrites {
-  /** @throws REGISTRY_STALE_EPOCH when the catalog has a later epoch of the node */
+  /**
+   * Stores a node as a relay only if the list of relays allows it. @throws REGISTRY_STALE_EPOCH when the catalog has a
+   * later epoch of the node, REGISTRY_INVALID when another node has its WireGuard key
+   */
   upsertNode(node: NodeRecord): Promise<WriteResult>;
   /** Deletes the node with its services, checks and liveness. */
   removeNode(node: string): Promise<WriteResult>;

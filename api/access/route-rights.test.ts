@@ -75,6 +75,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
         },
       ],
     },
+    "/v1/heddle/relays": { body: { allowed: [] } },
     "/v1/heddle/revocations": { body: { node: "n1" } },
     "/v1/heddle/trace": { body: { from: "a", to: "b" } },
     "/v1/heddle/watch/checks/*": node,

@@ -18,6 +18,7 @@ import { exportOperations, linkOperations } from "./links.ts";
 import type { Operation } from "./operation.ts";
 import { policyOperations } from "./policy.ts";
 import { recoveryOperations } from "./recovery.ts";
+import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
 import { traceOperation } from "./trace.ts";
 import { trustOperations } from "./trust.ts";
@@ -53,6 +54,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),
+  ({ backends: { trust } }) => relayOperations(trust),
   ({ backends: { trust }, self, clock }) => trustOperations(trust, self.datacenter, () => clock.wallMs()),
   ({ context, backends: { acl } }) => [rightsOperation(context, acl)],
 ];

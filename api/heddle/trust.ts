@@ -173,7 +173,7 @@ export function trustOperations(
 }
 
 /** @throws API_SOCKET_ONLY */
-function known(backend: TrustBackend | undefined): TrustBackend {
+export function known(backend: TrustBackend | undefined): TrustBackend {
   if (backend) return backend;
   throw new FabricError(
     "API_SOCKET_ONLY",

@@ -44,6 +44,19 @@ export function defineNode(program: Command): void {
   remote(
     define(
       node,
+      "relays",
+      "show or restrict which nodes may be relays (on a server's host)",
+      "heddle node relays",
+      "heddle node relays --only edge-1 edge-2",
+    ),
+  )
+    .option("--only <names...>", "allow only these nodes; others that run with --relay stop relaying")
+    .option("--none", "allow no node")
+    .option("--any", "allow every node that runs with --relay; the default")
+    .action(async (options) => (await import("../commands/node-relays.ts")).relays(options));
+  remote(
+    define(
+      node,
       "revoke",
       "revoke all certificates of a node at once (on a server's host)",
       "heddle node revoke node-3",

@@ -14,6 +14,7 @@ export interface FabricUse {
   readonly hasBgpPeers?: boolean;
   readonly hasServiceAddresses?: boolean;
   readonly hasLinks?: boolean;
+  readonly hasRelayList?: boolean;
 }
 
 interface Feature {
@@ -36,6 +37,12 @@ const features = {
   wireguard: { title: "WireGuard", since: "0.2.0", isUsed: usesWireguard },
   links: { title: "links to datacenters", since: "0.2.0", isUsed: (use) => use.hasLinks },
   "network-labels": { title: "network labels", since: "0.3.0", isUsed: hasNetworkLabels },
+  "relay-list": {
+    title: "the list of relays",
+    since: "0.3.0",
+    isUsed: (use) => use.hasRelayList,
+    isOfServers: true,
+  },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;

@@ -7,7 +7,7 @@
  * before a revocation stays valid, and a rotation knows every certificate. The first two do not depend on any clock.
  */
 import type { Clock } from "../../clock/index.ts";
-import { canonicalNodeName, nodeKey } from "../../registry/index.ts";
+import { canonicalNodeName, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
 import type { Compare, Operation, Store, StoreItem } from "../../store/index.ts";
 import { requestedKey } from "./authority.ts";
 import { type AuthorityState, believedOf, bridgesOf } from "./authority-state.ts";
@@ -75,9 +75,15 @@ export class CertificateIssuer {
     const key = tokensPrefix + tokenId;
     return this.#issue(node, request, `admit node "${node}"`, async () => {
       const { results } = await this.#store.txn({
-        success: [get(key), get(nodeKey(node)), get(generationsPrefix + node), get(issuedPrefix + node)],
+        success: [
+          get(key),
+          get(nodeKey(node)),
+          get(generationsPrefix + node),
+          get(issuedPrefix + node),
+          get(relayListKey),
+        ],
       });
-      const [token, known, generationItem, last] = itemsOf(results);
+      const [token, known, generationItem, last, relays] = itemsOf(results);
       const record = token && decode<TokenRecord>(token);
       if (!token || !record || !isSecret(secret, record.hash) || this.tokens.isOver(record))
         throw refused(node, "the token is unknown, used up or expired");
@@ -89,8 +95,11 @@ export class CertificateIssuer {
       const isItself = before?.generation === generation && before.keys.includes(shown);
       // A generation newer than the last certificate means that the node was revoked.
       const isReadmitted = record.readmits === true && generation === (before?.generation ?? 0);
-      if ((known || isInCatalog) && record.node === undefined && !isItself && !isReadmitted)
+      const mayUseName = record.node !== undefined || isItself || isReadmitted;
+      if ((known || isInCatalog) && !mayUseName)
         throw refused(node, "a node of this name is in the catalog; create the token with `--node`");
+      if (readRelayList(relays)?.includes(node) && !mayUseName)
+        throw refused(node, "this name is reserved for a relay; create the token with `--node`");
       const left = { ...record, usesLeft: record.usesLeft - 1 };
       return {
         generation,

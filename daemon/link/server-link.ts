@@ -96,13 +96,14 @@ export function serverComponent({ state }: ControlClient): ComponentStatus {
 }
 
 /** Logs control events. A refusal is a warning the first time, and a debug message when it repeats every few seconds. */
-export function controlLog(log: Log): (event: ControlEvent) => void {
+export function controlLog(log: Log, onRefused?: (error: unknown) => void): (event: ControlEvent) => void {
   let refusal = "";
   return (event) => {
     const before = refusal;
     if (event.kind === "connected") refusal = "";
     if (event.kind === "refused") refusal = `${event.address} ${event.error.message}`;
     logControl(log, event, refusal === before ? "debug" : "warn");
+    if (event.kind === "refused") onRefused?.(event.error);
   };
 }
 

@@ -8,7 +8,7 @@ import type { Clock } from "../../clock/index.ts";
 import type { ControlServer } from "../../control/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { ipamKeys, isGathering, type Recovery, type ReportedInventory } from "../../ipam/index.ts";
-import type { NodeRecord, RegistryWrites } from "../../registry/index.ts";
+import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 
 const retryMs = 1000;
@@ -74,7 +74,7 @@ export function recoveryBackend(
   writer: Pick<RegistryWrites, "upsertNode">,
 ): RecoveryBackend {
   const enroll = async (nodes: readonly ReportedInventory[]) => {
-    for (const { record } of nodes) await writer.upsertNode(record as NodeRecord);
+    for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
   };
   const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
     phase: status.phase,
@@ -94,6 +94,17 @@ export function recoveryBackend(
     finish: async (gone) => shown(await recovery.finish(gone, enroll)),
     cancel: () => recovery.cancel(),
   };
+}
+
+/** A WireGuard key that two nodes report must not stop the recovery. The second node is refused when it joins. */
+async function restoreNode(writer: Pick<RegistryWrites, "upsertNode">, node: NodeRecord): Promise<void> {
+  try {
+    await writer.upsertNode(node);
+  } catch (error) {
+    if (!node.fabric || refusedWireguardKey(error) === undefined) throw error;
+    const { wireguard: _taken, ...fabric } = node.fabric;
+    await writer.upsertNode({ ...node, fabric });
+  }
 }
 
 function recovering(): FabricError {

@@ -14,11 +14,12 @@ import {
 } from "../../control/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import type { RegistryReads } from "../../registry/index.ts";
+import type { RegistryReads, RegistryWriter } from "../../registry/index.ts";
 import { releaseComponent } from "../release-component.ts";
 
 export interface FabricParts {
   readonly registry: RegistryReads;
+  readonly writer: Pick<RegistryWriter, "relayList">;
   readonly pools: Pick<PoolAuthority, "networks">;
   readonly bgp: Pick<BgpBackend, "list">;
   readonly federation: Pick<Federation, "linked">;
@@ -93,14 +94,15 @@ export async function serverReleaseComponents(parts: FabricParts): Promise<reado
   return [...components];
 }
 
-async function readUse({ registry, pools, bgp, federation }: FabricParts): Promise<FabricUse> {
-  const [networks, peers] = await Promise.all([pools.networks(), bgp.list()]);
+async function readUse({ registry, writer, pools, bgp, federation }: FabricParts): Promise<FabricUse> {
+  const [networks, peers, relays] = await Promise.all([pools.networks(), bgp.list(), writer.relayList()]);
   return {
     networks,
     hasPolicies: registry.networkPolicies().length > 0,
     nodes: registry.nodes(),
     hasBgpPeers: peers.length > 0,
     hasServiceAddresses: registry.addressedServices().length > 0,
+    hasRelayList: relays !== undefined,
     hasLinks: federation.linked().length > 0,
   };
 }

@@ -24,6 +24,7 @@ async function start(stored: Record<string, unknown> = {}) {
   const backend = trustBackend({
     issuer,
     registry: server.registry,
+    writer: server.writer,
     nowMs: () => clock.wallMs(),
     isGathering: async () => false,
     backup: async () => ({ revision: 0, records: [] }),
@@ -101,4 +102,17 @@ test("records of earlier releases keep their generations, and a revocation cover
   });
   await backend.revokeNode("web1");
   expect(await generations()).toEqual({ "trust/nodes/web1": 3, "trust/nodes/WEB1": 6 });
+});
+
+test("a name on the list of relays joins only with a token for that name", async () => {
+  const { backend, agent } = await start();
+  expect(await backend.allowRelays(["Edge", id])).toEqual({
+    allowed: ["edge", "web1"],
+    relays: [],
+    refused: [],
+  });
+  expect((await agent("edge")).refusal).toBe("CONTROL_TOKEN_REFUSED");
+  const { token } = await backend.createToken({ node: "edge" });
+  expect((await agent("edge", token)).refusal).toBeUndefined();
+  await expect(backend.allowRelays(["edge,web1"])).rejects.toThrow("separate several nodes with spaces");
 });

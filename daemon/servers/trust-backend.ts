@@ -3,20 +3,29 @@
  * servers, without secrets.
  */
 import { X509Certificate } from "node:crypto";
-import type { AuthorityBackend, AuthorityStatus, JoinTokenInfo, TrustBackend } from "../../api/index.ts";
+import { isHostLabel } from "../../addr/index.ts";
+import type {
+  AuthorityBackend,
+  AuthorityStatus,
+  JoinTokenInfo,
+  Relays,
+  TrustBackend,
+} from "../../api/index.ts";
 import {
+  assertOffered,
   believedOf,
   type CertificateIssuer,
   fingerprintOf,
   linkOfHolder,
   linkTokenSpec,
+  membersOf,
   stepOf,
   type TokenRecord,
   trustLimits,
   waitedFor,
 } from "../../control/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { fabricNodeName, type RegistryReads } from "../../registry/index.ts";
+import { fabricNodeName, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
 
 export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
   return {
@@ -35,7 +44,8 @@ export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
 
 export interface TrustBackendOptions {
   readonly issuer: CertificateIssuer;
-  readonly registry: Pick<RegistryReads, "node" | "nodes">;
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
+  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList">;
   readonly nowMs: () => number;
   /** Returns true while the address plan is recovered, because the store was lost or is an older copy. */
   readonly isGathering: () => Promise<boolean>;
@@ -43,7 +53,7 @@ export interface TrustBackendOptions {
 }
 
 export function trustBackend(options: TrustBackendOptions): TrustBackend {
-  const { issuer, registry, nowMs, isGathering, backup } = options;
+  const { issuer, registry, writer, nowMs, isGathering, backup } = options;
   return {
     backup,
     async createToken({ datacenter, ...spec }) {
@@ -72,6 +82,14 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       }
       await issuer.revoke(node);
     },
+    relays: () => relaysOf(options),
+    async allowRelays(nodes) {
+      const names = nodes?.map((node) => relayName(registry, node));
+      const servers = membersOf([], registry.servers());
+      assertOffered("restrict relays", { hasRelayList: names !== undefined }, servers);
+      await writer.setRelayList(names);
+      return relaysOf(options);
+    },
     authorityStatus: () => authorityStatus(issuer, nowMs()),
     async rotateAuthority() {
       await issuer.authorities.rotate();
@@ -87,6 +105,23 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       return { ...infoOf(record), token: text };
     },
   };
+}
+
+/** The node need not have joined yet. @throws CONTROL_INVALID_NODE */
+function relayName(registry: TrustBackendOptions["registry"], nameOrId: string): string {
+  const name = fabricNodeName(registry, nameOrId);
+  if (name.split(".").every(isHostLabel)) return name;
+  throw new FabricError(
+    "CONTROL_INVALID_NODE",
+    `allow relay ${JSON.stringify(nameOrId)}: the name is not a host name; separate several nodes with spaces`,
+  );
+}
+
+async function relaysOf({ registry, writer }: TrustBackendOptions): Promise<Relays> {
+  const allowed = await writer.relayList();
+  const nodesWith = (role: "isRelay" | "isRelayRefused") =>
+    registry.nodes().flatMap(({ name, fabric }) => (fabric?.wireguard?.[role] ? [name] : []));
+  return { ...(allowed && { allowed }), relays: nodesWith("isRelay"), refused: nodesWith("isRelayRefused") };
 }
 
 /** Time for an operator to visit all nodes. */

@@ -79,6 +79,11 @@ export class NodeKey {
     this.#save({ nodeId, createdAtMs: nowMs, current: newKeyPair(), previous });
   }
 
+  /** Replaces a key that was never published. @throws FILES_WRITE_FAILED */
+  discard(nowMs: number): void {
+    this.#save({ ...this.#file, createdAtMs: nowMs, current: newKeyPair() });
+  }
+
   #save(file: KeyFile): void {
     writeWhole(this.#path, `${JSON.stringify(file)}\n`, 0o600);
     this.#file = file;

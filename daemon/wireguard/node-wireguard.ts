@@ -16,11 +16,11 @@ import {
   wireguardLimits,
   wireguardLinkName,
 } from "../../overlay/index.ts";
-import { isPublic, type WireguardIdentity } from "../../registry/index.ts";
+import { isPublic, refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 import type { Log } from "../process/log.ts";
 import { NodeKey } from "./node-key.ts";
-import { wireguardComponents } from "./status.ts";
+import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 
 export interface WireguardOptions {
   readonly port: number;
@@ -50,8 +50,10 @@ export class NodeWireguard {
   #seen: { readonly view: FabricView; readonly isMember: boolean } | undefined;
   #isNeeded = false;
   #spansNetworks = false;
-  /** The public key that the fabric view has for this node. */
-  #published: string | undefined;
+  /** This node in the fabric view. Servers may have refused its role of a relay. */
+  #published: WireguardIdentity | undefined;
+  /** Another node with the published key, which a server of an earlier release has accepted. */
+  #keySharedWith: string | undefined;
   #keyCheck: Timer | undefined;
   #keyProblem: string | undefined;
 
@@ -108,16 +110,35 @@ export class NodeWireguard {
     return { ...desired, self: { ...desired.self, wireguard: self }, remotes: [...remotes.values()] };
   }
 
-  components(): readonly ComponentStatus[] {
-    if (!this.#isNeeded) return [];
-    const { engine, problem } = this.#mesh?.status ?? {};
-    const { identity, paths } = this;
-    return wireguardComponents({
-      ...{ identity, paths, engine, link: this.#link },
-      keyCreatedAtMs: this.#key.createdAtMs,
-      problem:
-        problem?.message ?? this.#keyProblem ?? (this.#published === undefined ? unpublished : undefined),
+  /** Handles a server's refusal of the hello. If another node has the key, the next hello has a new one. */
+  refused(error: unknown): void {
+    if (refusedWireguardKey(error) !== this.#key.publicKey) return;
+    const { clock, log } = this.#options;
+    this.#changeKey(() => {
+      this.#key.discard(clock.wallMs());
+      this.#seen = undefined;
+      log.warn(
+        { publicKey: this.#key.publicKey },
+        "another node has this node's WireGuard key; it was replaced",
+      );
     });
+  }
+
+  components(): readonly ComponentStatus[] {
+    const refusal = this.#published?.isRelayRefused
+      ? [refusedRelayComponent(this.#options.identity.name)]
+      : [];
+    if (!this.#isNeeded) return refusal;
+    const { engine, problem } = this.#mesh?.status ?? {};
+    const components = wireguardComponents({
+      identity: this.#permitted,
+      paths: this.paths,
+      engine,
+      link: this.#link,
+      keyCreatedAtMs: this.#key.createdAtMs,
+      problem: problem?.message ?? this.#keyProblem ?? this.#publicationProblem,
+    });
+    return [...components, ...refusal];
   }
 
   /** Leaves the device working. */
@@ -128,11 +149,26 @@ export class NodeWireguard {
     await this.#mesh?.stop();
   }
 
+  get #permitted(): WireguardIdentity {
+    return this.#published?.isRelayRefused ? { ...this.identity, isRelay: false } : this.identity;
+  }
+
+  get #publicationProblem(): string | undefined {
+    if (!this.#published) return unpublished;
+    return this.#keySharedWith && `node ${this.#keySharedWith} has the same key; this node replaces its own`;
+  }
+
   #follow(self: FabricSelf, view: FabricView, isMember: boolean): void {
     this.#seen = { view, isMember };
-    this.#published = view.nodes.get(self.name)?.fabric?.wireguard?.publicKey;
+    this.#published = view.nodes.get(self.name)?.fabric?.wireguard;
+    const key = this.#published?.publicKey;
+    this.#keySharedWith =
+      key &&
+      view.nodes
+        .values()
+        .find(({ name, fabric }) => name !== self.name && fabric?.wireguard?.publicKey === key)?.name;
     this.#spansNetworks =
-      isPublic(this.identity) || view.nodes.values().some(({ fabric }) => isPublic(fabric?.wireguard));
+      isPublic(this.#permitted) || view.nodes.values().some(({ fabric }) => isPublic(fabric?.wireguard));
     this.#isNeeded =
       this.#spansNetworks || view.networks.values().some((network) => backendOf(network)?.encrypts);
     if (!this.#isNeeded) void this.#mesh?.stop();
@@ -140,7 +176,7 @@ export class NodeWireguard {
     else
       this.#mesh.follow({
         self,
-        privateKey: this.#key.privateKeyFor(this.#published),
+        privateKey: this.#key.privateKeyFor(key),
         nodes: isMember ? meshNodes(view) : [],
       });
   }
@@ -148,7 +184,9 @@ export class NodeWireguard {
   #open(): Promise<void> {
     const { kernel, clock, identity, wireguard, log } = this.#options;
     this.#opening ??= openMesh({
-      ...{ kernel, clock, node: identity.name },
+      kernel,
+      clock,
+      node: identity.name,
       link: { name: this.#link, port: wireguard.port, allowsWireguardGo: wireguard.allowsWireguardGo },
       onChange: () => this.#onChange?.(),
       onPath: ({ node, way, relay, reason }) =>
@@ -168,9 +206,11 @@ export class NodeWireguard {
     const { clock, wireguard, log } = this.#options;
     this.#keyCheck = clock.setTimer(wireguardLimits.keyCheckMs, () => this.#checkKey());
     this.#changeKey(() => {
-      this.#key.settle(this.#published);
+      const published = this.#published?.publicKey;
+      this.#key.settle(published);
       const isOld = Math.abs(clock.wallMs() - this.#key.createdAtMs) >= wireguard.keyLifetimeMs;
-      if (!isOld || !this.#isNeeded || this.#published !== this.#key.publicKey) return;
+      const isDue = isOld || this.#keySharedWith !== undefined;
+      if (!isDue || !this.#isNeeded || published !== this.#key.publicKey) return;
       this.#key.rotate(clock.wallMs());
       log.info({ publicKey: this.#key.publicKey }, "the WireGuard key was rotated");
       this.#publish();

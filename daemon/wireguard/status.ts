@@ -34,6 +34,14 @@ export function wireguardComponents(facts: WireguardFacts): readonly ComponentSt
   return [{ name: "wireguard", state: "ok", summary, details }, pathsComponent(paths)];
 }
 
+export function refusedRelayComponent(node: string): ComponentStatus {
+  return {
+    name: "relay",
+    state: "degraded",
+    summary: `the servers do not allow this node to be a relay; add ${node} to \`heddle node relays --only\` on a server's host, or start without --relay`,
+  };
+}
+
 function pathsComponent(paths: readonly MeshPath[]): ComponentStatus {
   const ways = [...Map.groupBy(paths, ({ way }) => way)].map(([way, { length }]) => `${length} ${way}`);
   const counts = ways.join(", ") || "no other node";

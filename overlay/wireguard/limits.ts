@@ -6,6 +6,7 @@ export const wireguardLimits = {
   proofTurns: 3,
   proofTurnsMax: 48,
   relaysMax: 8,
+  relaysAllowedMax: 256,
   spareRelayTurns: 5,
   endpointTurns: 6,
   endpointIdleTurns: 12,

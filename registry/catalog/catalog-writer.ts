@@ -5,13 +5,22 @@
  * Entries that already match the registry in memory are not written again. The registry may briefly lag behind other
  * servers; the next full sync, which reads from the store, corrects that.
  */
+import type { Clock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { inParts, type Store, type StoreItem, type Write } from "../../store/index.ts";
+import { type Compare, inParts, type Store, type StoreItem, type Write } from "../../store/index.ts";
 import { decodeNode, encodeNode } from "../codec.ts";
 import { liveKey, nodeChecksPrefix, nodeCoordinatesPrefix, nodeKey, nodeServicesPrefix } from "../keys.ts";
 import type { NodeRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
+import { KeyClaims } from "../wireguard/key-claims.ts";
+import {
+  offersRelay,
+  type RelayList,
+  readRelayList,
+  relayListKey,
+  withRelayRole,
+} from "../wireguard/relay-list.ts";
 import type { WriteResult } from "../writes.ts";
 
 /** Below the limit of every store: Consul accepts 64 operations per transaction, including the comparison. */
@@ -35,34 +44,36 @@ interface HeldNode {
 export class CatalogWriter {
   readonly #store: Store;
   readonly #registry: RegistryReads;
+  readonly #keys: KeyClaims;
 
-  constructor(store: Store, registry: RegistryReads) {
+  constructor(store: Store, registry: RegistryReads, clock: Clock) {
+    this.#keys = new KeyClaims((key) => this.#get(key), registry, clock);
     this.#store = store;
     this.#registry = registry;
   }
 
-  async upsertNode(node: NodeRecord): Promise<WriteResult> {
-    const key = nodeKey(node.name);
-    const value = encodeNode(node);
-    for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const item = await this.#get(key);
-      const heldEpoch = (item && decodeNode(item.value)?.fabric?.epoch) ?? 0;
+  upsertNode(node: NodeRecord): Promise<WriteResult> {
+    return this.#writeNode(node.name, (stored) => {
+      const heldEpoch = stored?.fabric?.epoch ?? 0;
       if (node.fabric && heldEpoch > node.fabric.epoch)
         throw staleEpoch(node.name, node.fabric.epoch, heldEpoch);
-      if (item && Buffer.compare(item.value, value) === 0) return this.unchanged();
-      const { revision, succeeded } = await this.#store.txn(
-        transaction(
-          [item ? { key, modRevision: item.modRevision } : { key, exists: false }],
-          [{ op: "put", key, value }],
-        ),
-      );
-      if (succeeded) return { revision, changed: true };
-    }
-    throw contended(node.name);
+      return node;
+    });
+  }
+
+  /** Writes the stored record again, with the role that the current list of relays allows. */
+  applyRelayList(node: string): Promise<WriteResult> {
+    return this.#writeNode(node, (stored) => stored);
+  }
+
+  async relayList(): Promise<RelayList> {
+    return readRelayList(await this.#get(relayListKey));
   }
 
   async removeNode(node: string): Promise<WriteResult> {
+    const { writes: keyWrites } = await this.#keys.plan(this.#registry.node(node), undefined);
     return this.remove([
+      ...keyWrites,
       { op: "deletePrefix", prefix: nodeChecksPrefix(node) },
       { op: "deletePrefix", prefix: nodeServicesPrefix(node) },
       { op: "deletePrefix", prefix: nodeCoordinatesPrefix(node) },
@@ -128,6 +139,34 @@ export class CatalogWriter {
 
   unchanged(): WriteResult {
     return { revision: this.#registry.index, changed: false };
+  }
+
+  /** The transaction also requires that the node's WireGuard key is free and that the list of relays is unchanged. */
+  async #writeNode(
+    name: string,
+    change: (stored: NodeRecord | undefined) => NodeRecord | undefined,
+  ): Promise<WriteResult> {
+    const key = nodeKey(name);
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const item = await this.#get(key);
+      const stored = item && decodeNode(item.value);
+      let node = change(stored);
+      if (!node) return this.unchanged();
+      const compare: Compare[] = [{ key, modRevision: item?.modRevision ?? 0 }];
+      if (offersRelay(node)) {
+        const list = await this.#get(relayListKey);
+        compare.push({ key: relayListKey, modRevision: list?.modRevision ?? 0 });
+        node = withRelayRole(node, readRelayList(list));
+      }
+      const value = encodeNode(node);
+      if (item && Buffer.compare(item.value, value) === 0) return this.unchanged();
+      const claim = await this.#keys.plan(stored, node);
+      const { revision, succeeded } = await this.#store.txn(
+        transaction([...compare, ...claim.compare], [{ op: "put", key, value }, ...claim.writes]),
+      );
+      if (succeeded) return { revision, changed: true };
+    }
+    throw contended(name);
   }
 
   #remembered(node: string): HeldNode | undefined {

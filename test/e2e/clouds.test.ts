@@ -1,6 +1,6 @@
 /** One fabric over three clouds with NAT between them (test/lab/cloud-fabric.ts). The tests build on each other. */
-import { existsSync, readdirSync } from "node:fs";
-import { basename } from "node:path";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { NodePath } from "../../daemon/index.ts";
 import {
@@ -155,6 +155,34 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     fabric.clouds.heal();
     await flows();
     await allPairsTalk(workloads);
+  });
+
+  it("moves a TCP connection off a relay that the operator no longer allows", async () => {
+    const flows = await connect(on(a2, "secret"), on(c2, "secret"));
+    const { relay } = await pathBecomes(a2, c2, { way: "relay" });
+    const [refused, allowed] = relay === "b1" ? [b1, c1] : [c1, b1];
+    expect(a1.run(a1.heddle("node", "relays", "--only", allowed.name))).toBe(
+      `allowed: ${allowed.name}\nrelays:  ${allowed.name}\nrefused: ${refused.name}\n`,
+    );
+    await pathBecomes(a2, c2, { relay: allowed.name });
+    await flows();
+    expect(fabric.component(refused, "relay")?.summary).toContain("heddle node relays --only");
+    expect(a1.run(a1.heddle("node", "relays", "--any"))).toContain("relays:  b1 c1");
+  });
+
+  it("gives a new key to a node that starts with the key of another", async () => {
+    const file = (host: Host) => join(host.dataDir, "wireguard.json");
+    const read = (host: Host) => JSON.parse(readFileSync(file(host), "utf8"));
+    const taken = read(c2).current;
+    await fabric.killAgent(b2);
+    writeFileSync(file(b2), JSON.stringify({ ...read(b2), current: taken }));
+    await fabric.startAgent(b2);
+    expect(fabric.logs()).toContain("has the same WireGuard key");
+    expect([read(b2), read(c2)].map(({ current }) => current.publicKey === taken.publicKey)).toEqual([
+      false,
+      true,
+    ]);
+    await allPairsTalk([on(a2), on(b2), on(c2)]);
   });
 
   it("keeps a TCP connection without the agent, and through a rotation of the key", async () => {

@@ -23,6 +23,7 @@ import { rightsBeside, rightsOfServer } from "./access.ts";
 import { AgentTokens } from "./agent-tokens.ts";
 import { followContainers } from "./docker/containers.ts";
 import { openDockerNetwork } from "./docker/docker-network.ts";
+import { NodeFlows } from "./flows/node-flows.ts";
 import { agentIssuer, followingAddress, serverIssuer, serverNames } from "./http/https-certificate.ts";
 import { apiHandlers, listenHttp } from "./http/listen-http.ts";
 import { agentIdentity } from "./link/agent-identity.ts";
@@ -135,6 +136,7 @@ export async function wireAgent(
       });
   if (trust) teardown.add("certificate", () => trust.close());
   const peers = new PeerRegistrations(identity.name);
+  const flows = await NodeFlows.open(identity.name, { kernel, journal, clock, log }, teardown);
   const { onSynced } = registrations;
   const wireguard = new NodeWireguard({ ...options, identity, kernel, clock }, () => client.greetAgain());
   const client: ControlClient = new ControlClient({
@@ -157,7 +159,10 @@ export async function wireAgent(
         .surrender(request)
         .catch((error: unknown) => log.warn({ error, ...request }, "release empty blocks"));
     },
-    registrations: { ...peers.beside(registrationSource(registrations.state)), onSynced },
+    registrations: {
+      ...flows.releases.beside(peers.beside(registrationSource(registrations.state))),
+      onSynced,
+    },
     cache,
     log: controlLog(log, (error) => wireguard.refused(error)),
   });
@@ -190,7 +195,7 @@ export async function wireAgent(
     },
     teardown,
   );
-  const services = ServiceAddresses.open({ kernel, clock, client, dataplane }, teardown);
+  const services = ServiceAddresses.open({ kernel, clock, client, dataplane, flows }, teardown);
   const ranges = await RangeWatch.open({
     ...{ kernel, journal, clock, log },
     networks: () => [...dataplane.view.networks.values(), services.offered],
@@ -276,6 +281,7 @@ export async function wireAgent(
       hasServiceAddresses: services.byName.size > 0,
       hasLinks: held.links().length > 0,
     }),
+    ...flows.components(),
     docker.component(),
     ...names.components(),
     ...registrations.components(),
@@ -369,6 +375,7 @@ export async function wireAgent(
   });
   underlay.follow(dataplane.reconciler.churn);
   policies.restore(teardown);
+  flows.follow({ client, fabric, dataplane, policies });
   client.start();
   if (!server) void asked.follow();
   await connectedOnce(client, fabric, clock, dataplane.worksAlone ? headlessMs : firstServerMs);
@@ -377,6 +384,7 @@ export async function wireAgent(
   ranges.follow(dataplane.reconciler.churn);
   for (const { onChange } of [fabric, services.view]) onChange(() => ranges.networksChanged());
   await policies.start(teardown);
+  flows.start();
   await dataplane.serve(teardown);
   await docker.serve(teardown);
   await names.serveContainers();

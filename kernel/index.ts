@@ -1,6 +1,6 @@
 /** The only interface to Linux: the contract and the netlink implementation. */
 
-export type { TranslatedFlow } from "./conntrack/index.ts";
+export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";
 export { addressKey, fdbKey, isFloodMac, neighbourKey, normalRoute, routeKey, ruleKey } from "./entries.ts";
 export type * from "./kernel.ts";

@@ -8,7 +8,7 @@
  */
 import type { Cidr, Family, Ip, Mac } from "../addr/index.ts";
 import type { FabricError } from "../errors/index.ts";
-import type { TranslatedFlow } from "./conntrack/index.ts";
+import type { Flow, FlowFilter } from "./conntrack/index.ts";
 import type { KernelOperation } from "./operation.ts";
 
 export type LinkDetail =
@@ -226,10 +226,12 @@ export interface Kernel {
    */
   nftTable(family: string, name: string): Promise<readonly unknown[] | undefined>;
 
-  /** Returns the UDP flows that conntrack knows. */
-  flows(): Promise<readonly TranslatedFlow[]>;
-  /** Deletes every UDP flow like these, so that the next packet is routed anew. @throws KERNEL_REFUSED */
-  deleteFlows(flows: readonly TranslatedFlow[]): Promise<void>;
+  /**
+   * Deletes the tracked flows that `isStale` accepts, and returns their number. The next packet of such a flow meets the
+   * current rules. With `filters`, flows that match none of them may be skipped.
+   * @throws KERNEL_REFUSED
+   */
+  deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number>;
 
   /**
    * Yields once per burst of changes; ends when the signal aborts. It listens from the call on, so a dump

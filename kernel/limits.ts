@@ -2,6 +2,7 @@
  * Limits and timeouts of the communication with Linux. Each is defined where it is used, and collected here for
  * status output and documentation.
  */
+import { filteredFlowsMin, flowFiltersMax } from "./conntrack/index.ts";
 import { burstMs } from "./event-feed.ts";
 import { bufferMaxBytes } from "./netlink/message-writer.ts";
 import {
@@ -30,6 +31,8 @@ export const kernelLimits = {
   routeRestartDelayMs,
   nftRestartDelayMs,
   burstMs,
+  flowFiltersMax,
+  filteredFlowsMin,
   nftTimeoutMs,
   nftOutputMaxBytes,
   nftSessionLineMaxBytes,

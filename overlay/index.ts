@@ -56,6 +56,7 @@ export {
   routeProtocol,
   vxlanDevice,
 } from "./entry/index.ts";
+export { FlowSweeper, flowLimits, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
 export { kernelHasIpv6, type NodeObserved, observe } from "./observed/index.ts";
 export {
@@ -95,6 +96,7 @@ export {
 } from "./reconcile/index.ts";
 export {
   type BalancerDesired,
+  readServiceRanges,
   readServiceTargets,
   type ServiceAddress,
   ServiceBalancer,

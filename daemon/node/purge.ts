@@ -1,16 +1,24 @@
 /**
- * Removes the node from the kernel: links, routes, neighbours, FDB entries, nftables and settings are restored to the
+ * Removes the node from the kernel: links, routes, neighbours, FDB entries, nftables, flows and settings are restored to the
  * state before Heddle. Then it removes sockets, the WireGuard key and the journal.
  * No process of this node may run meanwhile.
  */
 
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { Ip } from "../../addr/index.ts";
 import { systemClock } from "../../clock/index.ts";
 import { FabricError } from "../../errors/index.ts";
-import { openKernel } from "../../kernel/index.ts";
-import { type HostStateJournal, type NodePlan, Reconciler } from "../../overlay/index.ts";
+import { type Kernel, openKernel } from "../../kernel/index.ts";
+import {
+  type HostStateJournal,
+  type NodePlan,
+  purgeFlows,
+  Reconciler,
+  readServiceRanges,
+} from "../../overlay/index.ts";
 import { rememberedSockets } from "../docker/plugin-socket.ts";
+import { journaledAddresses } from "../flows/journaled-addresses.ts";
 import { apiSockets, cniSocket, controlSocket, dockerSocket, netavarkSocket } from "../process/options.ts";
 import { startWhole } from "../process/teardown.ts";
 import { plannedUndo, undoFixes } from "../surroundings/fixes.ts";
@@ -44,7 +52,7 @@ export async function planPurge(
 export async function purge(options: PurgeOptions): Promise<readonly string[]> {
   const undone = [...undoFixes(options.dataDir), ...(await purgeBgp(options.runDir, false))];
   const ofWireguard = wireguardFiles(options.dataDir);
-  const { plan, sockets } = await withReconciler(options, (reconciler) => reconciler.purge());
+  const { plan, sockets } = await withReconciler(options, purgeKernel);
   const { words, problems } = plan;
   const [problem] = problems;
   if (problem) {
@@ -59,22 +67,35 @@ export async function purge(options: PurgeOptions): Promise<readonly string[]> {
   return [...undone, ...words, ...removed.map((path) => `rm ${path}`)];
 }
 
+async function purgeKernel(
+  reconciler: Reconciler,
+  kernel: Kernel,
+  addresses: readonly Ip[],
+): Promise<NodePlan> {
+  const serviceRanges = await readServiceRanges(kernel);
+  const plan = await reconciler.purge();
+  return { ...plan, problems: [...plan.problems, ...(await purgeFlows(kernel, addresses, serviceRanges))] };
+}
+
 function withReconciler(
   options: PurgeOptions,
-  act: (reconciler: Reconciler) => Promise<NodePlan>,
+  act: (reconciler: Reconciler, kernel: Kernel, addresses: readonly Ip[]) => Promise<NodePlan>,
 ): Promise<{ readonly plan: NodePlan; readonly sockets: readonly string[] }> {
   return startWhole(async (teardown) => {
     const kernel = openKernel();
     teardown.add("kernel", () => kernel.close());
     let sockets: readonly string[] = [];
+    let addresses: readonly Ip[] = [];
     let journal: HostStateJournal = { load: async () => undefined, save: async () => undefined };
     if (existsSync(journalPath(options.dataDir))) {
       const store = await openAgentJournal(options.dataDir, systemClock);
       teardown.add("journal", () => store.close());
       journal = hostStateJournal(store);
       sockets = await rememberedSockets(store);
+      const { leased, quarantined } = await journaledAddresses(store);
+      addresses = [...leased, ...quarantined];
     }
-    const plan = await act(new Reconciler({ kernel, journal }));
+    const plan = await act(new Reconciler({ kernel, journal }), kernel, addresses);
     await teardown.run();
     return { plan, sockets };
   });

@@ -19,6 +19,7 @@ import {
 } from "../../control/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import {
+  type FlowSweeper,
   type NodeDesired,
   type ServiceAddress,
   ServiceBalancer,
@@ -46,6 +47,7 @@ interface NodeParts {
   readonly clock: Clock;
   readonly client: Pick<ControlClient, "subscribe">;
   readonly dataplane: Pick<Dataplane, "balance" | "apply">;
+  readonly flows: { readonly sweeper: Pick<FlowSweeper, "balanced"> };
 }
 
 export class ServiceAddresses implements BalancedRanges {
@@ -59,8 +61,12 @@ export class ServiceAddresses implements BalancedRanges {
   #place: Pick<NodeDesired, "networks" | "self"> | undefined;
 
   /** Changes nothing in the kernel before `start`. */
-  static open({ kernel, clock, client, dataplane }: NodeParts, teardown: Teardown): ServiceAddresses {
-    const balancer = new ServiceBalancer({ kernel, clock });
+  static open({ kernel, clock, client, dataplane, flows }: NodeParts, teardown: Teardown): ServiceAddresses {
+    const balancer = new ServiceBalancer({
+      kernel,
+      clock,
+      onLoaded: (change) => flows.sweeper.balanced(change),
+    });
     teardown.add("service addresses", () => balancer.stop());
     const view = client.subscribe(serviceAddressesView);
     const services = new ServiceAddresses({ view, balancer, onRanges: () => dataplane.apply() });

@@ -68,6 +68,7 @@ export class NodePolicies {
   #groupsById: ReadonlyMap<string, PeerGroup> = new Map();
   #damaged = 0;
   #isStarted = false;
+  readonly #started = Promise.withResolvers<void>();
   /** Addresses of endpoints that are being attached, which the journal does not have yet. */
   #arriving = new Map<string, readonly Ip[]>();
 
@@ -115,6 +116,7 @@ export class NodePolicies {
     await this.#members.ready(client.state.connected, late.signal).catch(() => undefined);
     timer.cancel();
     this.#isStarted = true;
+    this.#started.resolve();
     this.#filter.follow();
     teardown.add(
       "policy endpoints",
@@ -127,6 +129,16 @@ export class NodePolicies {
     // Without a policy there is only an old table to remove, for which nobody has to wait.
     if (this.#policies.length > 0) await first.catch((error: unknown) => this.#failed(error));
     else first.catch((error: unknown) => this.#failed(error));
+  }
+
+  get all(): readonly NetworkPolicy[] {
+    return this.#policies;
+  }
+
+  /** Resolves when the packet filter has the current policies and peers, or has failed to load them. */
+  async applied(): Promise<void> {
+    await this.#started.promise;
+    await this.#filter.update().catch(() => undefined);
   }
 
   /** Nothing while there are no policies. */

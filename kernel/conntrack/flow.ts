@@ -1,11 +1,36 @@
-/** A UDP flow whose destination address is translated (DNAT), as conntrack has it. */
-import type { Ip } from "../../addr/index.ts";
+/** A flow as conntrack tracks it, and the filters that narrow a search for flows. */
+import type { Family, Ip } from "../../addr/index.ts";
 
-export interface TranslatedFlow {
-  /** The address and port that the client sends to. */
-  readonly to: Ip;
-  readonly port: number;
-  /** The address and port that the packets reach. */
-  readonly reached: Ip;
-  readonly reachedPort: number;
+export type FlowProtocol = "tcp" | "udp" | "sctp";
+
+/** One direction of a flow. The ports are 0 in a protocol without ports. */
+export interface FlowTuple {
+  readonly source: Ip;
+  readonly sourcePort: number;
+  readonly destination: Ip;
+  readonly destinationPort: number;
+}
+
+export interface Flow {
+  readonly protocol: FlowProtocol | "other";
+  /** The packets of the client, before any translation. */
+  readonly original: FlowTuple;
+  /** The packets of the server, before any translation. */
+  readonly reply: FlowTuple;
+  readonly isReplied: boolean;
+  /** The handshake is complete (IPS_ASSURED). */
+  readonly isAssured: boolean;
+}
+
+/** Selects at least the flows that match all fields. Linux may return more, so a filter only saves work. */
+export interface FlowFilter {
+  readonly family: Family;
+  /** Source of the original direction. */
+  readonly client?: Ip;
+  /** Source of the reply direction. */
+  readonly server?: Ip;
+  /** The address to which the client sends. */
+  readonly destination?: Ip;
+  /** The port to which the client sends. */
+  readonly port?: { readonly protocol: FlowProtocol; readonly number: number };
 }

@@ -1,58 +1,97 @@
-/** Needs Linux: flows of real packets, deleted by filter and, as on Linux 6.1, one by one. */
+/** Needs Linux: flows of real packets in both families, in a small table and in one that is searched with filters. */
 import { execFileSync } from "node:child_process";
-import { createSocket, type Socket } from "node:dgram";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { familyOf, type Ip, parseIp } from "../../addr/index.ts";
 import { requireWorld } from "../../test/world.ts";
-import { NetlinkSocket, openChannel } from "../netlink/netlink-socket.ts";
-import { deleteFlows, listFlows, netfilterProtocol, type TranslatedFlow } from "./index.ts";
+import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
+import { filteredFlowsMin } from "./index.ts";
 
-const run = (...args: readonly string[]) => execFileSync(args[0] ?? "", args.slice(1), { encoding: "utf8" });
-const [service, loopback] = [parseIp("240.0.0.1"), parseIp("127.0.0.1")];
+const run = (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" });
+const families = [
+  { client: parseIp("192.0.2.1"), service: parseIp("192.0.2.2"), server: parseIp("192.0.2.3") },
+  { client: parseIp("fd00::1"), service: parseIp("fd00::2"), server: parseIp("fd00::3") },
+] as const;
 
-describe("deleteFlows()", () => {
-  let socket: NetlinkSocket;
-  let client: Socket;
-  const flowTo = (reachedPort: number): TranslatedFlow => ({
-    ...{ to: service, port: 53, reached: loopback, reachedPort },
+let kernel: Kernel;
+
+beforeAll(() => {
+  requireWorld();
+  for (const ip of families.flatMap(Object.values)) run(`ip address add ${ip} dev lo nodad 2>/dev/null`);
+  run(`nft 'table inet t {
+    chain zones { type filter hook output priority raw; udp dport 99 ct zone set 7; }
+    chain out {
+      type nat hook output priority -100
+      ip daddr 192.0.2.2 udp dport 53 dnat ip to 192.0.2.3:5353
+      ip6 daddr fd00::2 udp dport 53 dnat ip6 to [fd00::3]:5353
+    }
+  }'`);
+  kernel = openKernel();
+});
+beforeEach(() => kernel.deleteFlows(() => true));
+afterAll(() => kernel.close());
+
+/** Returns the client's port. */
+async function send(from: Ip, to: Ip, ports: readonly number[]): Promise<number> {
+  const socket = createSocket(familyOf(from) === 4 ? "udp4" : "udp6");
+  await once(socket.bind(0, from), "listening");
+  for (const port of ports) await new Promise((resolve) => socket.send("x", port, to, resolve));
+  const { port } = socket.address();
+  socket.close();
+  return port;
+}
+
+async function listed(filters?: readonly FlowFilter[]): Promise<readonly Flow[]> {
+  const flows: Flow[] = [];
+  await kernel.deleteFlows((flow) => {
+    if (flow.protocol === "udp") flows.push(flow);
+    return false;
+  }, filters);
+  return flows;
+}
+
+describe.each(families)("deleteFlows() with the client $client", ({ client, service, server }) => {
+  const family = familyOf(client);
+
+  it("deletes the stale flow and no other", async () => {
+    const port = await send(client, service, [53, 54]);
+    expect(await kernel.deleteFlows(({ original }) => original.destinationPort === 54)).toBe(1);
+    expect(await listed()).toEqual([
+      {
+        protocol: "udp",
+        original: { source: client, sourcePort: port, destination: service, destinationPort: 53 },
+        reply: { source: server, sourcePort: 5353, destination: client, destinationPort: port },
+        isReplied: false,
+        isAssured: false,
+      },
+    ]);
   });
-  const ours = () => listFlows(socket).filter(({ to }) => to === service);
 
-  beforeAll(async () => {
-    requireWorld();
-    run("ip", "route", "add", "local", "240.0.0.0/24", "dev", "lo", "src", "127.0.0.1");
-    run("nft", "add table inet t; add chain inet t out { type nat hook output priority -100; }");
-    run("nft", "add map inet t m { type inet_service : ipv4_addr . inet_service; }");
-    run("nft", "add element inet t m { 53 : 127.0.0.1 . 5301, 54 : 127.0.0.1 . 5302 }");
-    run("nft", "add rule inet t out ip daddr 240.0.0.1 meta l4proto udp dnat ip to udp dport map @m");
-    socket = new NetlinkSocket(openChannel(netfilterProtocol));
-    client = createSocket("udp4");
-    client.bind(0, "127.0.0.1");
-    await once(client, "listening");
-    client.on("error", () => undefined);
-  });
-  afterAll(() => {
-    socket.close();
-    client.close();
-    run("nft", "delete", "table", "inet", "t");
-    run("ip", "route", "del", "local", "240.0.0.0/24", "dev", "lo");
+  it("deletes a flow without ports", async () => {
+    run(`ping -c1 -I ${client} ${server}`);
+    const isEcho = ({ protocol, isReplied }: Flow) => protocol === "other" && isReplied;
+    expect(await kernel.deleteFlows(isEcho)).toBe(1);
+    expect(await kernel.deleteFlows(isEcho)).toBe(0);
   });
 
-  const sent = async () => {
-    for (const port of [53, 54])
-      await new Promise((resolve) => client.send("x", port, "240.0.0.1", () => resolve(undefined)));
-    expect(ours()).toHaveLength(2);
-  };
+  it("does not offer flows of another zone", async () => {
+    await send(client, server, [99]);
+    expect(await listed()).toEqual([]);
+  });
 
-  it.each([
-    ["by filter", true],
-    ["one by one, as on Linux 6.1", false],
-  ])("removes the flows to one instance and no other, %s", async (_how, hasFilter) => {
-    await sent();
-    deleteFlows(socket, [flowTo(9999)], hasFilter);
-    expect(ours()).toHaveLength(2);
-    deleteFlows(socket, [flowTo(5301)], hasFilter);
-    expect(ours()).toEqual([{ to: service, port: 54, reached: loopback, reachedPort: 5302 }]);
+  it("finds a flow in a large table by each kind of filter", async () => {
+    const others = Array.from({ length: 2 * filteredFlowsMin }, (_, i) => 10_000 + i);
+    await send(service, client, others);
+    await send(client, service, [53]);
+    for (const filter of [{ client }, { server }, { destination: service }]) {
+      const found = await listed([{ family, ...filter }]);
+      expect(found.filter(({ original }) => original.source === client)).toHaveLength(1);
+      // Some kernels compare IPv6 addresses wrongly, so none gets them.
+      expect(found).toHaveLength(family === 4 ? 1 : others.length + 1);
+    }
+    expect(await listed([{ family, port: { protocol: "udp", number: 53 } }])).toHaveLength(1);
+    expect(await kernel.deleteFlows(({ original }) => original.source === service)).toBe(others.length);
+    expect(await listed()).toHaveLength(1);
   });
 });

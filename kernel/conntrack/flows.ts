@@ -1,104 +1,86 @@
 /**
- * Lists and deletes UDP flows with a translated destination. A client that keeps its port would otherwise send to a
- * removed instance for as long as it sends (conntrack refreshes the flow with each packet).
+ * Searches the conntrack table and deletes the flows that the caller calls stale.
  *
- * Recent kernels delete by filter: one request per destination, under a millisecond. Others, such as Linux 6.1, answer
- * EINVAL and delete nothing; there the table is read, and each flow is deleted by its complete tuple.
+ * - Each flow is deleted by its own tuple and id. The kernel's filters only narrow the search, so a kernel that ignores
+ *   them, or applies them wrongly, cannot delete another flow.
+ * - The table is read in datagrams of about 150 flows, and the event loop runs between them. So the memory does not
+ *   depend on the size of the table.
+ * - Each filter costs a walk through the whole table in the kernel. A small table is read once instead.
  *
  * Source: net/netfilter/nf_conntrack_netlink.c in Linux.
  */
-import { familyOf } from "../../addr/index.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { flag } from "../netlink/constants.ts";
 import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
-import { refusedErrno } from "../refusal.ts";
-import type { TranslatedFlow } from "./flow.ts";
-import {
-  type FlowTuples,
-  type ListedFlow,
-  readFlow,
-  udp,
-  writeFamily,
-  writeFilter,
-  writeTuple,
-} from "./tuple-codec.ts";
+import { refusal } from "../refusal.ts";
+import type { Flow, FlowFilter } from "./flow.ts";
+import { readFlow, writeFlowDeletion, writeFlowQuery } from "./flow-codec.ts";
 
 export const netfilterProtocol = 12;
-/** Each request looks through the whole table in the kernel. For more flows, reading it once is faster. */
-const requestsMax = 32;
+/** Maximum number of filters of a search; with more, the whole table is read. */
+export const flowFiltersMax = 8;
+/** Minimum size of a table that is searched with filters. */
+export const filteredFlowsMin = 1000;
 /** The high byte of a type is the subsystem, here NFNL_SUBSYS_CTNETLINK. */
 const messageType = { get: 0x101, delete: 0x102 } as const;
+const errnoNoEntry = 2;
 
-export function listFlows(socket: NetlinkSocket): readonly TranslatedFlow[] {
-  return ([4, 6] as const).flatMap((family) => tuplesOf(socket, family).map(flowOf));
+export interface FlowTable {
+  /** Number of flows in the table. */
+  readonly size: number;
+  /** Opens a socket for one search; no other request may use it meanwhile. */
+  readonly openReader: () => NetlinkSocket;
+  readonly socket: () => NetlinkSocket;
 }
 
-/** Deletes every flow like these, from any client. @throws KERNEL_REFUSED */
-export function deleteFlows(
-  socket: NetlinkSocket,
-  flows: readonly TranslatedFlow[],
-  hasFilter = flows.length <= requestsMax,
-): void {
-  for (const [done, flow] of flows.entries()) {
-    if (hasFilter && deletesByFilter(socket, flow)) continue;
-    deleteEach(socket, flows.slice(done));
-    return;
-  }
-}
-
-/** Returns false when this kernel cannot. */
-function deletesByFilter(socket: NetlinkSocket, flow: TranslatedFlow): boolean {
-  const tuples: FlowTuples = {
-    original: { destination: flow.to, protocol: udp, destinationPort: flow.port },
-    reply: { source: flow.reached, protocol: udp, sourcePort: flow.reachedPort },
-  };
+/** Returns the number of deleted flows. Without filters, it searches the whole table. @throws KERNEL_REFUSED */
+export async function deleteFlows(
+  { size, openReader, socket }: FlowTable,
+  isStale: (flow: Flow) => boolean,
+  filters?: readonly FlowFilter[],
+): Promise<number> {
+  if (size === 0) return 0;
+  const reader = openReader();
+  let deleted = 0;
   try {
-    socket.ask(`delete flows to ${flow.to}`, messageType.delete, (writer) => {
-      writeFamily(writer, familyOf(flow.to));
-      writeTuple(writer, "original", tuples.original);
-      writeTuple(writer, "reply", tuples.reply);
-      writeFilter(writer, tuples);
-    });
-    return true;
-  } catch (error) {
-    const errno = refusedErrno(error);
-    if (errno === "ENOENT") return true;
-    if (errno === "EINVAL" || errno === "EOPNOTSUPP") return false;
-    throw error;
-  }
-}
-
-function deleteEach(socket: NetlinkSocket, flows: readonly TranslatedFlow[]): void {
-  const wanted = new Set(flows.map(keyOf));
-  for (const family of new Set(flows.map(({ to }) => familyOf(to))))
-    for (const tuples of tuplesOf(socket, family)) {
-      if (!wanted.has(keyOf(flowOf(tuples)))) continue;
-      try {
-        socket.ask("delete a flow", messageType.delete, (writer) => {
-          writeFamily(writer, family);
-          writeTuple(writer, "original", tuples.original);
+    for (const filter of searches(size, filters)) {
+      for (const page of reader.pages("list flows", messageType.get, (to) => writeFlowQuery(to, filter))) {
+        const stale = page.filter((listed) => {
+          const flow = readFlow(listed);
+          return flow !== undefined && isStale(flow);
         });
-      } catch (error) {
-        if (refusedErrno(error) !== "ENOENT") throw error;
+        if (stale.length > 0) deleted += deleteListed(socket(), stale);
+        await nextTurn();
       }
     }
+    return deleted;
+  } finally {
+    reader.close();
+  }
 }
 
-function tuplesOf(socket: NetlinkSocket, family: 4 | 6): readonly ListedFlow[] {
-  return socket.dump(
-    "list flows",
-    messageType.get,
-    (writer) => writeFamily(writer, family),
-    (body) => {
-      const flow = readFlow(body);
-      return flow?.original.protocol === udp ? flow : undefined;
-    },
-  );
+/** Returns one filter per walk through the table; undefined selects all flows. */
+function searches(size: number, filters?: readonly FlowFilter[]): readonly (FlowFilter | undefined)[] {
+  if (!filters || size < filteredFlowsMin) return [undefined];
+  // Linux gets no IPv6 addresses (flow-codec.ts), so these filters would all list the same flows.
+  const isWide = ({ family, port }: FlowFilter) => family === 6 && !port;
+  const needed: readonly FlowFilter[] = filters.some(isWide)
+    ? [...filters.filter(({ family }) => family === 4), { family: 6 }]
+    : filters;
+  return needed.length > flowFiltersMax ? [undefined] : needed;
 }
 
-function flowOf({ original, reply }: ListedFlow): TranslatedFlow {
-  const { destination: to, destinationPort: port } = original;
-  return { to, port, reached: reply.source, reachedPort: reply.sourcePort };
-}
-
-function keyOf({ to, port, reached, reachedPort }: TranslatedFlow): string {
-  return `${to} ${port} ${reached} ${reachedPort}`;
+/** Flows that have ended meanwhile do not count. */
+function deleteListed(socket: NetlinkSocket, flows: readonly Buffer[]): number {
+  let sequence = 0;
+  socket.writer.reset();
+  for (const listed of flows) {
+    sequence = socket.nextSequence();
+    writeFlowDeletion(socket.writer.begin(messageType.delete, flag.request, sequence), listed);
+    socket.writer.end();
+  }
+  const failures = socket.sendBatch("delete flows", sequence);
+  for (const { errno, sentence } of failures.values())
+    if (errno !== errnoNoEntry) throw refusal("delete a flow", errno, sentence);
+  return flows.length - failures.size;
 }

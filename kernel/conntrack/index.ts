@@ -1,3 +1,3 @@
-/** UDP flows of conntrack. */
-export type { TranslatedFlow } from "./flow.ts";
-export { deleteFlows, listFlows, netfilterProtocol } from "./flows.ts";
+/** The flows that conntrack tracks. */
+export type { Flow, FlowFilter, FlowProtocol, FlowTuple } from "./flow.ts";
+export { deleteFlows, filteredFlowsMin, flowFiltersMax, netfilterProtocol } from "./flows.ts";

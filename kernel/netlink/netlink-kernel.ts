@@ -7,7 +7,7 @@ import { closeSync } from "node:fs";
 import { cidrFamily, type Family, type Ip } from "../../addr/index.ts";
 import { systemClock } from "../../clock/index.ts";
 import type { FabricError } from "../../errors/index.ts";
-import { deleteFlows, listFlows, netfilterProtocol, type TranslatedFlow } from "../conntrack/index.ts";
+import { deleteFlows, type Flow, type FlowFilter, netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
   Address,
@@ -51,6 +51,8 @@ export interface NetlinkKernelOptions {
   /** Default 10,000. */
   readonly nftTimeoutMs?: number;
 }
+
+const flowCount = ["netfilter", "nf_conntrack_count"];
 
 export class NetlinkKernel implements Kernel {
   readonly #netns: NetnsHandle;
@@ -197,17 +199,24 @@ export class NetlinkKernel implements Kernel {
     return await listTable(family, name, this.#nftOptions());
   }
 
-  async flows(): Promise<readonly TranslatedFlow[]> {
-    return listFlows(this.#netfilterSocket());
-  }
-
-  async deleteFlows(flows: readonly TranslatedFlow[]): Promise<void> {
-    if (flows.length > 0) deleteFlows(this.#netfilterSocket(), flows);
+  async deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number> {
+    // The setting is absent until a rule has loaded conntrack.
+    const [size = "0"] = orNone("ENOENT", () => [this.#within(() => readSysctl(flowCount))]);
+    const table = {
+      size: Number(size),
+      openReader: () => this.#openNetfilter(),
+      socket: () => this.#netfilterSocket(),
+    };
+    return await deleteFlows(table, isStale, filters);
   }
 
   #netfilterSocket(): NetlinkSocket {
-    this.#netfilter ??= this.#within(() => new NetlinkSocket(openChannel(netfilterProtocol)));
+    this.#netfilter ??= this.#openNetfilter();
     return this.#netfilter;
+  }
+
+  #openNetfilter(): NetlinkSocket {
+    return this.#within(() => new NetlinkSocket(openChannel(netfilterProtocol)));
   }
 
   #nftOptions(): NftOptions {

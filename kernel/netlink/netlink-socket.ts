@@ -144,6 +144,25 @@ export class NetlinkSocket {
     );
   }
 
+  /**
+   * Reads a table that is too large to keep, one datagram at a time. Entries that change meanwhile may be missing. The
+   * bodies are valid until the next step, and no other exchange may use this socket before the end.
+   * @throws KERNEL_REFUSED
+   */
+  *pages(what: string, type: number, write: (writer: MessageWriter) => void): Generator<readonly Buffer[]> {
+    const sequence = this.#start(type, flag.request | flag.dump, write);
+    for (let isDone = false; !isDone; ) {
+      const bodies: Buffer[] = [];
+      for (const message of this.#read(what)) {
+        if (message.sequence !== sequence) continue;
+        isDone = message.type === messageType.done || message.type === messageType.error;
+        if (isDone) throwIfRefused(what, readVerdict(message));
+        else bodies.push(message.body);
+      }
+      yield bodies;
+    }
+  }
+
   #dumpOnce<T>(
     what: string,
     type: number,

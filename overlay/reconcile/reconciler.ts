@@ -102,6 +102,7 @@ export class Reconciler {
   readonly #pace: Pace;
   readonly #prober: PathProber;
   readonly #onVxlan: (used: boolean) => void;
+  #onPass: (applied: NodeDesired, isRulesetReplaced: boolean) => void = noop;
   #usesVxlan = false;
   #desired: NodeDesired | undefined;
   #turn: Promise<unknown> = Promise.resolve();
@@ -154,6 +155,11 @@ export class Reconciler {
     void this.#follow(this.#kernel.events(topics, this.#running.signal));
     this.#armFullDump();
     this.#schedule(0);
+  }
+
+  /** Sets the function that is called after each pass, with the state that the pass applied. */
+  onPass(listener: (applied: NodeDesired, isRulesetReplaced: boolean) => void): void {
+    this.#onPass = listener;
   }
 
   /** Replaces the whole desired state. For endpoints see attachments.ts. `isApplied`: `attach` or `detach` makes the whole change. */
@@ -323,9 +329,11 @@ export class Reconciler {
 
   /** Runs a pass; a failure of the kernel interface or the journal becomes a problem in the status. */
   async #attempt(thorough: boolean): Promise<PassResult> {
-    if (!this.#desired) return emptyResult;
+    const desired = this.#desired;
+    if (!desired) return emptyResult;
     try {
-      const result = await this.#pass.run(this.#desired, thorough);
+      const result = await this.#pass.run(desired, thorough);
+      this.#onPass(desired, result.ruleset !== undefined);
       if (result.usesVxlan !== this.#usesVxlan) this.#onVxlan(result.usesVxlan);
       this.#usesVxlan = result.usesVxlan;
       return result;

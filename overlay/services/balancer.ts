@@ -2,18 +2,17 @@
  * Keeps the kernel's balancing table in the desired state (script.ts). A change of instances is one transaction with the
  * changed elements. The whole table is written at the start, when the rules change, and after another program changed it.
  *
- * UDP clients that keep their port would stay with a removed instance, so their flows are deleted, after the table has
- * changed: a packet in between would create the flow again. The same applies to flows from before a port had instances.
+ * `onLoaded` follows each change, so that stale flows are deleted afterwards: a packet in between would create them again.
  *
  * Runs one change at a time; changes meanwhile are merged. The table outlives the agent, so connections are balanced
  * while it restarts. A failure remains in `status` until a retry succeeds.
  */
-import { type Cidr, cidrContains } from "../../addr/index.ts";
+import type { Cidr } from "../../addr/index.ts";
 import type { Clock, Timer } from "../../clock/index.ts";
-import type { Kernel, NftTopic, TranslatedFlow } from "../../kernel/index.ts";
+import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
-import { flowKey, noElements, type ServiceElements, serviceElements } from "./elements.ts";
+import { noElements, type ServiceElements, serviceElements } from "./elements.ts";
 import {
   type BalancingPlace,
   changeScripts,
@@ -36,8 +35,19 @@ export interface BalancerStatus {
 }
 
 export interface ServiceBalancerOptions {
-  readonly kernel: Pick<Kernel, "nftApply" | "nftTable" | "flows" | "deleteFlows" | "events">;
+  readonly kernel: Pick<Kernel, "nftApply" | "nftTable" | "events">;
   readonly clock: Clock;
+  readonly onLoaded?: (change: BalancerChange) => void;
+}
+
+/** A change that the kernel's table has now. */
+export interface BalancerChange {
+  readonly ranges: readonly Cidr[];
+  /** The whole table was written, so `services` has all services. */
+  readonly isWhole: boolean;
+  /** The previous form of the services that changed or disappeared. */
+  readonly removed: readonly ServiceAddress[];
+  readonly services: readonly ServiceAddress[];
 }
 
 /** State of the kernel's table after a successful change. */
@@ -56,6 +66,7 @@ const topic: NftTopic = `nft ${nftFamily} ${servicesTableName}`;
 export class ServiceBalancer {
   readonly #kernel: ServiceBalancerOptions["kernel"];
   readonly #clock: Clock;
+  readonly #onLoaded: ServiceBalancerOptions["onLoaded"];
   readonly #ending = new AbortController();
   #desired: BalancerDesired | undefined;
   #isStarted = false;
@@ -65,17 +76,17 @@ export class ServiceBalancer {
   #working: Promise<void> | undefined;
   #timer: Timer | undefined;
   #problem: Problem | undefined;
-  #flowProblem: Problem | undefined;
   #retryMs = retryMinMs;
   #writtenAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ kernel, clock }: ServiceBalancerOptions) {
+  constructor({ kernel, clock, onLoaded }: ServiceBalancerOptions) {
     this.#kernel = kernel;
     this.#clock = clock;
+    this.#onLoaded = onLoaded;
   }
 
   get status(): BalancerStatus {
-    return { services: this.#desired?.services.size ?? 0, problem: this.#problem ?? this.#flowProblem };
+    return { services: this.#desired?.services.size ?? 0, problem: this.#problem };
   }
 
   /** Starts to change the kernel, and to restore the table after changes by other programs. */
@@ -150,12 +161,11 @@ export class ServiceBalancer {
   async #apply({ services, ...place }: BalancerDesired): Promise<void> {
     const text = JSON.stringify(place);
     if (this.#loaded?.place !== text) await this.#replace(place, text, services);
-    else await this.#change(this.#loaded, services);
+    else await this.#change(this.#loaded, place.ranges, services);
   }
 
   /** Without ranges there is no table. */
   async #replace(place: BalancingPlace, text: string, services: BalancerDesired["services"]): Promise<void> {
-    const before = [...(this.#loaded?.services.values() ?? [])].map(({ elements }) => elements);
     this.#loaded = undefined;
     const loaded = new Map(
       [...services].map(
@@ -163,17 +173,15 @@ export class ServiceBalancer {
       ),
     );
     const after = [...loaded.values()].map(({ elements }) => elements);
-    const isUsed = place.ranges.length > 0;
-    if (isUsed) {
+    if (place.ranges.length > 0) {
       if (!(await this.#refill(place, after))) await this.#kernel.nftApply(wholeScript(place, after));
     } else if (await this.#kernel.nftTable(nftFamily, servicesTableName))
       await this.#kernel.nftApply(removalScript);
     this.#writtenAtMs = this.#clock.monotonicMs();
     const chains = new Set(after.flatMap(({ sizes }) => [...sizes]));
     this.#loaded = { place: text, services: loaded, chains };
-    await this.#deleteFlows(async () =>
-      isUsed ? this.#others(place.ranges, after) : before.flatMap(({ flows }) => [...flows.values()]),
-    );
+    const all = [...loaded.values()].map(({ service }) => service);
+    this.#onLoaded?.({ ranges: place.ranges, isWhole: true, removed: [], services: all });
   }
 
   /** Returns false if the table has to be created. */
@@ -189,7 +197,11 @@ export class ServiceBalancer {
     }
   }
 
-  async #change(loaded: Loaded, services: BalancerDesired["services"]): Promise<void> {
+  async #change(
+    loaded: Loaded,
+    ranges: readonly Cidr[],
+    services: BalancerDesired["services"],
+  ): Promise<void> {
     const changes: ElementChange[] = [];
     const gone = [...loaded.services].filter(([name]) => !services.has(name));
     for (const [, { elements }] of gone) changes.push({ before: elements, after: noElements });
@@ -202,49 +214,14 @@ export class ServiceBalancer {
     });
     for (const script of changeScripts(changes, loaded.chains))
       await this.#kernel.nftApply(script, { isFrequent: true });
+    const removed = [...gone, ...made].flatMap(([name]) => loaded.services.get(name)?.service ?? []);
     for (const [name] of gone) loaded.services.delete(name);
     for (const [name, entry] of made) {
       loaded.services.set(name, entry);
       for (const size of entry.elements.sizes) loaded.chains.add(size);
     }
-    await this.#deleteFlows(async () => changes.flatMap(staleFlows));
+    this.#onLoaded?.({ ranges, isWhole: false, removed, services: made.map(([, { service }]) => service) });
   }
-
-  /** A failure is reported, but not retried: the table is right, and a flow ends when its client pauses. */
-  async #deleteFlows(stale: () => Promise<readonly TranslatedFlow[]>): Promise<void> {
-    try {
-      await this.#kernel.deleteFlows(await stale());
-      this.#flowProblem = undefined;
-    } catch (error) {
-      this.#flowProblem = problemOf("UDP flows to service addresses", error);
-    }
-  }
-
-  /** Returns flows to service addresses that the table would send elsewhere; nothing is known of earlier tables. */
-  async #others(
-    ranges: readonly Cidr[],
-    services: readonly ServiceElements[],
-  ): Promise<readonly TranslatedFlow[]> {
-    const known = new Set(services.flatMap(({ flows }) => [...flows.keys()]));
-    const all = await this.#kernel.flows();
-    const others = all.filter(
-      (flow) => !known.has(flowKey(flow)) && ranges.some((range) => cidrContains(range, flow.to)),
-    );
-    return [...new Map(others.map((flow) => [flowKey(flow), flow])).values()];
-  }
-}
-
-/** Flows to removed instances, and flows that began before a port had an instance: they end at the node itself. */
-function staleFlows({ before, after }: ElementChange): readonly TranslatedFlow[] {
-  const gone = [...before.flows].filter(([key]) => !after.flows.has(key)).map(([, flow]) => flow);
-  const served = new Set([...before.flows.values()].map(({ to, port }) => `${to} ${port}`));
-  const opened = [...after.flows.values()].flatMap(({ to, port }) => {
-    const key = `${to} ${port}`;
-    if (served.has(key)) return [];
-    served.add(key);
-    return [{ to, port, reached: to, reachedPort: port }];
-  });
-  return [...gone, ...opened];
 }
 
 /** nft 0.9.8 refuses a map whose keys and values are different concatenations. */

@@ -4,7 +4,6 @@
  * change of its elements.
  */
 import { type Family, familyOf, type Ip } from "../../addr/index.ts";
-import type { TranslatedFlow } from "../../kernel/index.ts";
 import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 import { hashedSlots, weightedSlots } from "./slots.ts";
 
@@ -16,8 +15,6 @@ export interface ServiceElements {
   readonly maps: Readonly<Record<MapName, ReadonlyMap<string, string>>>;
   /** Numbers of slots among which a random one is drawn. */
   readonly sizes: ReadonlySet<number>;
-  /** Where packets to the address may go, by `flowKey`. */
-  readonly flows: ReadonlyMap<string, TranslatedFlow>;
 }
 
 export function serviceElements({ addresses, isSticky, targets }: ServiceAddress): ServiceElements {
@@ -30,7 +27,6 @@ export function serviceElements({ addresses, isSticky, targets }: ServiceAddress
     own6: new Map<string, string>(),
   };
   const sizes = new Set<number>();
-  const flows = new Map<string, TranslatedFlow>();
   for (const to of addresses) {
     const family = familyOf(to);
     for (const [port, reached] of reachedByPort(targets, family)) {
@@ -43,14 +39,10 @@ export function serviceElements({ addresses, isSticky, targets }: ServiceAddress
           `${to} . ${port} . ${slotText(slot)}`,
           `${target.ip} . ${target.port}`,
         );
-      for (const { ip, port: reachedPort } of reached) {
-        const flow = { to, port, reached: ip, reachedPort };
-        flows.set(flowKey(flow), flow);
-        maps[`own${family}`].set(`${to} . ${ip} . ${ip}`, "");
-      }
+      for (const { ip } of reached) maps[`own${family}`].set(`${to} . ${ip} . ${ip}`, "");
     }
   }
-  return { maps, sizes, flows };
+  return { maps, sizes };
 }
 
 /** A service that does not exist. */
@@ -60,10 +52,6 @@ export const stickyChain = "sticky";
 
 export function randomChain(size: number): string {
   return `random_${size}`;
-}
-
-export function flowKey({ to, port, reached, reachedPort }: TranslatedFlow): string {
-  return `${to} ${port} ${reached} ${reachedPort}`;
 }
 
 interface Reached {

@@ -1,5 +1,6 @@
 /** Service addresses: the kernel balances each over the healthy instances of its service. */
 export {
+  type BalancerChange,
   type BalancerDesired,
   type BalancerStatus,
   ServiceBalancer,
@@ -8,5 +9,5 @@ export {
 export { readServiceTargets } from "./read-targets.ts";
 export { removalScript, servicesTableName } from "./script.ts";
 export type { ServiceAddress, ServiceTarget } from "./service-address.ts";
-export { serviceRoutes } from "./service-routes.ts";
+export { readServiceRanges, serviceRoutes } from "./service-routes.ts";
 export { serviceSlots } from "./slots.ts";

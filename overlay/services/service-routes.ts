@@ -9,7 +9,7 @@
  * is unreachable, so that programs use the other family at once.
  */
 import { type Cidr, cidrFamily, familyOf } from "../../addr/index.ts";
-import type { Address } from "../../kernel/index.ts";
+import type { Address, Kernel } from "../../kernel/index.ts";
 import type { FabricSelf } from "../desired.ts";
 import { localTable, routeProtocol, scopeHost, type TableEntry } from "../entry/index.ts";
 
@@ -31,4 +31,9 @@ export function serviceRoutes(
     const scope = family === 4 ? { scope: scopeHost } : {};
     return { kind: "route", route: { ...marks, ...scope, type: "local", link: "lo", source } };
   });
+}
+
+/** Returns the ranges that the kernel has routes for, which may be those of an earlier run. */
+export async function readServiceRanges(kernel: Pick<Kernel, "routes">): Promise<readonly Cidr[]> {
+  return (await kernel.routes({ table: localTable, protocol: routeProtocol })).map(({ to }) => to);
 }

@@ -8,19 +8,19 @@ import { hostInterfaceName } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 import type { EndpointJournal } from "./journal.ts";
 import { ownerOf } from "./leases.ts";
-import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
+import type { EndpointChange, EndpointParts } from "./options.ts";
 import { once } from "./overlap.ts";
 import { PendingDetachments } from "./pending-detachments.ts";
 
 export class Detacher {
-  readonly #options: EndpointServiceOptions;
+  readonly #options: EndpointParts;
   readonly #journal: EndpointJournal;
   readonly #tell: (change: EndpointChange) => void;
   readonly #unfinished: PendingDetachments;
 
   /** @param inTurn runs a task when no other operation on the container is running */
   constructor(
-    options: EndpointServiceOptions,
+    options: EndpointParts,
     journal: EndpointJournal,
     tell: (change: EndpointChange) => void,
     inTurn: (ref: EndpointRef, task: () => Promise<void>) => Promise<void>,
@@ -43,7 +43,7 @@ export class Detacher {
 
   /** Must not run concurrently with another operation on the container. @throws as `EndpointService.detach` */
   async detach(ref: EndpointRef): Promise<void> {
-    const { addresses, links } = this.#options;
+    const { addresses, links, flows } = this.#options;
     const owner = ownerOf(ref);
     const existing = this.#journal.get(ref);
     if (existing?.phase === "attached") {
@@ -53,11 +53,11 @@ export class Detacher {
     const form = existing?.request.form;
     // The write to disk overlaps with the removal of the interface.
     const release = once(() => addresses.release(undefined, owner));
+    // An incomplete attach has only its leases. After a lost node lease only the journal knows the addresses, and
+    // after a lost journal only the link remains.
+    const known = existing && existing.phase !== "attaching" ? existing.addresses : [];
+    const held = [...new Set([...known, ...addresses.leasesOf(owner)].map(({ ip }) => ip))];
     if (form?.kind !== "addresses") {
-      // An incomplete attach has only its leases. After a lost node lease only the journal knows the addresses, and
-      // after a lost journal only the link remains.
-      const known = existing && existing.phase !== "attaching" ? existing.addresses : [];
-      const held = [...known, ...addresses.leasesOf(owner)].map(({ ip }) => ip);
       const ips = new Set([...(existing?.request.addresses ?? []), ...held]);
       const hostIfname = hostInterfaceName(ref.containerId, ref.ifname);
       const link = existing?.phase === "attached" ? existing.link : undefined;
@@ -72,6 +72,7 @@ export class Detacher {
       // Its errors are caught below.
       await links.detach(target, () => void release().catch(() => undefined));
     }
+    flows.end(held);
     try {
       await release();
       this.#unfinished.forget(ref);

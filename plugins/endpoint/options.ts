@@ -3,7 +3,7 @@ import type { Cidr } from "../../addr/index.ts";
 import type { Clock } from "../../clock/index.ts";
 import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
-import type { AddressSource, EndpointLinks } from "./ports.ts";
+import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
 
 export interface EndpointLimits {
   /** Maximum number of queued and running attach and detach operations. */
@@ -34,6 +34,11 @@ export interface EndpointServiceOptions {
   readonly publishedElsewhere?: () => readonly PublishedPort[];
   readonly limits?: Partial<EndpointLimits>;
   readonly netnsExists?: (path: string) => boolean;
+}
+
+/** The options, with the parts that the service gets after it has opened. */
+export interface EndpointParts extends EndpointServiceOptions {
+  readonly flows: EndpointFlows;
 }
 
 /** `attached` follows the change in the kernel, `detached` precedes it. */

@@ -49,3 +49,11 @@ export interface EndpointLinks {
   /** @throws OVERLAY_ENDPOINT_DRIFT */
   check(spec: EndpointSpec): Promise<void>;
 }
+
+/** Deletes tracked flows, so that a container inherits none from the previous holder of its address. */
+export interface EndpointFlows {
+  /** Called when the addresses are unreachable. */
+  end(addresses: readonly Ip[]): void;
+  /** Resolves when the flows of these addresses are gone, if they have ended. */
+  clear(addresses: readonly Ip[]): Promise<void>;
+}

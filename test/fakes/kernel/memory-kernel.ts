@@ -6,7 +6,6 @@
 import { type Family, familyOf, type Ip } from "../../../addr/index.ts";
 import { type Clock, systemClock } from "../../../clock/index.ts";
 import { FabricError } from "../../../errors/index.ts";
-import type { TranslatedFlow } from "../../../kernel/conntrack/index.ts";
 import { familyOfRoute } from "../../../kernel/entries.ts";
 import { EventFeed } from "../../../kernel/event-feed.ts";
 import type {
@@ -220,11 +219,9 @@ export class MemoryKernel implements Kernel {
   }
 
   /** There are no packets, so there are no flows. */
-  async flows(): Promise<readonly TranslatedFlow[]> {
-    return [];
+  async deleteFlows(): Promise<number> {
+    return 0;
   }
-
-  async deleteFlows(): Promise<void> {}
 
   events(topics: readonly KernelTopic[], signal: AbortSignal): AsyncIterable<KernelEvent> {
     const feed = new EventFeed(topics, this.#clock);

@@ -1,0 +1,144 @@
+/**
+ * Decides whether a tracked flow contradicts the node's state. Pure. conntrack keeps the translation and the policy
+ * verdict of a flow's first packet for as long as packets follow, so a stale flow never ends by itself.
+ *
+ * - A container's address has ended: every flow with that address is stale.
+ * - A translation has changed: flows that a new packet would not create are stale. Connections that work are kept, because
+ *   they cannot move.
+ *
+ * Every other flow is kept. Other programs, such as `portmap` and kube-proxy, also translate to containers, so an unknown
+ * translation is no reason to delete a flow.
+ */
+import { type Cidr, cidrContains, familyOf, type Ip, isLoopback } from "../../addr/index.ts";
+import type { Flow } from "../../kernel/index.ts";
+import type { PublishedPort } from "../desired.ts";
+import type { ServiceAddress } from "../services/index.ts";
+
+/** What the kernel's rules do with a new flow. */
+export interface Translations {
+  readonly pools: readonly Cidr[];
+  readonly masqueraded: readonly Cidr[];
+  /** By host port. */
+  readonly published: ReadonlyMap<number, readonly PublishedPort[]>;
+  readonly serviceRanges: readonly Cidr[];
+  /** By service address. */
+  readonly services: ReadonlyMap<Ip, ServiceAddress>;
+}
+
+/** Addresses of another node whose containers have ended. */
+export interface RemoteRelease {
+  readonly cidr: Cidr;
+  /** New containers may have the addresses already. */
+  readonly isReused: boolean;
+}
+
+/** What has ended since the last sweep; the current state does not show it. */
+export interface Ended {
+  /** Addresses of this node. */
+  readonly addresses: Set<Ip>;
+  readonly remote: RemoteRelease[];
+  readonly ports: PublishedPort[];
+  readonly serviceRanges: Cidr[];
+}
+
+export interface FlowFacts {
+  readonly translations: Translations;
+  readonly ended: Ended;
+  readonly hostAddresses: ReadonlySet<Ip>;
+  /** True for an address of the fabric that this node has leased. */
+  readonly isLeased: (ip: Ip) => boolean;
+}
+
+export function nothingEnded(): Ended {
+  return { addresses: new Set(), remote: [], ports: [], serviceRanges: [] };
+}
+
+export function isStale(flow: Flow, facts: FlowFacts): boolean {
+  const { original, reply } = flow;
+  const { translations, ended } = facts;
+  if (hasAddress(flow, ended.addresses) || hasRemoteRelease(flow, facts)) return true;
+  if (isConnection(flow)) return false;
+  if (isWithin(translations.serviceRanges, original.destination)) {
+    const service = translations.services.get(original.destination);
+    // Without an instance, the rules keep the destination, and the node refuses the packet.
+    return offers(service, flow) ? !leadsToInstance(service, flow) : isRedirected(flow);
+  }
+  if (isRedirected(flow) && isWithin(ended.serviceRanges, original.destination)) return true;
+  const port = translations.published.get(original.destinationPort)?.find((each) => takes(each, flow, facts));
+  if (port)
+    return !leadsTo(port, flow) && (!isRedirected(flow) || isWithin(translations.pools, reply.source));
+  if (ended.ports.some((each) => takes(each, flow, facts) && leadsTo(each, flow))) return true;
+  return lacksMasquerade(flow, facts);
+}
+
+/** True if the client, the server or the translated source has one of these addresses. */
+export function hasAddress({ original, reply }: Flow, addresses: ReadonlySet<Ip>): boolean {
+  return addresses.has(original.source) || addresses.has(reply.source) || addresses.has(reply.destination);
+}
+
+export function isWithin(ranges: readonly Cidr[], ip: Ip): boolean {
+  return ranges.some((range) => cidrContains(range, ip));
+}
+
+/** An unanswered handshake is no connection yet: its next attempt may go elsewhere. SCTP answers with ABORT, too. */
+function isConnection({ protocol, isReplied, isAssured }: Flow): boolean {
+  return protocol === "tcp" ? isReplied : protocol === "sctp" && isAssured;
+}
+
+function isRedirected({ original, reply }: Flow): boolean {
+  return reply.source !== original.destination || reply.sourcePort !== original.destinationPort;
+}
+
+/**
+ * A flow does not show its age, so one with a reused address may belong to the new container. conntrack picks up a plain
+ * connection again, but a balanced one would break. So that is kept while it leads to an instance.
+ */
+function hasRemoteRelease(flow: Flow, { translations, ended, isLeased }: FlowFacts): boolean {
+  if (ended.remote.length === 0) return false;
+  const client = flow.original.source;
+  const server = flow.reply.source;
+  const service = translations.services.get(flow.original.destination);
+  if (isLeased(server) && ended.remote.some(({ cidr }) => cidrContains(cidr, client))) return true;
+  if (!service && !isLeased(client)) return false;
+  const mayBeNew = isConnection(flow) && leadsToInstance(service, flow);
+  return ended.remote.some(({ cidr, isReused }) => cidrContains(cidr, server) && !(isReused && mayBeNew));
+}
+
+function offers(service: ServiceAddress | undefined, { original }: Flow): boolean {
+  const family = familyOf(original.destination);
+  return (service?.targets ?? []).some(
+    ({ addresses, ports }) =>
+      ports.some(([port]) => port === original.destinationPort) &&
+      addresses.some((ip) => familyOf(ip) === family),
+  );
+}
+
+function leadsToInstance(service: ServiceAddress | undefined, { original, reply }: Flow): boolean {
+  return (service?.targets ?? []).some(
+    ({ addresses, ports }) =>
+      addresses.includes(reply.source) &&
+      ports.some(([port, reached]) => port === original.destinationPort && reached === reply.sourcePort),
+  );
+}
+
+/** True if the rule of the published port matches the client's packets. */
+function takes(port: PublishedPort, { protocol, original }: Flow, { hostAddresses }: FlowFacts): boolean {
+  const { destination, destinationPort } = original;
+  if (port.protocol !== protocol || port.hostPort !== destinationPort) return false;
+  if (port.hostIp !== undefined) return port.hostIp === destination;
+  return (
+    familyOf(port.ip) === familyOf(destination) && (hostAddresses.has(destination) || isLoopback(destination))
+  );
+}
+
+function leadsTo({ ip, port }: PublishedPort, { reply }: Flow): boolean {
+  return reply.source === ip && reply.sourcePort === port;
+}
+
+/** Such a flow began while the rules were missing. If it gets replies, the outside has a route to the container. */
+function lacksMasquerade(flow: Flow, { translations, hostAddresses, isLeased }: FlowFacts): boolean {
+  const { original, reply, isReplied } = flow;
+  if (isReplied || reply.destination !== original.source || !isLeased(original.source)) return false;
+  const leaves = !isWithin(translations.pools, reply.source) && !hostAddresses.has(reply.source);
+  return leaves && isWithin(translations.masqueraded, original.source);
+}

@@ -195,7 +195,7 @@ export async function wireAgent(
     },
     teardown,
   );
-  const services = ServiceAddresses.open({ kernel, clock, client, dataplane, flows }, teardown);
+  const services = ServiceAddresses.open({ kernel, clock, client, dataplane, wireguard, flows }, teardown);
   const ranges = await RangeWatch.open({
     ...{ kernel, journal, clock, log },
     networks: () => [...dataplane.view.networks.values(), services.offered],
@@ -229,7 +229,7 @@ export async function wireAgent(
   });
   teardown.add("control", () => client.close());
 
-  const held = new ViewCatalog(client, clock, datacenter).withLinks();
+  const held = new ViewCatalog(client, clock, datacenter).withLinks().without(services.unreachable);
   teardown.add("names", () => held.close());
   const { aclToken = new LiveSetting("") } = options;
   const tokens = new AgentTokens(identity.name, aclToken);
@@ -376,6 +376,7 @@ export async function wireAgent(
   underlay.follow(dataplane.reconciler.churn);
   policies.restore(teardown);
   flows.follow({ client, fabric, dataplane, policies });
+  policies.onChange((all) => services.guardBy(all));
   client.start();
   if (!server) void asked.follow();
   await connectedOnce(client, fabric, clock, dataplane.worksAlone ? headlessMs : firstServerMs);

@@ -1,6 +1,7 @@
 /** The processes: agent, server, and both in one. */
 export { definitionLookMs } from "./definitions/definition-folder.ts";
 export { definitionFilesMax } from "./definitions/read-folder.ts";
+export { releaseLimits } from "./flows/release-log.ts";
 export { poolWarnings } from "./host/pool-warnings.ts";
 export { httpsRefreshMs } from "./http/pem-files.ts";
 export { agentTokensMax, tokenTtlMs } from "./link/node-rights.ts";

@@ -18,6 +18,7 @@ export {
   type LinkedCatalog,
   type MaybePromise,
   type NodeAnswer,
+  placeOf,
   type QueryAnswer,
   type Remote,
   type ReverseTarget,

@@ -1,6 +1,6 @@
 /**
- * Internal records are the service records that agents write for themselves: names of containers, and members of the
- * selectors of network policies (docs/decisions/044-internal-records.md). Two rules protect them:
+ * Internal records are the service records that agents write for themselves: names of containers, members of the
+ * selectors of network policies, and released addresses (docs/decisions/044-internal-records.md). Two rules protect them:
  *
  * - Readers trust the kind, which no client of any release can set. So a record that a client wrote through an earlier
  *   release has no effect.
@@ -13,7 +13,7 @@ import { containerNameKind, type ServiceRecord } from "./model.ts";
 type Identity = Pick<ServiceRecord, "id" | "name" | "kind">;
 
 const peerGroupName = /^[0-9a-f]{16}\.policy-peers$/i;
-const reservedId = /^(policy-peers:[0-9a-f]{16}|container:[0-9a-f]{12}):/;
+const reservedId = /^(policy-peers:[0-9a-f]{16}|container:[0-9a-f]{12}|heddle-released):/;
 
 /** Metadata with which the Docker registrar marks its registrations. */
 export const registrarMeta = {

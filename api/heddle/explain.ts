@@ -61,6 +61,7 @@ const instance = z.strictObject({
       "critical",
       "warning",
       "damped",
+      "unreachable",
     ])
     .describe("Why the answer includes the instance (`named`, `panic`) or leaves it out (all other values)."),
   failing: z.array(z.strictObject({ id: z.string(), name: z.string(), status: z.string() })),

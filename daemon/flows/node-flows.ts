@@ -101,7 +101,7 @@ export class NodeFlows {
 
   /** Empty while sweeps work. */
   components(): readonly ComponentStatus[] {
-    const { problem } = this.sweeper.status;
+    const { problem } = this.sweeper;
     if (!problem) return [];
     const summary = `flows of removed containers and ports stay: ${problem.message}; run \`modprobe nf_conntrack_netlink\``;
     return [{ name: "flows", state: "degraded", summary }];

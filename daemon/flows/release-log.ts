@@ -6,6 +6,7 @@
  * The record has the last `releasesMax` addresses as tags, and the count of all so far. A reader that was away finds its
  * place by the count. The journal keeps the log over restarts.
  */
+import { randomUUID } from "node:crypto";
 import type { Ip } from "../../addr/index.ts";
 import type { Clock, Timer } from "../../clock/index.ts";
 import type { RegistrationSource } from "../../control/index.ts";
@@ -29,6 +30,8 @@ export const reusedSuffix = " reused";
 const journalKey = "released-addresses";
 
 interface Entries {
+  /** Differs from that of a log that the node had before it lost its journal. */
+  readonly id: string;
   readonly count: number;
   /** The oldest first. */
   readonly addresses: readonly Ip[];
@@ -56,7 +59,10 @@ export class ReleaseLog {
     return new ReleaseLog(options, await readJson<Entries>(options.journal, journalKey));
   }
 
-  private constructor(options: ReleaseLogOptions, entries: Entries = { count: 0, addresses: [] }) {
+  private constructor(
+    options: ReleaseLogOptions,
+    entries: Entries = { id: randomUUID(), count: 0, addresses: [] },
+  ) {
     this.#options = options;
     this.#entries = entries;
     this.#record = this.#currentRecord();
@@ -84,7 +90,7 @@ export class ReleaseLog {
     const added = addresses.filter((ip) => !this.#vacant.has(ip));
     if (added.length === 0) return;
     const kept = [...this.#entries.addresses, ...added].slice(-releaseLimits.releasesMax);
-    this.#entries = { count: this.#entries.count + added.length, addresses: kept };
+    this.#entries = { ...this.#entries, count: this.#entries.count + added.length, addresses: kept };
     for (const ip of added) this.#vacant.add(ip);
     for (const ip of this.#vacant) if (!kept.includes(ip)) this.#vacant.delete(ip);
     this.#publish();
@@ -120,17 +126,17 @@ export class ReleaseLog {
   }
 
   #currentRecord(): ServiceRecord | undefined {
-    const { count, addresses } = this.#entries;
+    const { id, count, addresses } = this.#entries;
     if (count === 0) return undefined;
     return {
       node: this.#options.node,
-      id: releasesService,
+      id: "heddle-released:addresses",
       name: releasesService,
       kind: containerNameKind,
       tags: addresses.map((ip) => (this.#vacant.has(ip) ? ip : `${ip}${reusedSuffix}`)),
       address: "",
       port: 0,
-      meta: { count: `${count}` },
+      meta: { log: id, count: `${count}` },
       weights: { passing: 1, warning: 1 },
       enableTagOverride: false,
       taggedAddresses: {},

@@ -11,6 +11,7 @@
 import { type Cidr, cidrContains, hostCidr, isIp, parseIp } from "../../addr/index.ts";
 import type { ServiceViewItem } from "../../control/index.ts";
 import type { RemoteRelease } from "../../overlay/index.ts";
+import { isInternal } from "../../registry/index.ts";
 import type { FabricView } from "../node/fabric-view.ts";
 import { releaseLimits, reusedSuffix } from "./release-log.ts";
 
@@ -18,8 +19,8 @@ type Prefixes = FabricView["prefixes"];
 
 export class RemoteReleases {
   readonly #self: string;
-  /** Node → number of its entries that were read; undefined before the first content. */
-  #counts: Map<string, number> | undefined;
+  /** Node → its log, and the number of entries that were read; undefined before the first content. */
+  #positions: Map<string, { readonly log: string; readonly count: number }> | undefined;
   #holders = new Map<Cidr, string>();
   /** Prefixes without a holder, with their last one. */
   readonly #vacated = new Map<Cidr, string>();
@@ -30,16 +31,20 @@ export class RemoteReleases {
 
   /** Reads the logs that have changed. */
   logged(items: Iterable<ServiceViewItem>, prefixes: Prefixes): readonly RemoteRelease[] {
-    const isFirst = this.#counts === undefined;
-    this.#counts ??= new Map();
+    const isFirst = this.#positions === undefined;
+    this.#positions ??= new Map();
     const releases: RemoteRelease[] = [];
     for (const { node, service } of items) {
+      const { log = "" } = service.meta;
       const count = Number(service.meta["count"]);
-      if (node.name === this.#self || !Number.isSafeInteger(count)) continue;
-      const unread = count - (this.#counts.get(node.name) ?? 0);
-      this.#counts.set(node.name, count);
+      if (node.name === this.#self || !isInternal(service) || !Number.isSafeInteger(count)) continue;
+      const read = this.#positions.get(node.name) ?? { log, count: 0 };
+      const unread = read.log === log ? count - read.count : Number.POSITIVE_INFINITY;
+      // A store that was restored from a backup has an older record for a moment.
+      if (unread <= 0) continue;
+      this.#positions.set(node.name, { log, count });
       const held = (prefixes.get(node.name) ?? []).map(({ cidr }) => cidr);
-      if (!isFirst && unread !== 0) releases.push(...readLog(service.tags, unread, held));
+      if (!isFirst) releases.push(...readLog(service.tags, unread, held));
     }
     return releases;
   }
@@ -64,9 +69,8 @@ export class RemoteReleases {
   }
 }
 
-/** `unread` is negative if the node has lost its journal. */
 function readLog(tags: readonly string[], unread: number, held: readonly Cidr[]): readonly RemoteRelease[] {
-  if (unread < 0 || unread > tags.length) return held.map((cidr) => ({ cidr, isReused: true }));
+  if (unread > tags.length) return held.map((cidr) => ({ cidr, isReused: true }));
   return tags.slice(-unread).flatMap((tag) => {
     const text = tag.replace(reusedSuffix, "");
     if (!isIp(text)) return [];

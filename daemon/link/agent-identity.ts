@@ -38,7 +38,7 @@ export function agentIdentity(facts: AgentIdentityFacts): ControlClientOptions["
       return underlay.addresses;
     },
     get taggedAddresses() {
-      return taggedAddresses(underlay.addresses);
+      return taggedAddresses(underlay.addresses, facts.wireguard.identity.publicAddress?.ip);
     },
   };
 }

@@ -1,7 +1,7 @@
 /** Converts the items of views to the values that DNS reads. Pure. */
 import { type Ip, isIp, parseIp } from "../../addr/index.ts";
 import type { NodeViewItem, ServiceViewItem } from "../../control/index.ts";
-import type { NodeAnswer, ServiceInstance } from "../../dns/index.ts";
+import { placeOf as instancePlace, type NodeAnswer, type ServiceInstance } from "../../dns/index.ts";
 import { isMaintenanceCheck, livenessCheckId, unknownAddress, worstStatus } from "../../registry/index.ts";
 
 export type ViewItems = ReadonlyMap<string, unknown>;
@@ -13,8 +13,19 @@ export function nodeOf(items: ViewItems): NodeAnswer | undefined {
   return { name, up: isUp(item), addresses: addressesOf(item.node), meta, ...placeOf(item) };
 }
 
-export function instancesOf(items: ViewItems): readonly ServiceInstance[] {
-  return [...items.values()].map((item) => instanceOf(item as ServiceViewItem));
+/** @param unreachableAt returns the addresses of a node that do not work from here */
+export function instancesOf(
+  items: ViewItems,
+  unreachableAt: (node: string) => readonly Ip[] = () => [],
+): readonly ServiceInstance[] {
+  return [...items.values()].map((item) => {
+    const instance = instanceOf(item as ServiceViewItem);
+    const lost = unreachableAt(instance.node);
+    if (lost.length === 0) return instance;
+    const place = instancePlace(instance);
+    const isLost = place.kind !== "host" && place.addresses.every((ip) => lost.includes(ip));
+    return isLost ? { ...instance, unreachable: true } : instance;
+  });
 }
 
 export function instanceOf({ node, service, checks, coordinate }: ServiceViewItem): ServiceInstance {

@@ -33,6 +33,7 @@ import type {
 } from "../../dns/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { containerNameKind, containerServiceName, parseContainerService } from "../../registry/index.ts";
+import type { UnreachableNodes } from "../node/unreachable-nodes.ts";
 import { CatalogAge, type ServerContact } from "./catalog-age.ts";
 import { LinkedViews } from "./linked-views.ts";
 import { instancesOf, isUp, nodeOf } from "./view-answers.ts";
@@ -76,6 +77,7 @@ export class ViewCatalog implements CatalogReader {
   readonly #listeners = new Set<(change: CatalogChange) => void>();
   readonly #age: CatalogAge;
   #links: LinkedViews | undefined;
+  #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
   #sweep: Timer | undefined;
 
   constructor(opener: ViewOpener, clock: Clock, datacenter: string, limits: Partial<ViewCatalogLimits> = {}) {
@@ -100,6 +102,13 @@ export class ViewCatalog implements CatalogReader {
     return this;
   }
 
+  /** Marks the instances at addresses that this node cannot reach. */
+  without(unreachable: Pick<UnreachableNodes, "addressesOf" | "onChange">): this {
+    this.#unreachableAt = (node) => unreachable.addressesOf(node);
+    unreachable.onChange(() => this.#announce({ kind: "all" }));
+    return this;
+  }
+
   get linked(): CatalogReader["linked"] {
     return this.#links?.catalog;
   }
@@ -114,7 +123,7 @@ export class ViewCatalog implements CatalogReader {
 
   service(name: string): MaybePromise<readonly ServiceInstance[] | undefined> {
     return this.#read(`service/${name}`, { kind: "service", name }, (items) =>
-      items.size === 0 ? undefined : instancesOf(items),
+      items.size === 0 ? undefined : instancesOf(items, this.#unreachableAt),
     );
   }
 
@@ -126,7 +135,7 @@ export class ViewCatalog implements CatalogReader {
     return this.#read(`query/${name}`, { kind: "query", name }, (items) => {
       const item = items.get("query") as QueryViewItem | undefined;
       const found = new Map([...items].filter(([key]) => key !== "query"));
-      return item && { ...item, instances: instancesOf(found) };
+      return item && { ...item, instances: instancesOf(found, this.#unreachableAt) };
     });
   }
 

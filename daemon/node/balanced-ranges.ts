@@ -8,8 +8,8 @@ import type { SharedRange } from "./shared-ranges.ts";
 export interface BalancedRanges {
   /** The same object until they change. */
   readonly ranges: readonly Cidr[];
-  /** Called after each change of networks or of the node's addresses. */
-  placeAt(place: Pick<NodeDesired, "networks" | "self">): void;
+  /** Called after each change of networks, of other nodes or of the node's addresses. */
+  placeAt(place: Pick<NodeDesired, "networks" | "self" | "remotes">): void;
   /** Sets the parts of the ranges that this host uses itself. */
   share(ranges: readonly SharedRange[]): void;
   /** Nothing in the kernel may change before. */

@@ -18,7 +18,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { familyOf, isHostLabel, type Mac, parseMac, privateMac } from "../../addr/index.ts";
+import { familyOf, type Ip, isHostLabel, type Mac, parseMac, privateMac } from "../../addr/index.ts";
 import { certifiedNode } from "../../control/index.ts";
 import { FabricError, isFabricError } from "../../errors/index.ts";
 import { makeDirectory, writeWhole } from "../../files/index.ts";
@@ -187,11 +187,15 @@ function damaged(path: string, reason: string, cause?: unknown): FabricError {
   );
 }
 
-/** Returns the addresses of a node under the names that Consul agents use. */
-export function taggedAddresses([first, ...more]: Underlay): Readonly<Record<string, string>> {
-  const families = [first, ...more].flatMap((ip) => [
-    [`lan_ipv${familyOf(ip)}`, ip],
-    [`wan_ipv${familyOf(ip)}`, ip],
-  ]);
-  return { lan: first, wan: first, ...Object.fromEntries(families) };
+/** Returns the addresses of a node under the names that Consul agents use. A public address is the one for other datacenters. */
+export function taggedAddresses(underlay: Underlay, publicAddress?: Ip): Readonly<Record<string, string>> {
+  const byFamily = (tag: string, ips: readonly Ip[]) =>
+    Object.fromEntries(ips.map((ip) => [`${tag}_ipv${familyOf(ip)}`, ip]));
+  const wan = publicAddress ? [...underlay, publicAddress] : underlay;
+  return {
+    lan: underlay[0],
+    wan: publicAddress ?? underlay[0],
+    ...byFamily("lan", underlay),
+    ...byFamily("wan", wan),
+  };
 }

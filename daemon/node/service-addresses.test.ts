@@ -2,13 +2,23 @@
 import { expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../../addr/index.ts";
 import type { ViewChange, ViewHandle } from "../../control/index.ts";
-import type { BalancerDesired } from "../../overlay/index.ts";
+import {
+  type BalancerDesired,
+  type MeshPath,
+  type RemoteNode,
+  wireguardLimits,
+} from "../../overlay/index.ts";
+import { policyOf, policyShape } from "../../policy/index.ts";
+import type { NodeRecord } from "../../registry/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
+import { UnreachableNodes } from "./unreachable-nodes.ts";
 
 const range = parseCidr("240.72.0.0/16");
 const address = parseIp("240.72.0.9");
 
 function node() {
+  const clock = new ManualClock();
   const items = new Map<string, unknown>();
   let tell: (change: ViewChange) => void = () => undefined;
   const view = {
@@ -21,15 +31,22 @@ function node() {
   const set = vi.fn<(desired: BalancerDesired) => void>();
   const onRanges = vi.fn();
   const status = { services: 1, problem: undefined };
+  const paths: MeshPath[] = [];
+  const unreachable = new UnreachableNodes({
+    wireguard: { spansNetworks: true, paths },
+    view: () => ({ nodes: new Map([["n2", { fabric: { wireguard: { port: 51873 } } } as NodeRecord]]) }),
+    clock,
+  });
   const services = new ServiceAddresses({
+    unreachable,
     view,
     balancer: { set, start: () => undefined, status },
     onRanges,
   });
-  services.placeAt({ networks: [], self: {} as never });
+  services.placeAt({ networks: [], self: {} as never, remotes: [] });
   const change = (puts: Readonly<Record<string, unknown>>, deletes: readonly string[] = []) =>
     tell({ puts: new Map(Object.entries(puts)), deletes });
-  return { services, set, onRanges, change, last: () => set.mock.lastCall?.[0] };
+  return { services, clock, paths, set, onRanges, change, last: () => set.mock.lastCall?.[0] };
 }
 
 const instance = (ip: string) => ({ addresses: [parseIp(ip)], ports: [[80, 8080]], weight: 1 });
@@ -75,4 +92,43 @@ test("a host that uses a part of the range itself does not balance it, and repor
   expect(services.components()).toMatchObject([{ state: "degraded", summary: expect.stringContaining(use) }]);
   services.share([]);
   expect(last()?.ranges).toEqual([range]);
+});
+
+test("an instance at the private address of a node in another network is left out, until WireGuard reaches that address", async () => {
+  const { change, last, services, paths, clock } = node();
+  change({ ...web, "instance/web/n2/host": instance("192.168.0.2") });
+  const far = { name: "n2", underlay: [parseIp("192.168.0.2")], tunnel: { avoidsVxlan: true } };
+  const reached = () =>
+    last()
+      ?.services.get("web")
+      ?.targets.flatMap(({ addresses }) => addresses);
+  services.placeAt({ networks: [], self: {} as never, remotes: [far as unknown as RemoteNode] });
+  expect(reached()).toEqual(["10.1.0.1", "10.1.0.2"]);
+  expect(services.components()).toMatchObject([
+    { state: "degraded", summary: expect.stringContaining("web on n2") },
+    { name: "private addresses", state: "ok", summary: expect.stringContaining("n2") },
+  ]);
+
+  paths.push({ node: "n2", wireguard: { endpoint: "192.168.0.2:51873" } } as MeshPath);
+  await clock.advance(wireguardLimits.turnEveryMs);
+  expect(reached()).toEqual(["10.1.0.1", "10.1.0.2", "192.168.0.2"]);
+  expect(services.components()).toMatchObject([{ state: "ok" }]);
+});
+
+test.each([
+  ["the whole network", { podSelector: {} }, ["10.1.0.0/16"]],
+  ["a label", { podSelector: { matchLabels: { app: "shop" } } }, []],
+  ["an address block", { ipBlock: { cidr: "192.168.0.0/24" } }, []],
+])("a policy that admits %s decides whether outside clients keep their address", (_peer, from, guarded) => {
+  const { last, services } = node();
+  const shop = { name: "shop", pools: [parseCidr("10.1.0.0/16")] };
+  services.placeAt({ networks: [shop as never], self: {} as never, remotes: [] });
+  const manifest = policyShape.parse({
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: "web", namespace: "shop" },
+    spec: { podSelector: {}, policyTypes: ["Ingress"], ingress: [{ from: [from] }] },
+  });
+  services.guardBy([policyOf(manifest)]);
+  expect(last()?.guarded).toEqual(guarded);
 });

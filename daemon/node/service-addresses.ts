@@ -3,7 +3,8 @@
  * kernel's balancer. Only changed services are computed again, so a health change costs the same among a thousand
  * services as among ten.
  *
- * A range of which the host itself uses a part is left to the host; `components` reports it.
+ * A range of which the host itself uses a part is left to the host, and instances that this node cannot reach are left
+ * out; `components` reports both.
  */
 import type { Cidr } from "../../addr/index.ts";
 import type { ComponentStatus } from "../../api/index.ts";
@@ -25,19 +26,23 @@ import {
   ServiceBalancer,
   type ServiceTarget,
 } from "../../overlay/index.ts";
+import type { NetworkPolicy } from "../../policy/index.ts";
 import type { Teardown } from "../process/teardown.ts";
 import type { BalancedRanges } from "./balanced-ranges.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { isInside, type NamedPools, type SharedRange, serviceRangesName } from "./shared-ranges.ts";
+import { someOf, UnreachableNodes, type UnreachableNodesOptions } from "./unreachable-nodes.ts";
 
 interface KnownService {
   item: BalancedServiceItem | undefined;
+  /** By `instance/<name>/<node>/<id>`. */
   readonly targets: Map<string, ServiceTarget>;
 }
 
 export interface ServiceAddressesOptions {
   readonly view: ViewHandle;
   readonly balancer: Pick<ServiceBalancer, "set" | "start" | "status">;
+  readonly unreachable: Pick<UnreachableNodes, "addressesOf" | "components" | "follow" | "onChange">;
   /** Called when the ranges that this node balances have changed. */
   readonly onRanges: () => void;
 }
@@ -46,7 +51,8 @@ interface NodeParts {
   readonly kernel: Kernel;
   readonly clock: Clock;
   readonly client: Pick<ControlClient, "subscribe">;
-  readonly dataplane: Pick<Dataplane, "balance" | "apply">;
+  readonly dataplane: Pick<Dataplane, "balance" | "apply" | "view">;
+  readonly wireguard: UnreachableNodesOptions["wireguard"];
   readonly flows: { readonly sweeper: Pick<FlowSweeper, "balanced"> };
 }
 
@@ -55,13 +61,19 @@ export class ServiceAddresses implements BalancedRanges {
   /** By the service's part of the items' keys. */
   readonly #known = new Map<string, KnownService>();
   readonly #services = new Map<string, ServiceAddress>();
+  /** Service → the nodes of its instances that are left out. */
+  readonly #leftOut = new Map<string, readonly string[]>();
+  #guarded: ReadonlySet<string> = new Set();
   #offered: readonly Cidr[] = [];
   #shared: readonly SharedRange[] = [];
   #ranges: readonly Cidr[] = [];
   #place: Pick<NodeDesired, "networks" | "self"> | undefined;
 
   /** Changes nothing in the kernel before `start`. */
-  static open({ kernel, clock, client, dataplane, flows }: NodeParts, teardown: Teardown): ServiceAddresses {
+  static open(parts: NodeParts, teardown: Teardown): ServiceAddresses {
+    const { kernel, clock, client, dataplane, wireguard, flows } = parts;
+    const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
+    teardown.add("unreachable nodes", () => unreachable.close());
     const balancer = new ServiceBalancer({
       kernel,
       clock,
@@ -69,14 +81,18 @@ export class ServiceAddresses implements BalancedRanges {
     });
     teardown.add("service addresses", () => balancer.stop());
     const view = client.subscribe(serviceAddressesView);
-    const services = new ServiceAddresses({ view, balancer, onRanges: () => dataplane.apply() });
+    const services = new ServiceAddresses({ view, balancer, unreachable, onRanges: () => dataplane.apply() });
     dataplane.balance(services);
     return services;
   }
 
   constructor(options: ServiceAddressesOptions) {
     this.#options = options;
-    const { view } = options;
+    const { view, unreachable } = options;
+    unreachable.onChange(() => {
+      for (const service of this.#known.keys()) this.#update(service);
+      this.#balance();
+    });
     view.onChange((change) => this.#read(change));
     if (view.ready) this.#read({ puts: view.items, deletes: [] });
     // A server of an earlier version refuses the view. There are no service addresses then.
@@ -89,6 +105,10 @@ export class ServiceAddresses implements BalancedRanges {
 
   get view(): ViewHandle {
     return this.#options.view;
+  }
+
+  get unreachable(): ServiceAddressesOptions["unreachable"] {
+    return this.#options.unreachable;
   }
 
   get byName(): ReadonlyMap<string, ServiceAddress> {
@@ -116,20 +136,32 @@ export class ServiceAddresses implements BalancedRanges {
   }
 
   /** Sets the networks and addresses by which this node reaches instances. */
-  placeAt(place: Pick<NodeDesired, "networks" | "self">): void {
+  placeAt(place: Pick<NodeDesired, "networks" | "self" | "remotes">): void {
     this.#place = place;
+    this.#options.unreachable.follow(place.remotes);
     this.#balance();
   }
 
-  /** Empty while no service has an address. */
+  /** Sets the policies, which an outside client must not pass under this node's address. */
+  guardBy(policies: readonly NetworkPolicy[]): void {
+    this.#guarded = new Set(policies.filter(admitsWholeNetwork).map(({ network }) => network));
+    this.#balance();
+  }
+
   components(): readonly ComponentStatus[] {
+    return [...this.#balancing(), ...this.#options.unreachable.components()];
+  }
+
+  /** Empty while no service has an address. */
+  #balancing(): readonly ComponentStatus[] {
     if (this.#offered.length === 0) return [];
     const { services, problem } = this.#options.balancer.status;
     const [shared] = this.#shared;
     const trouble =
       problem?.message ??
       (shared &&
-        `this host uses ${shared.use}, so it does not balance ${shared.pool}; start the servers with a free --service-range`);
+        `this host uses ${shared.use}, so it does not balance ${shared.pool}; start the servers with a free --service-range`) ??
+      this.#leftOutProblem();
     return [
       {
         name: serviceRangesName,
@@ -137,6 +169,14 @@ export class ServiceAddresses implements BalancedRanges {
         summary: trouble ?? `${services} services in ${this.#ranges.join(" and ")}`,
       },
     ];
+  }
+
+  #leftOutProblem(): string | undefined {
+    const all = [...this.#leftOut].flatMap(([service, nodes]) =>
+      nodes.map((node) => `${decodeURIComponent(service)} on ${node}`),
+    );
+    if (all.length === 0) return undefined;
+    return `left out here, because the node's address is private to another network: ${someOf(all)}; run them in containers of the fabric`;
   }
 
   #read({ puts, deletes }: ViewChange): void {
@@ -164,6 +204,7 @@ export class ServiceAddresses implements BalancedRanges {
 
   #update(service: string): void {
     const { item, targets } = this.#known.get(service) ?? {};
+    this.#leftOut.delete(service);
     if (!item || !targets) {
       this.#services.delete(service);
       if (targets?.size === 0) this.#known.delete(service);
@@ -172,7 +213,13 @@ export class ServiceAddresses implements BalancedRanges {
     const { addresses, isSticky } = item;
     // Every node must assign the slots in the same order.
     const sorted = [...targets.values()].toSorted((a, b) => (a.key < b.key ? -1 : 1));
-    this.#services.set(service, { addresses, isSticky, targets: sorted });
+    const reached = sorted.map((target) => {
+      const lost = this.#options.unreachable.addressesOf(nodeOf(target));
+      return { ...target, addresses: target.addresses.filter((ip) => !lost.includes(ip)) };
+    });
+    const leftOut = new Set(reached.filter((target) => target.addresses.length === 0).map(nodeOf));
+    if (leftOut.size > 0) this.#leftOut.set(service, [...leftOut]);
+    this.#services.set(service, { addresses, isSticky, targets: reached });
   }
 
   #balance(): void {
@@ -188,7 +235,19 @@ export class ServiceAddresses implements BalancedRanges {
       ranges: this.#ranges,
       pools: networks.flatMap(({ pools }) => pools),
       fabric: self.fabric ?? [],
+      guarded: networks.flatMap(({ name, pools }) => (this.#guarded.has(name) ? pools : [])),
       services: this.#services,
     });
   }
+}
+
+function nodeOf({ key }: ServiceTarget): string {
+  return decodeURIComponent(key.split("/")[2] ?? "");
+}
+
+/** Such a peer stands for the pools of its networks, which contain the addresses of nodes. */
+function admitsWholeNetwork({ ingress = [] }: NetworkPolicy): boolean {
+  return ingress.some(({ peers }) =>
+    peers.some((peer) => peer.kind === "endpoints" && peer.endpoints.length === 0),
+  );
 }

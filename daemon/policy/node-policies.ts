@@ -67,6 +67,7 @@ export class NodePolicies {
   #groups = indexGroups([]);
   #groupsById: ReadonlyMap<string, PeerGroup> = new Map();
   #damaged = 0;
+  #onChange: ((policies: readonly NetworkPolicy[]) => void) | undefined;
   #isStarted = false;
   readonly #started = Promise.withResolvers<void>();
   /** Addresses of endpoints that are being attached, which the journal does not have yet. */
@@ -133,6 +134,12 @@ export class NodePolicies {
 
   get all(): readonly NetworkPolicy[] {
     return this.#policies;
+  }
+
+  /** Sets the function that gets all policies, now and after each change. */
+  onChange(listener: (policies: readonly NetworkPolicy[]) => void): void {
+    this.#onChange = listener;
+    listener(this.#policies);
   }
 
   /** Resolves when the packet filter has the current policies and peers, or has failed to load them. */
@@ -227,6 +234,7 @@ export class NodePolicies {
     }
     this.#policies = policies;
     this.#groups = indexGroups(policies);
+    this.#onChange?.(policies);
     this.#groupsById = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
   }
 

@@ -52,6 +52,8 @@ export interface ServiceInstance {
   readonly maintenance?: boolean;
   /** The instance changed its state too often and is suppressed (flap-damping.ts). */
   readonly damped?: boolean;
+  /** Its address is private to another network: no answer names it, even below the panic threshold. */
+  readonly unreachable?: boolean;
   /** The checks that explain why `status` is not passing. */
   readonly failing?: readonly FailingCheck[];
   /** Zone of its node. */

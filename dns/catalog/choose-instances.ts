@@ -1,6 +1,6 @@
 /**
  * Selects the instances that an answer may name. Never named: instances with a critical check, on a node that is down,
- * in maintenance, or suppressed for flapping. Instances with warnings are named unless `onlyPassing`.
+ * in maintenance, unreachable from here, or suppressed for flapping. Instances with warnings are named unless `onlyPassing`.
  *
  * When fewer instances than the panic threshold remain, the health data is probably wrong, for example after a network
  * partition between agents and servers. The answer then names every instance that is not in maintenance, so that all of
@@ -51,6 +51,7 @@ export type Verdict =
   | "panic"
   | "other-tag"
   | "other-port"
+  | "unreachable"
   | "maintenance"
   | "node-down"
   | "critical"
@@ -142,6 +143,7 @@ export function isHealthy({ nodeUp, status, maintenance }: ServiceInstance): boo
 }
 
 function healthOf(instance: ServiceInstance, policy: HealthPolicy): Verdict {
+  if (instance.unreachable) return "unreachable";
   if (instance.maintenance) return "maintenance";
   if (!instance.nodeUp) return "node-down";
   if (instance.status === "critical") return "critical";
@@ -149,8 +151,9 @@ function healthOf(instance: ServiceInstance, policy: HealthPolicy): Verdict {
   return instance.damped ? "damped" : "named";
 }
 
+/** An unreachable instance does not exist for clients here, so it does not count for the panic threshold. */
 function isAsked(verdict: Verdict): boolean {
-  return verdict !== "other-tag" && verdict !== "other-port";
+  return verdict !== "other-tag" && verdict !== "other-port" && verdict !== "unreachable";
 }
 
 /** Returns why the instance does not match; undefined if it does. */

@@ -29,8 +29,9 @@ export function writeFlowQuery(writer: MessageWriter, filter: FlowFilter | undef
   const { family, port } = filter;
   const { client, server, destination }: Partial<FlowFilter> = family === 4 ? filter : {};
   writer.u8(family === 4 ? addressFamily.ipv4 : addressFamily.ipv6).zeros(headerBytes - 1);
-  const original = writeTuple(writer, cta.original, client, destination, port);
-  const reply = writeTuple(writer, cta.reply, server);
+  const portOf = (direction: string) => (port?.direction === direction ? port : undefined);
+  const original = writeTuple(writer, cta.original, client, destination, portOf("original"));
+  const reply = writeTuple(writer, cta.reply, server, undefined, portOf("reply"));
   writer.nest(cta.filter | nested, () => {
     writer.attributeU32(ctaFilter.original, original);
     writer.attributeU32(ctaFilter.reply, reply);

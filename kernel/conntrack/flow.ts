@@ -31,6 +31,10 @@ export interface FlowFilter {
   readonly server?: Ip;
   /** The address to which the client sends. */
   readonly destination?: Ip;
-  /** The port to which the client sends. */
-  readonly port?: { readonly protocol: FlowProtocol; readonly number: number };
+  /** The destination port of one direction. */
+  readonly port?: {
+    readonly direction: "original" | "reply";
+    readonly protocol: FlowProtocol;
+    readonly number: number;
+  };
 }

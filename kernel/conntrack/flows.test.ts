@@ -83,14 +83,17 @@ describe.each(families)("deleteFlows() with the client $client", ({ client, serv
   it("finds a flow in a large table by each kind of filter", async () => {
     const others = Array.from({ length: 2 * filteredFlowsMin }, (_, i) => 10_000 + i);
     await send(service, client, others);
-    await send(client, service, [53]);
+    const clientPort = await send(client, service, [53]);
     for (const filter of [{ client }, { server }, { destination: service }]) {
       const found = await listed([{ family, ...filter }]);
       expect(found.filter(({ original }) => original.source === client)).toHaveLength(1);
       // Some kernels compare IPv6 addresses wrongly, so none gets them.
       expect(found).toHaveLength(family === 4 ? 1 : others.length + 1);
     }
-    expect(await listed([{ family, port: { protocol: "udp", number: 53 } }])).toHaveLength(1);
+    const atPort = (direction: "original" | "reply", number: number) =>
+      listed([{ family, port: { direction, protocol: "udp", number } }]);
+    expect(await atPort("original", 53)).toHaveLength(1);
+    expect(await atPort("reply", clientPort)).toContainEqual((await atPort("original", 53))[0]);
     expect(await kernel.deleteFlows(({ original }) => original.source === service)).toBe(others.length);
     expect(await listed()).toHaveLength(1);
   });

@@ -43,13 +43,6 @@ export interface FlowSweeperOptions {
   readonly formerRanges?: readonly Cidr[];
 }
 
-export interface FlowSweeperStatus {
-  readonly sweeps: number;
-  readonly deleted: number;
-  readonly lastDurationMs: number;
-  readonly problem: Problem | undefined;
-}
-
 /** The work of one sweep. */
 interface Sweep {
   readonly ended: Ended;
@@ -70,7 +63,7 @@ export class FlowSweeper {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   /** Set between `start` and `stop`. */
   #fullSweep: Timer | undefined;
-  #status: FlowSweeperStatus = { sweeps: 0, deleted: 0, lastDurationMs: 0, problem: undefined };
+  #problem: Problem | undefined;
 
   constructor(options: FlowSweeperOptions) {
     this.#options = options;
@@ -79,8 +72,9 @@ export class FlowSweeper {
     this.#translations = { pools: [], masqueraded: [], published: new Map(), serviceRanges: [], services };
   }
 
-  get status(): FlowSweeperStatus {
-    return this.#status;
+  /** The failure of the last sweep. */
+  get problem(): Problem | undefined {
+    return this.#problem;
   }
 
   start(): void {
@@ -118,7 +112,7 @@ export class FlowSweeper {
       published: Map.groupBy(published, ({ hostPort }) => hostPort),
     };
     const changed = [...withdrawn, ...opened];
-    if (changed.length > 0) append(this.#search(changed.map(portFilter)).ports, withdrawn);
+    if (changed.length > 0) append(this.#search(changed.flatMap(portFilters)).ports, withdrawn);
     else if (isRulesetReplaced) this.#search(undefined);
   }
 
@@ -204,17 +198,16 @@ export class FlowSweeper {
     const startMs = clock.monotonicMs();
     try {
       const hostAddresses = new Set((await kernel.addresses()).map(({ ip }) => ip));
-      const deleted = await kernel.deleteFlows(
+      await kernel.deleteFlows(
         // The rules may change during a long sweep.
         (flow) => isStale(flow, { translations: this.#translations, ended, hostAddresses, isLeased }),
         filters && [...filters.values()],
       );
-      const lastDurationMs = clock.monotonicMs() - startMs;
-      this.#pausedUntilMs = clock.monotonicMs() + lastDurationMs * flowLimits.sweepPauseFactor;
-      const { sweeps, deleted: before } = this.#status;
-      this.#status = { sweeps: sweeps + 1, deleted: before + deleted, lastDurationMs, problem: undefined };
+      const endMs = clock.monotonicMs();
+      this.#pausedUntilMs = endMs + (endMs - startMs) * flowLimits.sweepPauseFactor;
+      this.#problem = undefined;
     } catch (error) {
-      this.#status = { ...this.#status, problem: problemOf("tracked flows", error) };
+      this.#problem = problemOf("tracked flows", error);
       this.#pausedUntilMs = clock.monotonicMs() + flowLimits.sweepRetryMs;
       this.#retry(ended);
     }
@@ -246,6 +239,7 @@ function addressFilters(ip: Ip): FlowFilter[] {
   ];
 }
 
-function portFilter({ ip, protocol, hostPort }: PublishedPort): FlowFilter {
-  return { family: familyOf(ip), port: { protocol, number: hostPort } };
+function portFilters({ ip, protocol, hostPort: number }: PublishedPort): FlowFilter[] {
+  const directions = ["original", "reply"] as const;
+  return directions.map((direction) => ({ family: familyOf(ip), port: { direction, protocol, number } }));
 }

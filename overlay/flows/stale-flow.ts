@@ -68,7 +68,7 @@ export function isStale(flow: Flow, facts: FlowFacts): boolean {
   if (port)
     return !leadsTo(port, flow) && (!isRedirected(flow) || isWithin(translations.pools, reply.source));
   if (ended.ports.some((each) => takes(each, flow, facts) && leadsTo(each, flow))) return true;
-  return lacksMasquerade(flow, facts);
+  return hidesPort(flow, facts) || lacksMasquerade(flow, facts);
 }
 
 /** True if the client, the server or the translated source has one of these addresses. */
@@ -133,6 +133,14 @@ function takes(port: PublishedPort, { protocol, original }: Flow, { hostAddresse
 
 function leadsTo({ ip, port }: PublishedPort, { reply }: Flow): boolean {
   return reply.source === ip && reply.sourcePort === port;
+}
+
+/** A program of the host has sent from a port that is published now, so its peer's packets count as replies. */
+function hidesPort(flow: Flow, facts: FlowFacts): boolean {
+  const { original, reply } = flow;
+  const ports = facts.translations.published.get(original.sourcePort);
+  if (!ports || flow.protocol !== "udp" || reply.destination !== original.source) return false;
+  return ports.some((port) => takes(port, { ...flow, original: reply }, facts));
 }
 
 /** Such a flow began while the rules were missing. If it gets replies, the outside has a route to the container. */

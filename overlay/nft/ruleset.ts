@@ -19,6 +19,7 @@ import { type Cidr, cidrFamily, type Family } from "../../addr/index.ts";
 import { bridgeOf, hasSegment } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired, PublishedPort } from "../desired.ts";
 import { hostPrefix, nftFamily, nftTableName } from "../entry/index.ts";
+import { invalidPacketObjects } from "./invalid-packets.ts";
 import { policyObjects } from "./policy.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import {
@@ -86,6 +87,7 @@ export function desiredTable(
     ...policyObjects(networks, serviceRanges),
     ...publishedSources(published),
     ...publishedChains(published),
+    ...invalidPacketObjects(),
   ];
 }
 

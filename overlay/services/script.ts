@@ -8,15 +8,16 @@
  *   that Docker or Heddle publish on all local addresses must not take its packets. A packet to a port without an
  *   instance keeps its destination for the same reason.
  * - `refuse` answers such packets at once. Programs of the node that listen on all addresses are not reached.
- * - `source` gives two kinds of connections another source address. An instance that reaches itself would otherwise
- *   reply to itself directly, past the NAT. The node itself has chosen its source for the service address, and not for
- *   the way to the instance.
+ * - `source` changes the source where replies would not pass this node's NAT. An instance that reaches itself would reply
+ *   to itself directly. The node has chosen its own source for the service address, and not for the way to the instance.
+ *   A host that uses the node as its gateway would get the replies of other nodes directly.
  *
  * A packet that is inside a chain during a commit continues with the previous rules, but finds the new elements. A chain
  * of the same transaction is empty for it, and a deleted map has no elements; it would be refused. So new chains get a
  * transaction of their own, and an existing table is refilled.
  */
 import { type Cidr, cidrFamily, familyOf, type Ip } from "../../addr/index.ts";
+import { hostPrefix } from "../entry/index.ts";
 import { type MapName, mapNames, randomChain, type ServiceElements, stickyChain } from "./elements.ts";
 import { serviceSlots } from "./slots.ts";
 
@@ -37,6 +38,8 @@ export interface BalancingPlace {
   readonly pools: readonly Cidr[];
   /** The node's own addresses in these pools, from which it reaches containers; at most one per family. */
   readonly fabric: readonly Ip[];
+  /** Pools in which a policy would take the node's address for that of a container. Outside clients keep their own there. */
+  readonly guarded?: readonly Cidr[];
 }
 
 /** Succeeds also when there is no such table. */
@@ -134,8 +137,8 @@ function isSet(name: MapName): boolean {
   return name === "own4" || name === "own6";
 }
 
-function hooks({ ranges, pools, fabric }: BalancingPlace): readonly string[] {
-  const families = ranges.map((range) => {
+function hooks(place: BalancingPlace): readonly string[] {
+  const families = place.ranges.map((range) => {
     const family = cidrFamily(range);
     return { range, family, ip: protocols[family] };
   });
@@ -149,19 +152,6 @@ function hooks({ ranges, pools, fabric }: BalancingPlace): readonly string[] {
       ({ range, ip }) => `add rule ${table} ${hook} ${ip} daddr ${range} dnat ${ip} to ${ip} daddr`,
     ),
   ];
-  const sources = families.flatMap(({ range, family, ip }) => {
-    const translated = `ct status dnat ct original ${ip} daddr`;
-    const own = `${translated} ${range} fib saddr type local`;
-    const address = fabric.find((each) => familyOf(each) === family);
-    const within = pools.filter((pool) => cidrFamily(pool) === family);
-    return [
-      `${translated} . ${ip} saddr . ${ip} daddr @own${family} masquerade`,
-      ...(address === undefined || within.length === 0
-        ? []
-        : [`${own} ${ip} daddr { ${within.join(", ")} } snat ${ip} to ${address}`]),
-      `${own} masquerade`,
-    ];
-  });
   return [
     ...translate("prerouting"),
     ...translate("output"),
@@ -171,7 +161,31 @@ function hooks({ ranges, pools, fabric }: BalancingPlace): readonly string[] {
       `add rule ${table} refuse ${ip} daddr ${range} ct state new meta l4proto != { icmp, ipv6-icmp } reject`,
     ]),
     `add chain ${table} source { type nat hook postrouting priority ${sourcePriority}; policy accept; }`,
-    ...sources.map((rule) => `add rule ${table} source ${rule}`),
+    ...place.ranges
+      .flatMap((range) => sourceRules(range, place))
+      .map((rule) => `add rule ${table} source ${rule}`),
+  ];
+}
+
+function sourceRules(range: Cidr, { pools, fabric, guarded = [] }: BalancingPlace): readonly string[] {
+  const family = cidrFamily(range);
+  const ip = protocols[family];
+  const address = fabric.find((each) => familyOf(each) === family);
+  /** Returns no rule for an empty list, which nft refuses. */
+  const ruleFor = (all: readonly Cidr[], rule: (list: string) => string) => {
+    const within = all.filter((pool) => cidrFamily(pool) === family);
+    return within.length === 0 ? [] : [rule(`{ ${within.join(", ")} }`)];
+  };
+  const translated = `ct status dnat ct original ${ip} daddr`;
+  const balanced = `${translated} ${range}`;
+  const foreign = `${balanced} fib saddr type != local`;
+  return [
+    `${translated} . ${ip} saddr . ${ip} daddr @own${family} masquerade`,
+    ...ruleFor(pools, (list) => `${foreign} ${ip} saddr ${list} accept`),
+    ...ruleFor(guarded, (list) => `${foreign} ${ip} daddr ${list} accept`),
+    `${foreign} oifname "${hostPrefix}*" oifname != "${hostPrefix}br*" accept`,
+    ...(address ? ruleFor(pools, (list) => `${balanced} ${ip} daddr ${list} snat ${ip} to ${address}`) : []),
+    `${balanced} masquerade`,
   ];
 }
 

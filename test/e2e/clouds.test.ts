@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { NodePath } from "../../daemon/index.ts";
+import { apiSockets, type NodePath } from "../../daemon/index.ts";
 import {
   allPairsTalk,
   CloudFabric,
@@ -91,6 +91,47 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
       /WireGuard tunnel \w+ by relay [bc]1: /,
     );
     expect(a2.run(a2.heddle("trace", on(a2, "secret").ipv4, on(a1).ipv4))).toContain("WireGuard tunnel");
+  });
+
+  it("leaves out instances at the private address of a node in another cloud, and publishes public addresses", async () => {
+    const api = (host: Host, path: string, ...options: readonly string[]) =>
+      host.run([
+        "curl",
+        "-sSf",
+        ...options,
+        "--unix-socket",
+        `${host.runDir}/${apiSockets.agent}`,
+        `http://localhost/v1/${path}`,
+      ]);
+    const instances = [
+      [a1, ""],
+      [b2, ""],
+      [c2, on(c2).ipv4],
+    ] as const;
+    for (const [host, Address] of instances) {
+      const service = { Name: "web", Address, Port: 8080, Meta: { "heddle-virtual": "true" } };
+      api(host, "agent/service/register", "-XPUT", "-d", JSON.stringify(service));
+    }
+    const dig = (name: string) =>
+      a2.run(["dig", "+short", "@127.0.0.1", "-p8600", name]).trim().split("\n").toSorted();
+    const balanced = () =>
+      a2
+        .tryRun(["nft", "list map inet heddle_services instances4"])
+        .stdout.match(/(?<= : )[\d.]+(?= \. 8080)/g)
+        ?.toSorted();
+    await waitFor("the status", () =>
+      fabric.component(a2, "service addresses")?.summary.includes("web on b2;"),
+    );
+    const reachable = [a1.address, on(c2).ipv4];
+    await expect.poll(() => dig("web.service.consul")).toEqual(reachable);
+    await expect.poll(balanced).toEqual(reachable);
+    const { Node } = JSON.parse(api(a2, "catalog/node/b1"));
+    expect(Node.TaggedAddresses).toMatchObject({
+      lan: b1.address,
+      wan: fabric.b.publicAddress,
+      wan_ipv4: fabric.b.publicAddress,
+    });
+    for (const [host] of instances) api(host, "agent/service/deregister/web", "-XPUT");
   });
 
   it("finds the MTU of a path that drops large packets, and lowers the MSS", async () => {

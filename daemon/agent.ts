@@ -19,6 +19,7 @@ import {
 } from "../control/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { EngineClient } from "../plugins/index.ts";
+import { hasNodePeer } from "../policy/index.ts";
 import { rightsBeside, rightsOfServer } from "./access.ts";
 import { AgentTokens } from "./agent-tokens.ts";
 import { followContainers } from "./docker/containers.ts";
@@ -277,6 +278,7 @@ export async function wireAgent(
     nodeReleaseComponent({
       view: dataplane.view,
       hasPolicies: policies.facts().policies.length > 0,
+      hasNodePeers: policies.facts().policies.some(hasNodePeer),
       welcome: client.state.welcome,
       hasServiceAddresses: services.byName.size > 0,
       hasLinks: held.links().length > 0,

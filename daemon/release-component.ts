@@ -16,7 +16,8 @@ import type { FabricView } from "./node/fabric-view.ts";
 
 export const releasesName = "releases";
 
-export interface NodeFacts extends Pick<FabricUse, "hasPolicies" | "hasServiceAddresses" | "hasLinks"> {
+export interface NodeFacts
+  extends Pick<FabricUse, "hasPolicies" | "hasNodePeers" | "hasServiceAddresses" | "hasLinks"> {
   readonly view: FabricView;
   /** From the server that the agent last joined. */
   readonly welcome: ServerWelcome | undefined;

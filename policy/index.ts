@@ -30,6 +30,7 @@ export {
 } from "./network-policy.ts";
 export {
   hasMembers,
+  hasNodePeer,
   isGroupMember,
   isGroupNetwork,
   type PeerGroup,

@@ -72,3 +72,8 @@ export function selectsNetwork(ownNetwork: string, peer: EndpointsPeer, network:
   if (network.name === nodesNetwork.name && !selectsNodes(peer)) return false;
   return peer.networks ? matchesLabels(peer.networks, networkLabels(network)) : network.name === ownNetwork;
 }
+
+/** Whether a rule of the policy has nodes as its peer. */
+export function hasNodePeer(policy: NetworkPolicy): boolean {
+  return peerGroupsOf(policy).some(({ peer }) => selectsNodes(peer));
+}

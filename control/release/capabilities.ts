@@ -10,6 +10,7 @@ import { isPublic, type NodeRecord } from "../../registry/index.ts";
 export interface FabricUse {
   readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels">[];
   readonly hasPolicies?: boolean;
+  readonly hasNodePeers?: boolean;
   readonly nodes?: readonly NodeRecord[];
   readonly hasBgpPeers?: boolean;
   readonly hasServiceAddresses?: boolean;
@@ -43,6 +44,7 @@ const features = {
     isUsed: (use) => use.hasRelayList,
     isOfServers: true,
   },
+  "node-peers": { title: "policies that select nodes", since: "0.3.0", isUsed: (use) => use.hasNodePeers },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;

@@ -39,6 +39,8 @@ export interface ApiClientOptions {
   readonly timeoutMs?: number;
   readonly token?: string;
   readonly tls?: ClientTls;
+  /** Adds `?stale` to every GET. */
+  readonly stale?: boolean;
   /** Called for each response that lacks entries because of the token's rights. */
   readonly onFiltered?: () => void;
 }
@@ -48,6 +50,7 @@ export class ApiClient {
   readonly #timeoutMs: number;
   readonly #token: string | undefined;
   readonly #tls: ClientTls;
+  readonly #isStale: boolean;
   readonly #onFiltered: (() => void) | undefined;
 
   constructor(address: ApiAddress, options: ApiClientOptions = {}) {
@@ -55,6 +58,7 @@ export class ApiClient {
     this.#address = address;
     this.#timeoutMs = options.timeoutMs ?? clientTimeoutMs;
     this.#tls = options.tls ?? {};
+    this.#isStale = options.stale ?? false;
     this.#onFiltered = options.onFiltered;
   }
 
@@ -218,7 +222,8 @@ export class ApiClient {
   async #request(method: string, path: string): Promise<RequestOptions> {
     const address = this.#address;
     const headers = this.#token ? { "X-Consul-Token": this.#token } : {};
-    const request = { method, path, headers };
+    const stale = this.#isStale && method === "GET" ? `${path.includes("?") ? "&" : "?"}stale` : "";
+    const request = { method, path: path + stale, headers };
     if (address.kind === "unix") return { ...request, agent: false, socketPath: address.path };
     const { kind, ...where } = address;
     if (kind === "tcp") return { ...request, ...where, agent: false };

@@ -7,6 +7,7 @@ import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { startApi, until } from "../test/fixtures/api.ts";
 import { EventReader } from "../test/fixtures/events.ts";
 import { guardedApi } from "../test/fixtures/guarded-api.ts";
+import { ApiClient } from "./client.ts";
 import { routesOf } from "./create-api.ts";
 import type { ApiHandler } from "./request.ts";
 
@@ -154,6 +155,14 @@ describe("without the store", () => {
     await clock.advance(9100);
     expect(await ageAndLeader("/v1/kv/k?stale")).toEqual(["10000", "false", undefined]);
     expect(await ageAndLeader("/v1/catalog/nodes?cached")).toEqual(["10000", "false", "10"]);
+  });
+
+  test("the client of the commands reads with its option `stale`", async () => {
+    const { second, cut } = await cutOff();
+    const client = new ApiClient({ kind: "tcp", host: "127.0.0.1", port: second.http.port }, { stale: true });
+    await cut();
+    expect(String(await client.kvGet("k"))).toBe("old");
+    expect(await client.json("GET", "/v1/catalog/nodes")).toMatchObject([{ Node: "n1" }]);
   });
 
   test("max_stale limits the age, also at the end of a wait", async () => {

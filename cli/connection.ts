@@ -47,6 +47,7 @@ function client(address: ApiAddress, options: RemoteOptions): ApiClient {
   };
   return new ApiClient(address, {
     onFiltered,
+    stale: options.stale ?? false,
     ...token(),
     ...(address.kind === "tls" && { tls: tls(options) }),
   });

@@ -17,6 +17,7 @@ export interface RemoteOptions {
   readonly clientCert?: string;
   readonly clientKey?: string;
   readonly tlsServerName?: string;
+  readonly stale?: boolean;
   readonly json?: boolean;
 }
 

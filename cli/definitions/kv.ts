@@ -1,6 +1,6 @@
 /** `heddle kv`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { define, remote, staleOption } from "./options.ts";
 
 export function defineKv(program: Command): void {
   const kv = define(
@@ -21,6 +21,7 @@ export function defineKv(program: Command): void {
   )
     .argument("[key]", "key to read; with --recurse, start of the keys (default: all keys)")
     .option("--recurse", "print KEY:VALUE for every key that starts with [key]")
+    .addOption(staleOption())
     .action(async (key, options) => (await import("../commands/kv.ts")).get(key, options));
   remote(
     define(
@@ -41,6 +42,7 @@ export function defineKv(program: Command): void {
     .action(async (key, value, options) => (await import("../commands/kv.ts")).put(key, value, options));
   remote(define(kv, "ls", "list keys", "heddle kv ls", "heddle kv ls config/"))
     .argument("[prefix]", "start of the keys (default: all keys)")
+    .addOption(staleOption())
     .action(async (prefix, options) => (await import("../commands/kv.ts")).list(prefix, options));
   remote(define(kv, "rm", "delete a key", "heddle kv rm config/color", "heddle kv rm config/ --recurse"))
     .argument("<key>")
@@ -56,6 +58,7 @@ export function defineKv(program: Command): void {
     ),
   )
     .argument("[prefix]", "start of the keys (default: all keys)")
+    .addOption(staleOption())
     .action(async (prefix, options) =>
       (await import("../commands/kv-transfer.ts")).exportKeys(prefix, options),
     );

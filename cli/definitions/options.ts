@@ -215,3 +215,8 @@ export function define(
     .showHelpAfterError("(run the command with --help to list its arguments and options)");
   return addExamples(command, examples);
 }
+
+/** For commands that only read keys or the catalog. */
+export function staleOption(): Option {
+  return new Option("--stale", "accept data that may be old; works while the server cannot reach its store");
+}

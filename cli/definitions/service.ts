@@ -1,6 +1,6 @@
 /** `heddle service`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { define, remote, staleOption } from "./options.ts";
 
 export function defineService(program: Command): void {
   const service = define(
@@ -10,9 +10,9 @@ export function defineService(program: Command): void {
     "heddle service ls",
     "heddle service register web.json",
   );
-  remote(define(service, "ls", "list services with their instances and health", "heddle service ls")).action(
-    async (options) => (await import("../commands/service.ts")).list(options),
-  );
+  remote(define(service, "ls", "list services with their instances and health", "heddle service ls"))
+    .addOption(staleOption())
+    .action(async (options) => (await import("../commands/service.ts")).list(options));
   remote(
     define(
       service,

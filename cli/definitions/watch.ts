@@ -1,6 +1,6 @@
 /** `heddle watch`. */
 import { type Command, Option } from "commander";
-import { define, remote } from "./options.ts";
+import { define, remote, staleOption } from "./options.ts";
 
 export function defineWatch(program: Command): void {
   remote(
@@ -36,6 +36,7 @@ export function defineWatch(program: Command): void {
     )
     .option("--name <name>", "for event: name of the event")
     .option("--follow", "without a command: print every change instead of the current value only")
+    .addOption(staleOption())
     .argument(
       "[command...]",
       "command that gets the JSON on standard input; one argument alone is run by the shell",

@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Background, runAsync, waitFor } from "../lab/command.ts";
+import { earlierReleases, programOf } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireWorld } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
@@ -31,6 +32,24 @@ export function withKvServers<T>(
 /** The same with Consul, where `HEDDLE_BENCH_CONSUL` names a program. */
 export function withAllKvServers<T>(measure: (servers: readonly KvServer[]) => Promise<T>): Promise<T> {
   return withServers([startHeddle, startEtcd, ...(consulProgram ? [startConsul] : [])], measure);
+}
+
+/** Starts etcd, and over it a server of this checkout and one of the previous release, each with its own prefix. */
+export function withServersOverEtcd<T>(
+  measure: (etcd: KvServer<string>, servers: readonly KvServer<"heddle" | "before">[]) => Promise<T>,
+): Promise<T> {
+  const over = (name: "heddle" | "before", program: string, port: number) => (directory: string) => {
+    const store = ["--store", "etcd:http://127.0.0.1:2379", "--store-prefix", `${name}/`];
+    const places = ["--run-dir", join(directory, name), "--data-dir", join(directory, name)];
+    const listeners = ["--http", `127.0.0.1:${port}`, "--grpc", `127.0.0.1:${port + 2}`];
+    const process = pinned([program, "server", ...store, ...places, ...listeners, "--json"]);
+    return ready({ name, port, process }, "/v1/status/leader");
+  };
+  const current = over("heddle", join(projectRoot, "cli/heddle"), 8500);
+  const before = over("before", programOf(earlierReleases.previous), 8600);
+  return withServers<"etcd" | "heddle" | "before", T>([startEtcd, current, before], ([etcd, ...servers]) =>
+    measure(etcd as KvServer, servers as KvServer<"heddle" | "before">[]),
+  );
 }
 
 async function withServers<Name extends string, T>(
@@ -99,7 +118,7 @@ export interface Loaded extends LoadResult {
 }
 
 /** @throws when an answer was not the expected one: a figure of errors means nothing */
-export async function loaded(server: KvServer, spec: Omit<LoadSpec, "port">): Promise<Loaded> {
+export async function loaded(server: KvServer<string>, spec: Omit<LoadSpec, "port">): Promise<Loaded> {
   const load = [process.execPath, join(import.meta.dirname, "http-load.ts")];
   const argument = JSON.stringify({ ...spec, port: server.port });
   const before = cpuSeconds(server.process.pid);

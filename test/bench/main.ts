@@ -55,7 +55,12 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   kv: {
     title: "keys over HTTP: GET and durable PUT",
-    measure: async () => (await import("./kv.ts")).measureKv(),
+    options: { store: "etcd" },
+    measure: async ({ store }) => {
+      if (store === undefined) return (await import("./kv.ts")).measureKv();
+      if (store !== "etcd") throw new Error(`--store ${store}: only etcd is measured`);
+      return (await import("./kv-over-etcd.ts")).measureKvOverEtcd();
+    },
   },
   watch: {
     title: "watching keys: wakes, and what waiting weighs",
@@ -106,6 +111,7 @@ async function main(): Promise<number> {
   const { values } = parseArgs({ args, options: { json: { type: "boolean" }, ...Object.fromEntries(own) } });
   if (!insideWorld()) {
     installFor("bench");
+    if ("store" in values) (await import("../lab/releases.ts")).buildEarlierReleases();
     await bundle(projectRoot);
     return runInWorld([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }

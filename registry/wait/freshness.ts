@@ -150,7 +150,7 @@ export class Freshness {
     const lastContactMs = Math.ceil(this.#ageMs());
     return new FabricError(
       "STORE_UNAVAILABLE",
-      `confirm the server's data: no contact with the store for ${lastContactMs} ms; use another server, or read with ?stale`,
+      `confirm the server's data: no contact with the store for ${lastContactMs} ms; use another server, or read with ?stale or --stale`,
       { details: { lastContactMs } },
     );
   }

@@ -8,6 +8,8 @@ export const etcdLimits = {
   attemptTimeoutMs: 1500,
   /** Time after which a member counts as unreachable. Doubles with each round. */
   connectTimeoutMs: 1000,
+  /** Interval of further attempts to connect to an IP address; a name has `slowTimeoutMs`. */
+  reconnectMs: 4000,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,
   /** Delay between two rounds over all members; doubles from the minimum to the maximum. */

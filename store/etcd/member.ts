@@ -1,4 +1,10 @@
-/** One member of the cluster: its connection, which grpc-js reopens by itself, and its recent state. */
+/**
+ * One member of the cluster: its connection, which grpc-js reopens by itself, and its recent state.
+ *
+ * grpc-js has no time limit for connecting, and the kernel repeats a lost SYN after up to a minute. So a second attempt
+ * starts again and again beside the first one, which may only be slow. The one that connects is kept.
+ */
+import { isIP } from "node:net";
 import {
   type ChannelCredentials,
   Client,
@@ -18,24 +24,34 @@ export class Member {
   admitted = false;
   /** In monotonic time. */
   penaltyUntilMs = 0;
-  readonly #client: Client;
+  readonly #open: () => Client;
+  readonly #reconnectMs: number;
+  #client: Client;
+  #spare: Client | undefined;
+  /** Start of the latest attempt; undefined while connected. */
+  #triedAtMs: number | undefined;
 
   constructor(address: string, credentials: ChannelCredentials, limits: EtcdLimits) {
     this.address = address;
-    this.#client = new Client(address, credentials, {
-      "grpc.max_receive_message_length": limits.answerBytesMax,
-      "grpc.max_send_message_length": -1,
-      "grpc.initial_reconnect_backoff_ms": 100,
-      "grpc.min_reconnect_backoff_ms": 100,
-      "grpc.max_reconnect_backoff_ms": 2000,
-      // etcd responds to more than one ping in 5 s with GOAWAY (grpc-keepalive-min-time).
-      "grpc.keepalive_time_ms": 10_000,
-      "grpc.keepalive_timeout_ms": 3000,
-      "grpc.use_local_subchannel_pool": 1,
-      // No automatic retries: a write must be sent only once.
-      "grpc.enable_retries": 0,
-      "grpc.service_config_disable_resolution": 1,
-    });
+    // Each attempt looks up a name again, which can occupy a thread for long.
+    const isName = isIP(address.replace(/^\[|\]?:\d+$/g, "")) === 0;
+    this.#reconnectMs = isName ? limits.slowTimeoutMs : limits.reconnectMs;
+    this.#open = () =>
+      new Client(address, credentials, {
+        "grpc.max_receive_message_length": limits.answerBytesMax,
+        "grpc.max_send_message_length": -1,
+        "grpc.initial_reconnect_backoff_ms": 100,
+        "grpc.min_reconnect_backoff_ms": 100,
+        "grpc.max_reconnect_backoff_ms": 2000,
+        // etcd responds to more than one ping in 5 s with GOAWAY (grpc-keepalive-min-time).
+        "grpc.keepalive_time_ms": 10_000,
+        "grpc.keepalive_timeout_ms": 3000,
+        "grpc.use_local_subchannel_pool": 1,
+        // No automatic retries: a write must be sent only once.
+        "grpc.enable_retries": 0,
+        "grpc.service_config_disable_resolution": 1,
+      });
+    this.#client = this.#open();
   }
 
   /**
@@ -43,6 +59,7 @@ export class Member {
    * unreachable.
    */
   async ready(timeoutMs: number): Promise<void> {
+    this.#connectAgain();
     const channel = this.#client.getChannel();
     const deadline = Date.now() + timeoutMs;
     for (;;) {
@@ -92,7 +109,32 @@ export class Member {
 
   close(): void {
     this.#client.close();
+    this.#spare?.close();
   }
+
+  #connectAgain(): void {
+    if (
+      this.#spare &&
+      stateOf(this.#spare) === connectivityState.READY &&
+      stateOf(this.#client) !== connectivityState.READY
+    ) {
+      [this.#client, this.#spare] = [this.#spare, this.#client];
+      this.admitted = false;
+    }
+    const state = stateOf(this.#client);
+    const isSettled = state === connectivityState.READY || state === connectivityState.SHUTDOWN;
+    const nowMs = performance.now();
+    this.#triedAtMs ??= nowMs;
+    if (!isSettled && nowMs - this.#triedAtMs < this.#reconnectMs) return;
+    this.#spare?.close();
+    this.#spare = isSettled ? undefined : this.#open();
+    this.#spare?.getChannel().getConnectivityState(true);
+    this.#triedAtMs = isSettled ? undefined : nowMs;
+  }
+}
+
+function stateOf(client: Client): connectivityState {
+  return client.getChannel().getConnectivityState(false);
 }
 
 function unreachable(address: string): FabricError {

@@ -218,16 +218,17 @@ describe("two servers over one etcd", () => {
     );
   });
 
-  it("report stale data when etcd is down, and refuse consistent reads", async () => {
+  it("report stale data when etcd is down, and refuse other reads", async () => {
     for (const index of [0, 1, 2]) await etcd.kill(index);
     const url = `${second.http}/v1/health/service/web?passing`;
     const old = await waitFor("the server to notice", async () => {
-      const answer = await fetch(url);
+      const answer = await fetch(`${url}&stale`);
       return answer.headers.get("x-consul-knownleader") === "false" ? answer : undefined;
     });
     expect(Number(old.headers.get("x-consul-lastcontact"))).toBeGreaterThan(0);
     expect((await storeStatus(second)).state).toBe("degraded");
-    expect((await fetch(`${url}&consistent`)).status).toBe(500);
+    const current = await Promise.all([fetch(url), fetch(`${url}&consistent`)]);
+    expect(current.map(({ status }) => status)).toEqual([500, 500]);
     const refused = await fetch(`${second.http}/v1/kv/side`, { method: "PUT", body: "three" });
     expect(refused.status).toBe(500);
     for (const index of [0, 1, 2]) etcd.startMember(index);

@@ -15,13 +15,28 @@ export interface Way {
   /** Added to each reply. */
   latencyMs: number;
   bytesPerSecond: number;
+  /** While set, new connections stay silent forever, and are counted. */
+  isSwallowing: boolean;
+  swallowed: number;
 }
 
 export async function distantEngine(engine: (typeof engines)[number]) {
   const running = engine === "etcd" ? await EtcdCluster.start({ size: 1 }) : await consulApiServer();
   const address = "address" in running ? running.address : (running.addresses[0] ?? "");
-  const way: Way = { cut: undefined, latencyMs: 0, bytesPerSecond: Number.POSITIVE_INFINITY };
+  const way: Way = {
+    cut: undefined,
+    latencyMs: 0,
+    bytesPerSecond: Number.POSITIVE_INFINITY,
+    isSwallowing: false,
+    swallowed: 0,
+  };
+  const clients: Socket[] = [];
   const relay = createServer((client) => {
+    clients.push(client.on("error", () => undefined));
+    if (way.isSwallowing) {
+      way.swallowed++;
+      return;
+    }
     const { hostname, port } = new URL(`http://${address}`);
     const server = connect(Number(port), hostname);
     pass(client, server, () => way.cut);
@@ -33,10 +48,14 @@ export async function distantEngine(engine: (typeof engines)[number]) {
     });
   });
   await once(relay.listen(0, "127.0.0.1"), "listening");
+  const disconnect = () => {
+    for (const client of clients.splice(0)) client.destroy();
+  };
   const stores: Store[] = [];
   onTestFinished(async () => {
     await Promise.all(stores.map((store) => store.close()));
     relay.close();
+    disconnect();
     await running.dispose();
   });
   const open = async (at: string) => {
@@ -46,6 +65,7 @@ export async function distantEngine(engine: (typeof engines)[number]) {
   };
   return {
     way,
+    disconnect,
     near: () => open(address),
     far: (host = "127.0.0.1") => open(`${host}:${(relay.address() as AddressInfo).port}`),
   };

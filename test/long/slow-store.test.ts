@@ -5,7 +5,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { etcdLimits } from "../../store/index.ts";
 import { put } from "../contract/store-subject.ts";
+import { waitFor } from "../lab/command.ts";
 import { distantEngine, engines } from "../lab/distant-engine.ts";
+
+test("a member of etcd is reached again although the first attempt to connect hangs forever", async () => {
+  const { way, far, disconnect } = await distantEngine("etcd");
+  const store = await far();
+  way.isSwallowing = true;
+  disconnect();
+  await waitFor("a connection to hang", () => way.swallowed > 0 || undefined);
+  way.isSwallowing = false;
+  await waitFor("a read to succeed", () => store.range("k"));
+  expect((await store.txn({ success: [put("k", "1")] })).succeeded).toBe(true);
+});
 
 describe.each(engines)("a store in %s", (engine) => {
   test("opens although each look-up of its name takes longer than a call may", async () => {

@@ -111,6 +111,18 @@ export class BirdProcess {
       await waitAtMost(this.#clock, bgpLimits.birdRunMs, control.ended);
       control.close();
     }
+    this.#sendKill();
+  }
+
+  /** Ends BIRD without closing its sessions. Peers and the kernel keep its routes for a `start` that recovers. */
+  async kill(): Promise<void> {
+    const control = await this.connect().catch(() => undefined);
+    this.#sendKill();
+    if (control) await waitAtMost(this.#clock, bgpLimits.birdRunMs, control.ended);
+    control?.close();
+  }
+
+  #sendKill(): void {
     const pid = birdPid(this.#directory);
     try {
       if (pid !== undefined) process.kill(pid, "SIGKILL");

@@ -11,5 +11,6 @@ export { bgpLimits } from "./limits.ts";
 export { type BgpPeer, type BgpPeerSpec, definePeer, isPeerOf, peersPrefix } from "./peer.ts";
 export { PeerBook } from "./peer-book.ts";
 export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
+export { blocksRollback } from "./release-change.ts";
 export { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

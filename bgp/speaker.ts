@@ -23,6 +23,7 @@ import { type IgnoredRoute, readIgnoredRoutes } from "./ignored-routes.ts";
 import { deleteLearned, learnedRoutes } from "./learned-routes.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
+import { blocksUpgrade } from "./release-change.ts";
 import { type BgpSession, lacksPort, readSessions } from "./sessions.ts";
 
 /** Reads the desired state. A failure is reported, and the speaker asks again. */
@@ -129,9 +130,11 @@ export class BgpSpeaker {
     this.#families = desired.families;
     const text = birdConfiguration(desired, { announced, logFile: this.#bird.logFile });
     if (this.#control?.isOpen && text === this.#loaded) return this.#enableSessions(this.#control);
-    const control = this.#control?.isOpen ? this.#control : await this.#bird.connect();
     const recovers = this.#bird.isWanted;
-    if (text !== this.#bird.configuration()) await this.#bird.replaceConfiguration(text);
+    const previous = this.#bird.configuration();
+    if (text !== previous) await this.#bird.replaceConfiguration(text);
+    if (blocksUpgrade(previous)) await this.#bird.kill();
+    const control = this.#control?.isOpen ? this.#control : await this.#bird.connect();
     if (control) {
       this.#follow(control);
       // Also where the file was unchanged: the agent may have ended before BIRD read it.

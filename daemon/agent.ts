@@ -19,7 +19,6 @@ import {
 } from "../control/index.ts";
 import { openKernel } from "../kernel/index.ts";
 import { EngineClient } from "../plugins/index.ts";
-import { hasNodePeer } from "../policy/index.ts";
 import { rightsBeside, rightsOfServer } from "./access.ts";
 import { AgentTokens } from "./agent-tokens.ts";
 import { followContainers } from "./docker/containers.ts";
@@ -275,14 +274,6 @@ export async function wireAgent(
     underlay.component(isAlone),
     ...dataplane.components(),
     ...policies.components(),
-    nodeReleaseComponent({
-      view: dataplane.view,
-      hasPolicies: policies.facts().policies.length > 0,
-      hasNodePeers: policies.facts().policies.some(hasNodePeer),
-      welcome: client.state.welcome,
-      hasServiceAddresses: services.byName.size > 0,
-      hasLinks: held.links().length > 0,
-    }),
     ...flows.components(),
     docker.component(),
     ...names.components(),
@@ -336,6 +327,7 @@ export async function wireAgent(
             ...components(),
             ...(await policies.segmentComponents()),
             ...(await dataplane.bgp.components()),
+            ...((await server?.releaseComponents()) ?? [nodeReleaseComponent({ ...parts, held })]),
             await hostWatch.status(),
           ],
         };

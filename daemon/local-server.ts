@@ -12,6 +12,7 @@ export interface LocalServer {
   readonly registry: Pick<Registry, "onChange">;
   announce(identity: ServerIdentity): Promise<void>;
   components(): readonly ComponentStatus[];
+  releaseComponents(): Promise<readonly ComponentStatus[]>;
   readonly meter: Meter;
   /** Address for agents of other hosts. */
   readonly grpc: HostPort | undefined;

@@ -34,6 +34,7 @@ export function startUp(options: UpOptions): Promise<RunningUp> {
       certificates: core.certificates,
       registry: core.registry,
       components: () => [...ignored, ...core.components()],
+      releaseComponents: () => core.releaseComponents(),
       announce: core.announce,
       meter: core.meter,
       grpc: options.grpc,

@@ -1,6 +1,8 @@
 /** Prepares a node for an earlier release. The journal and the containers stay. No agent of this node may run meanwhile. */
 import { existsSync, rmSync } from "node:fs";
 import type { ProcessStatus } from "../../api/index.ts";
+import { BirdProcess, blocksRollback } from "../../bgp/index.ts";
+import { systemClock } from "../../clock/index.ts";
 import { type Capability, capabilitiesOfVersion, featureOf } from "../../control/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import { openKernel } from "../../kernel/index.ts";
@@ -43,7 +45,9 @@ export async function rollBack(
   // A host with only a server has no kernel state.
   if (!existsSync(journalPath(dataDir))) return [];
   const offered = capabilitiesOfVersion(target);
-  const ofBgp = offered.includes("bgp") ? [] : await purgeBgp(runDir, isDryRun);
+  const ofBgp = offered.includes("bgp")
+    ? await handOverBird(runDir, isDryRun)
+    : await purgeBgp(runDir, isDryRun);
   const files = offered.includes("wireguard")
     ? []
     : wireguardFiles(dataDir).filter((path) => existsSync(path));
@@ -55,4 +59,11 @@ export async function rollBack(
   } finally {
     kernel.close();
   }
+}
+
+async function handOverBird(runDir: string, isDryRun: boolean): Promise<readonly string[]> {
+  const bird = new BirdProcess(runDir, systemClock);
+  if (!blocksRollback(bird.configuration())) return [];
+  if (!isDryRun) await bird.kill();
+  return ["end BIRD for a graceful restart; its peers keep the routes if the agent starts within 2 minutes"];
 }

@@ -1,6 +1,7 @@
 /** A host keeps the parts of a pool that it uses itself. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { type Cidr, hostCidr, parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { birdProtocol } from "../../bgp/index.ts";
 import type { NetworkRecord, UsedRange } from "../../ipam/index.ts";
 import { applyAll, type KernelOperation } from "../../kernel/index.ts";
 import type { NodeDesired } from "../../overlay/index.ts";
@@ -62,6 +63,15 @@ describe("ranges that a host shares with a pool", () => {
     const { ranges, kept } = await host(route("10.143.70.0/24"), route("10.1.0.0/16"));
     expect(ranges()).toEqual(["10.143.70.0/24"]);
     expect(kept()).toEqual(["the route to 10.143.70.0/24 by eth0"]);
+  });
+
+  test("do not include the blocks that the node has learned by BGP", async () => {
+    const learned = { to: parseCidr("10.143.70.0/26"), type: "unicast", link: "eth0", table: 254 } as const;
+    const { ranges } = await host({
+      op: "route.put",
+      route: { ...learned, protocol: birdProtocol, metric: 5000 },
+    });
+    expect(ranges()).toEqual([]);
   });
 
   test("are not kept where a VPN has a route around the whole pool", async () => {

@@ -15,6 +15,7 @@ import {
   cidrOverlaps,
   cidrPrefix,
 } from "../../addr/index.ts";
+import { isLearned } from "../../bgp/index.ts";
 import { isDefaultRoute, type UsedRange } from "../../ipam/index.ts";
 import type { Link, Route } from "../../kernel/index.ts";
 import { aliasMark, type NodeDesired, routeProtocol } from "../../overlay/index.ts";
@@ -55,8 +56,9 @@ function foreignRoutes({ routes, links }: HostUse): readonly UsedRange[] {
   const own = new Set(links.filter(({ alias }) => alias?.startsWith(aliasMark)).map(({ index }) => index));
   const names = new Map(links.map(({ index, name }) => [index, name]));
   const found = new Map<Cidr, UsedRange>();
-  for (const { to, type, protocol, linkIndex = 0 } of routes) {
-    if (protocol === routeProtocol || own.has(linkIndex) || isDefaultRoute(to) || found.has(to)) continue;
+  for (const route of routes) {
+    const { to, type, linkIndex = 0 } = route;
+    if (isOwnRoute(route) || own.has(linkIndex) || isDefaultRoute(to) || found.has(to)) continue;
     if (type === "local")
       found.set(to, { cidr: to, kind: "address", use: `this host's address ${cidrFirst(to)}` });
     else if (type === "unicast")
@@ -75,7 +77,12 @@ export function isOfFabric(address: Cidr, routes: readonly Route[]): boolean {
   for (const route of routes)
     if (cidrContains(route.to, cidrFirst(address)) && (!best || cidrPrefix(route.to) > cidrPrefix(best.to)))
       best = route;
-  return best?.protocol === routeProtocol && best.type !== "unreachable";
+  return best !== undefined && isOwnRoute(best) && best.type !== "unreachable" && !isDefaultRoute(best.to);
+}
+
+/** Blocks of a network with the backend `bgp` are routes that Heddle's BIRD has learned. */
+function isOwnRoute(route: Route): boolean {
+  return route.protocol === routeProtocol || isLearned(route);
 }
 
 /**

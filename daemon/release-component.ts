@@ -53,7 +53,7 @@ function useOf({ dataplane, policies, services, held }: NodeParts): FabricUse {
   return {
     networks: [...networks.values()],
     nodes: [...nodes.values()],
-    hasPolicies: policies.facts().policies.length > 0,
+    policies: policies.facts().policies,
     hasBgpPeers: peers.length > 0,
     hasServiceAddresses: services.byName.size > 0,
     hasLinks: held.links().length > 0,

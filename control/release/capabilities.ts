@@ -4,13 +4,13 @@
  * `heddle status` names those that lack it later.
  */
 import type { NetworkSpec } from "../../ipam/index.ts";
+import { hasNodePeer, type NetworkPolicy } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** What a fabric contains, or what a request would add to it. */
 export interface FabricUse {
   readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels">[];
-  readonly hasPolicies?: boolean;
-  readonly hasNodePeers?: boolean;
+  readonly policies?: readonly NetworkPolicy[];
   readonly nodes?: readonly NodeRecord[];
   readonly hasBgpPeers?: boolean;
   readonly hasServiceAddresses?: boolean;
@@ -31,7 +31,7 @@ interface Feature {
 
 const features = {
   "path-probes": { title: "path probes", since: "0.2.0" },
-  policies: { title: "network policies", since: "0.2.0", isUsed: (use) => use.hasPolicies },
+  policies: { title: "network policies", since: "0.2.0", isUsed: ({ policies = [] }) => policies.length > 0 },
   services: { title: "service addresses", since: "0.2.0", isUsed: (use) => use.hasServiceAddresses },
   bridge: { title: "the backend bridge", since: "0.2.0", isUsed: (use) => hasBackend(use, "bridge") },
   bgp: { title: "BGP", since: "0.2.0", isUsed: usesBgp },
@@ -44,7 +44,11 @@ const features = {
     isUsed: (use) => use.hasRelayList,
     isOfServers: true,
   },
-  "node-peers": { title: "policies that select nodes", since: "0.3.0", isUsed: (use) => use.hasNodePeers },
+  "node-peers": {
+    title: "policies that select nodes",
+    since: "0.3.0",
+    isUsed: (use) => use.policies?.some(hasNodePeer),
+  },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;

@@ -10,9 +10,9 @@ function statusWith(use: FabricUse): ProcessStatus {
 }
 
 it("a rollback is refused only if the earlier release lacks a feature in use", () => {
-  const status = statusWith({ hasPolicies: true, networks: [{ backend: "bridge" }] });
+  const status = statusWith({ hasServiceAddresses: true, networks: [{ backend: "bridge" }] });
   expect(() => assertMayRollBack("0.2.0", status)).not.toThrow();
-  expect(() => assertMayRollBack("0.1.0", status)).toThrow("lacks network policies, the backend bridge,");
+  expect(() => assertMayRollBack("0.1.0", status)).toThrow("lacks service addresses, the backend bridge,");
   expect(() => assertMayRollBack("0.1.0", statusWith({ networks: [{ backend: "vxlan" }] }))).not.toThrow();
 });
 

@@ -1,7 +1,7 @@
 /** The backend of the API's routes for network policies. Runs on servers. */
 import type { PolicyBackend } from "../../api/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import { assertNetworksExist, hasNodePeer, policyOf } from "../../policy/index.ts";
+import { assertNetworksExist, policyOf } from "../../policy/index.ts";
 import type { NetworkPolicyWriter, RegistryReads } from "../../registry/index.ts";
 import { assertFabricOffers } from "./releases.ts";
 
@@ -17,8 +17,7 @@ export function policyBackend(
     },
     async applyPolicies(policies) {
       assertNetworksExist(policies, await pools.networks());
-      const hasNodePeers = policies.map(policyOf).some(hasNodePeer);
-      assertFabricOffers(registry, "apply policies", { hasPolicies: policies.length > 0, hasNodePeers });
+      assertFabricOffers(registry, "apply policies", { policies: policies.map(policyOf) });
       await writer.put(policies);
     },
     removePolicy: (network, name) => writer.delete(network, name),

@@ -14,7 +14,7 @@ import {
 } from "../../control/index.ts";
 import { FabricError } from "../../errors/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
-import { hasNodePeer, policyOf } from "../../policy/index.ts";
+import { policyOf } from "../../policy/index.ts";
 import type { RegistryReads, RegistryWriter } from "../../registry/index.ts";
 import { releaseComponent } from "../release-component.ts";
 
@@ -99,8 +99,7 @@ async function readUse({ registry, writer, pools, bgp, federation }: FabricParts
   const [networks, peers, relays] = await Promise.all([pools.networks(), bgp.list(), writer.relayList()]);
   return {
     networks,
-    hasPolicies: registry.networkPolicies().length > 0,
-    hasNodePeers: registry.networkPolicies().map(policyOf).some(hasNodePeer),
+    policies: registry.networkPolicies().map(policyOf),
     nodes: registry.nodes(),
     hasBgpPeers: peers.length > 0,
     hasServiceAddresses: registry.addressedServices().length > 0,

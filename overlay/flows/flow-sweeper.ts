@@ -26,7 +26,7 @@ import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translation
 
 export const flowLimits = {
   /** Time for which the ends of containers are collected. */
-  sweepDelayMs: 250,
+  sweepDelayMs: 1000,
   /** Pause after a sweep, as a multiple of its duration. */
   sweepPauseFactor: 4,
   sweepRetryMs: 5000,

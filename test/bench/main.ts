@@ -83,6 +83,10 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "a health change on one node until a service address follows it on another",
     measure: async () => (await import("./services.ts")).measureServices(),
   },
+  flows: {
+    title: "a search for stale flows among 100 and 100,000 tracked ones",
+    measure: async () => (await import("./flows.ts")).measureFlows(),
+  },
   federation: {
     title: "reads of a linked datacenter beside local ones, and failover",
     measure: async () => (await import("./federation.ts")).measureFederation(),

@@ -170,6 +170,21 @@ describe("a published port", () => {
     );
   });
 
+  test("moves a UDP client that never pauses to the next container", async () => {
+    const who = [process.execPath, new URL("../lab/who.ts", import.meta.url).pathname];
+    const client = h2.start([...who, "udp", h1.address, "5140"]);
+    await waitFor("a refusal", () => client.stdout.includes("ECONNREFUSED"));
+    for (const name of ["first", "second"]) {
+      lab.run(h1, "demo", name, "-p", "5140:514/udp");
+      const pid = lab.docker(h1, "inspect", "-f", "{{.State.Pid}}", name).trim();
+      const server = h1.start(["nsenter", `--net=/proc/${pid}/ns/net`, ...who, "serve", name, "514"]);
+      await waitFor(`an answer of ${name}`, () => client.stdout.includes(name));
+      await server.killHard();
+      lab.docker(h1, "rm", "-f", name);
+    }
+    await client.killHard();
+  });
+
   test("is refused when another container or a program of the host has it", () => {
     lab.run(h1, "demo", "c1", "-p", "8081:80");
     const taken = tryDocker(

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Flow, openKernel } from "../../kernel/index.ts";
+import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
@@ -23,6 +24,17 @@ beforeAll(async () => {
   h1 = stage.host("h1");
   h2 = stage.host("h2");
   outside = stage.lab.addHost("outside", 1);
+  stage.fabric.ask(
+    h1,
+    "network",
+    "create",
+    "lan",
+    "--pool",
+    "10.91.0.0/16",
+    "fd91::/64",
+    "--backend",
+    "bridge",
+  );
 });
 afterAll(() => stage?.dispose());
 
@@ -30,13 +42,23 @@ interface Workload extends Member {
   readonly ipv6: string;
 }
 
-async function attach(host: Host, args = "", portMappings: readonly object[] = []): Promise<Workload> {
+async function attach(
+  host: Host,
+  args = "",
+  portMappings: readonly object[] = [],
+  runtime = stage.cni(host),
+): Promise<Workload> {
   const container = stage.container(host);
-  const result = await stage
-    .cni(host)
-    .add({ ...container.attachment, args, capabilityArgs: { portMappings } });
+  const result = await runtime.add({ ...container.attachment, args, capabilityArgs: { portMappings } });
   const ipv6 = result.ips?.find(({ address }) => address.includes(":"))?.address.split("/")[0] ?? "";
   return { host, container, result, ipv4: ipv4Of(result), ipv6 };
+}
+
+/** Attaches a container to the layer-2 network. */
+function attachToLan(host: Host): Promise<Workload> {
+  const conf = join(host.confDir, "lan");
+  stage.fabric.ask(host, "cni", "install", "--network", "lan", "--bin-dir", host.binDir, "--conf-dir", conf);
+  return attach(host, "", [], new CniRuntime({ binDirs: [host.binDir], conf, enter: host.enter }));
 }
 
 async function remove({ host, container }: Member): Promise<void> {
@@ -168,7 +190,7 @@ describe("a TCP segment outside of the window", () => {
   async function continues(connection: Background): Promise<void> {
     const { length } = connection.stdout;
     await waitFor("data", () => connection.stdout.length > length + 10 || !connection.running);
-    expect(connection.stderr).toBe("");
+    expect(connection.running, connection.stderr).toBe(true);
   }
 
   /** Changes two segments of the sender. Their numbers are half the range apart, so one is ahead of the window. */
@@ -194,6 +216,23 @@ describe("a TCP segment outside of the window", () => {
     const connection = from.start([...echo, "connect", address, `${port}`]);
     for (const sender of [to, from]) await survives(connection, sender);
     await connection.killHard();
+  });
+
+  it("does not end the connections of a layer-2 network either", async () => {
+    const from = await attachToLan(h1);
+    const instance = await attachToLan(h2);
+    await serve(instance.container, [...echo, "serve", `${echoPort}`]);
+    const [address = ""] = await register("lan-echo", echoPort, [instance]);
+    outside.run(["ip", "route", "add", address, "via", h1.address]);
+    for (const [client, to, server] of [
+      [from.container, address, instance.container],
+      [from.container, outside.address, outside],
+      [outside, address, instance.container],
+    ] as const) {
+      const connection = client.start([...echo, "connect", to, `${echoPort}`]);
+      for (const sender of [server, client]) await survives(connection, sender);
+      await connection.killHard();
+    }
   });
 
   it("is not mistaken for the segments of a connection whose replies take another route", async () => {

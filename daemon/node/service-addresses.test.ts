@@ -16,6 +16,7 @@ import { UnreachableNodes } from "./unreachable-nodes.ts";
 
 const range = parseCidr("240.72.0.0/16");
 const address = parseIp("240.72.0.9");
+const self = { underlay: [parseIp("192.168.0.1")], fabric: [parseIp("10.1.0.9")] } as never;
 
 function node() {
   const clock = new ManualClock();
@@ -43,7 +44,7 @@ function node() {
     balancer: { set, start: () => undefined, status },
     onRanges,
   });
-  services.placeAt({ networks: [], self: {} as never, remotes: [] });
+  services.placeAt({ networks: [], self, remotes: [] });
   const change = (puts: Readonly<Record<string, unknown>>, deletes: readonly string[] = []) =>
     tell({ puts: new Map(Object.entries(puts)), deletes });
   return { services, clock, paths, set, onRanges, change, last: () => set.mock.lastCall?.[0] };
@@ -102,7 +103,7 @@ test("an instance at the private address of a node in another network is left ou
     last()
       ?.services.get("web")
       ?.targets.flatMap(({ addresses }) => addresses);
-  services.placeAt({ networks: [], self: {} as never, remotes: [far as unknown as RemoteNode] });
+  services.placeAt({ networks: [], self, remotes: [far as unknown as RemoteNode] });
   expect(reached()).toEqual(["10.1.0.1", "10.1.0.2"]);
   expect(services.components()).toMatchObject([
     { state: "degraded", summary: expect.stringContaining("web on n2") },
@@ -118,11 +119,14 @@ test("an instance at the private address of a node in another network is left ou
 test.each([
   ["the whole network", { podSelector: {} }, ["10.1.0.0/16"]],
   ["a label", { podSelector: { matchLabels: { app: "shop" } } }, []],
-  ["an address block", { ipBlock: { cidr: "192.168.0.0/24" } }, []],
+  ["nodes", { namespaceSelector: { matchLabels: { "heddle.io/nodes": "true" } } }, ["10.1.0.0/16"]],
+  ["a block with the node's source", { ipBlock: { cidr: "10.0.0.0/8" } }, ["10.1.0.0/16"]],
+  ["another block", { ipBlock: { cidr: "192.168.0.0/24" } }, []],
+  ["every address", { ipBlock: { cidr: "0.0.0.0/0" } }, []],
 ])("a policy that admits %s decides whether outside clients keep their address", (_peer, from, guarded) => {
   const { last, services } = node();
   const shop = { name: "shop", pools: [parseCidr("10.1.0.0/16")] };
-  services.placeAt({ networks: [shop as never], self: {} as never, remotes: [] });
+  services.placeAt({ networks: [shop as never], self, remotes: [] });
   const manifest = policyShape.parse({
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",

@@ -30,6 +30,7 @@ import type { NetworkPolicy } from "../../policy/index.ts";
 import type { Teardown } from "../process/teardown.ts";
 import type { BalancedRanges } from "./balanced-ranges.ts";
 import type { Dataplane } from "./dataplane.ts";
+import { GuardedNetworks } from "./guarded-networks.ts";
 import { isInside, type NamedPools, type SharedRange, serviceRangesName } from "./shared-ranges.ts";
 import { someOf, UnreachableNodes, type UnreachableNodesOptions } from "./unreachable-nodes.ts";
 
@@ -63,7 +64,7 @@ export class ServiceAddresses implements BalancedRanges {
   readonly #services = new Map<string, ServiceAddress>();
   /** Service → the nodes of its instances that are left out. */
   readonly #leftOut = new Map<string, readonly string[]>();
-  #guarded: ReadonlySet<string> = new Set();
+  #guarded = new GuardedNetworks();
   #offered: readonly Cidr[] = [];
   #shared: readonly SharedRange[] = [];
   #ranges: readonly Cidr[] = [];
@@ -144,7 +145,7 @@ export class ServiceAddresses implements BalancedRanges {
 
   /** Sets the policies, which an outside client must not pass under this node's address. */
   guardBy(policies: readonly NetworkPolicy[]): void {
-    this.#guarded = new Set(policies.filter(admitsWholeNetwork).map(({ network }) => network));
+    this.#guarded = new GuardedNetworks(policies);
     this.#balance();
   }
 
@@ -231,11 +232,12 @@ export class ServiceAddresses implements BalancedRanges {
     }
     if (!view.ready || !this.#place) return;
     const { networks, self } = this.#place;
+    const guarded = this.#guarded.of(self);
     balancer.set({
       ranges: this.#ranges,
       pools: networks.flatMap(({ pools }) => pools),
       fabric: self.fabric ?? [],
-      guarded: networks.flatMap(({ name, pools }) => (this.#guarded.has(name) ? pools : [])),
+      guarded: networks.flatMap(({ name, pools }) => (guarded.has(name) ? pools : [])),
       services: this.#services,
     });
   }
@@ -243,11 +245,4 @@ export class ServiceAddresses implements BalancedRanges {
 
 function nodeOf({ key }: ServiceTarget): string {
   return decodeURIComponent(key.split("/")[2] ?? "");
-}
-
-/** Such a peer stands for the pools of its networks, which contain the addresses of nodes. */
-function admitsWholeNetwork({ ingress = [] }: NetworkPolicy): boolean {
-  return ingress.some(({ peers }) =>
-    peers.some((peer) => peer.kind === "endpoints" && peer.endpoints.length === 0),
-  );
 }

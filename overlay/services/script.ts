@@ -38,7 +38,7 @@ export interface BalancingPlace {
   readonly pools: readonly Cidr[];
   /** The node's own addresses in these pools, from which it reaches containers; at most one per family. */
   readonly fabric: readonly Ip[];
-  /** Pools in which a policy would take the node's address for that of a container. Outside clients keep their own there. */
+  /** Pools in which a policy grants the node more than others. Outside clients keep their own address there. */
   readonly guarded?: readonly Cidr[];
 }
 

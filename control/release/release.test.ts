@@ -57,6 +57,19 @@ describe("assertOffered()", () => {
     );
   });
 
+  it("asks only the servers for a feature of theirs", () => {
+    const nodes = [node("h1", {}), node("h2", { release: first })];
+    const place = { id, address, port: 8502, datacenter: "dc1", startedAtMs: 0 };
+    const earlier: ServerRecord = { ...place, name: "s1", version: "0.2.0" };
+    const use = { hasRelayList: true };
+    expect(() =>
+      assertOffered("restrict", use, membersOf(nodes, [{ ...earlier, ...current }])),
+    ).not.toThrow();
+    expect(() => assertOffered("restrict", use, membersOf(nodes, [earlier]))).toThrow(
+      "server s1 (0.2.0) lacks",
+    );
+  });
+
   it("names five of many nodes", () => {
     const nodes = Array.from({ length: 100 }, (_, i) => node(`h${i}`, { release: first }));
     expect(() => assertOffered("create", encrypted, membersOf(nodes))).toThrow("h4 (0.1.0) and 95 more lack");

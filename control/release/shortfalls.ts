@@ -30,10 +30,7 @@ export function membersOf(nodes: Iterable<NodeRecord>, servers: readonly ServerR
 export function findShortfalls(use: FabricUse, all: readonly Member[]): Shortfall[] {
   return capabilitiesInUse(use).flatMap((capability) => {
     const { isOfServers = false } = featureOf(capability);
-    // A node without a version is the only trace of a server of 0.1.0.
-    const concerned = all.filter(
-      ({ role, version }) => !isOfServers || role === "server" || version === unknownVersion,
-    );
+    const concerned = all.filter(({ role }) => !isOfServers || role === "server");
     const members = concerned.filter((member) => !offers(member, capability));
     return members.length > 0 ? [{ capability, members }] : [];
   });

@@ -3,7 +3,14 @@
  * forgotten policy table closes every new container. All other state stays, so containers keep their connections.
  */
 import { applyAll, describeOperation, type Kernel, type KernelOperation } from "../../kernel/index.ts";
-import { isDevice, mainTable, nftFamily, type TableEntry, vxlanDevice } from "../entry/index.ts";
+import {
+  isDevice,
+  mainTable,
+  nftFamily,
+  nftTableName,
+  type TableEntry,
+  vxlanDevice,
+} from "../entry/index.ts";
 import { planPurge } from "../host/index.ts";
 import { deleteTable } from "../nft/index.ts";
 import { observe, PathCache, type TablesObserved } from "../observed/index.ts";
@@ -26,11 +33,12 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
       [nftFamily, policyTableName],
       [segmentFamily, policyTableName],
       [nftFamily, servicesTableName],
+      [segmentFamily, nftTableName],
     ],
     hasEntry: (entry) => entry.kind === "rule" || (entry.kind === "route" && entry.route.table !== mainTable),
     hasDevice: (name) => name !== vxlanDevice,
   },
-  "0.2.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+  "0.2.0": { tables: [[segmentFamily, nftTableName]], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */

@@ -1,5 +1,6 @@
 /** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON. */
 import type { Cidr, Ip, Mac, Vni } from "../addr/index.ts";
+import type { UdpEndpoint } from "../kernel/index.ts";
 import type { AttachedEndpoint } from "./endpoint/index.ts";
 
 /**
@@ -90,11 +91,22 @@ export interface AnnouncedPrefix {
   readonly metric: number;
 }
 
+/** The UDP ports of the nodes' tunnels, besides this node's VXLAN port. Containers must not reach them. */
+export interface TunnelPorts {
+  /** Ports of this node. */
+  readonly own: readonly number[];
+  /** Ports that are closed at every address outside the pools. */
+  readonly reserved: readonly number[];
+  /** Ports that are closed at one address. */
+  readonly endpoints: readonly UdpEndpoint[];
+}
+
 export interface NodeDesired {
   readonly self: FabricSelf;
   readonly networks: readonly FabricNetwork[];
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
+  readonly tunnelPorts?: TunnelPorts;
   readonly published?: readonly PublishedPort[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

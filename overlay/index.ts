@@ -16,6 +16,7 @@ export type {
   PublishedPort,
   RemoteNode,
   RemotePrefix,
+  TunnelPorts,
 } from "./desired.ts";
 export {
   type AttachedEndpoint,

@@ -9,6 +9,7 @@ import { offers, releaseOfNode } from "../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../ipam/index.ts";
 import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../overlay/index.ts";
 import { type NodeRecord, nodesPrefix } from "../../registry/index.ts";
+import { tunnelPortsOf } from "./tunnel-ports.ts";
 
 export interface FabricView {
   readonly networks: ReadonlyMap<string, NetworkRecord>;
@@ -98,5 +99,11 @@ export function desiredOf(
     remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...(lacksProbes && { lacksProbes }) });
   }
   const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
-  return { self: { ...self, blocks }, networks, remotes, endpoints };
+  return {
+    self: { ...self, blocks },
+    networks,
+    remotes,
+    endpoints,
+    tunnelPorts: tunnelPortsOf(view, self.name),
+  };
 }

@@ -74,4 +74,9 @@ function bothWays(
   return [...tunnel.filter((entry) => entry.kind !== "route"), ...routes];
 }
 
-export const auto: Backend = { ...vxlan, summary: "VXLAN, and plain routes where they work", carry };
+export const auto: Backend = {
+  ...vxlan,
+  summary: "VXLAN, and plain routes where they work",
+  usesSharedLinks: true,
+  carry,
+};

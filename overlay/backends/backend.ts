@@ -23,6 +23,8 @@ export interface Backend {
   bridgeName?(network: FabricNetwork): string;
   /** Packets may use the VXLAN device, so the node's own address in the fabric may be one of the network's. */
   readonly usesVxlan?: true;
+  /** Packets to the network may cross a link between two nodes without a tunnel. */
+  readonly usesSharedLinks?: true;
   /** BGP peers learn the blocks of the network, and nodes learn the routes between them. */
   readonly usesBgp?: true;
   /** Packets from and to the network cross between nodes only inside WireGuard. */

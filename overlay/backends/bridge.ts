@@ -6,9 +6,8 @@
  * learns MACs from the frames it receives (RFC 7348 section 4). Other networks, the hosts and the outside reach the
  * containers by the routes of `vxlan`.
  *
- * Each container uses its own node as gateway. All nodes have the same gateway addresses, so the VXLAN device suppresses
- * ARP and ND for them. It also suppresses announcements of addresses. A static address may move to another node, so its
- * MAC has a permanent entry.
+ * Each container uses its own node as gateway. All nodes have the same gateway addresses, so nft/segment.ts drops ARP and ND
+ * for them that comes from another node. A static address may move to another node, so its MAC has a permanent entry.
  *
  * Cost: per network and node 2 links and 1 route per pool; per remote node 1 FDB entry, and 1 per static address.
  */
@@ -46,6 +45,9 @@ import {
   unable,
 } from "./backend.ts";
 import { vxlan } from "./vxlan.ts";
+
+/** The names of a segment's links start with these. */
+export const segmentLinks = { bridge: `${hostPrefix}br`, tunnel: `${hostPrefix}vx` } as const;
 
 /** Destination of frames to a group or an unknown MAC. */
 const floodMac = macFromBytes(new Uint8Array(6));
@@ -122,11 +124,11 @@ function vniOf({ self, network, networks }: BackendContext): Vni {
 }
 
 function bridgeName({ name }: FabricNetwork): string {
-  return `${hostPrefix}br${hashOf(name).toString("hex", 0, 5)}`;
+  return `${segmentLinks.bridge}${hashOf(name).toString("hex", 0, 5)}`;
 }
 
 function tunnelName({ name }: FabricNetwork): string {
-  return `${hostPrefix}vx${hashOf(name).toString("hex", 0, 5)}`;
+  return `${segmentLinks.tunnel}${hashOf(name).toString("hex", 0, 5)}`;
 }
 
 function hashOf(text: string): Buffer {

@@ -28,4 +28,8 @@ function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): Carry
   return unable(`direct: ${tried} is not directly reachable from this node`);
 }
 
-export const direct: Backend = { summary: "plain routes between nodes on a common link", carry };
+export const direct: Backend = {
+  summary: "plain routes between nodes on a common link",
+  usesSharedLinks: true,
+  carry,
+};

@@ -15,6 +15,7 @@ import { vxlan } from "./vxlan.ts";
 import { wireguard } from "./wireguard.ts";
 
 export type { Backend, BackendContext, Device, DeviceLink } from "./backend.ts";
+export { segmentLinks } from "./bridge.ts";
 export { vxlanHop } from "./vxlan.ts";
 export { carryByWireguard } from "./wireguard-route.ts";
 

@@ -4,7 +4,7 @@
  *
  * - Routes and rules have protocol 72.
  * - Links have an alias `heddle:…`.
- * - nftables objects are in table `inet heddle`.
+ * - nftables objects are in the tables `inet heddle` and `bridge heddle`.
  * - Neighbour and FDB entries cannot be marked; they belong to Heddle exactly when their device does.
  */
 import { createHash } from "node:crypto";
@@ -21,7 +21,7 @@ import {
   parseIpv6,
   privateMac,
 } from "../../addr/index.ts";
-import type { Link, NftTopic } from "../../kernel/index.ts";
+import type { Link } from "../../kernel/index.ts";
 
 /** rtm_protocol of every route of Heddle. */
 export const routeProtocol = 72;
@@ -34,6 +34,8 @@ export const poolTable = 7272;
 export const announcedTable = 7072;
 /** Priorities of the two rules of each pool; plan/pool-entries.ts explains how they work together. */
 export const poolRulePriority = { claimed: 7272, unclaimed: 7273 } as const;
+/** Routes up to this metric take precedence over those that BIRD has learned. */
+export const hostMetricMax = 4999;
 export const scopeUniverse = 0;
 export const scopeLink = 253;
 export const scopeHost = 254;
@@ -44,7 +46,6 @@ export const peerPrefix = "hp";
 export const aliasMark = "heddle:";
 export const nftFamily = "inet";
 export const nftTableName = "heddle";
-export const nftTopic: NftTopic = `nft ${nftFamily} ${nftTableName}`;
 
 /** The gateway of every container, and the address of every node's DNS listener. */
 export const gateway4: Ipv4 = parseIpv4("169.254.1.1");
@@ -62,7 +63,7 @@ export function numberedGateway(family: Family, number: number): Ip {
   return ipAdd(gatewayOf(family), number - 1);
 }
 
-const gatewayRanges = [cidrFromIp(gateway4, 24), cidrFromIp(gateway6, 120)] as const;
+export const gatewayRanges = [cidrFromIp(gateway4, 24), cidrFromIp(gateway6, 120)] as const;
 
 export function isGateway(ip: Ip): boolean {
   return gatewayRanges.some((range) => cidrContains(range, ip));

@@ -1,17 +1,20 @@
 import { describe, expect, it } from "vitest";
 import { parseCidr } from "../../addr/index.ts";
 import { canonicalTable } from "./canonical.ts";
-import { desiredTable } from "./ruleset.ts";
+import { nodeTable } from "./ruleset.ts";
 
-const wanted = desiredTable([
-  {
-    name: "web",
-    pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-    backend: "auto",
-    masquerade: true,
-    policy: "isolated",
-  },
-]);
+const wanted = nodeTable({
+  self: { underlay: [], vxlanPort: 4789 },
+  networks: [
+    {
+      name: "web",
+      pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
+      backend: "auto",
+      masquerade: true,
+      policy: "isolated",
+    },
+  ],
+});
 
 /** Gives every member called `flags` another form, and each object a handle, as the kernel does. */
 function listed(flags: (flags: readonly unknown[]) => unknown): unknown[] {
@@ -31,7 +34,7 @@ describe("canonicalTable", () => {
         rule: {
           family: "inet",
           table: "heddle",
-          chain: "masquerade",
+          chain: "source_nat",
           handle,
           expr: [{ masquerade: { flags } }],
         },

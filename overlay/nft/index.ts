@@ -1,6 +1,8 @@
-/** The nftables table of a node. */
+/** The nftables tables of a node. */
 export { canonicalTable } from "./canonical.ts";
-export { deleteTable, desiredTable, nodeTable, replaceTable } from "./ruleset.ts";
+export { hostFacts } from "./host-facts.ts";
+export { deleteTable, nodeTable, replaceTable } from "./ruleset.ts";
+export { frameFamily, frameTable } from "./segment.ts";
 export type { NftObject } from "./syntax.ts";
 export {
   hasUserChain,

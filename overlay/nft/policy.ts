@@ -7,7 +7,7 @@
  *
  * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
  * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
- * containers. Only traffic from the outside is filtered at an internal network's containers. Replies pass, and
+ * containers, and source-table.ts keeps the outside away from internal networks. Replies pass, and
  * published ports are open to everybody but internal networks. On its own node an internal container reaches only
  * DNS and ICMP at the gateway: every service of the host that listens on all addresses listens there too.
  *
@@ -16,29 +16,25 @@
  * of pairs of pools would be shorter, but nft 0.9.3 refuses it, and 0.9.8 lists its IPv6 prefixes wrongly.
  */
 import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../addr/index.ts";
-import { hasSegment } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gateway4, hostPrefix } from "../entry/index.ts";
+import { switchedFrames } from "./segment.ts";
 import {
+  accept,
   addressSet,
   chain,
   cidrElement,
+  counter,
   drop,
   field,
   match,
   type NftObject,
   place,
+  protocols,
   rule,
-  toGroup,
 } from "./syntax.ts";
 
 const filterPriority = 0;
-const counter = { counter: { packets: 0, bytes: 0 } };
-const accept = { accept: null };
-const protocols = [
-  [4, "ip"],
-  [6, "ip6"],
-] as const;
 const linkLocal6 = { prefix: { addr: "fe80::", len: 10 } };
 /** ICMP destinations: the gateways, and `ff00::/8` to resolve their MAC (RFC 4861). */
 const gatewayIcmp = [
@@ -59,7 +55,7 @@ export function policyObjects(
 ): NftObject[] {
   const closed = networks.filter(({ policy }) => policy !== "open");
   if (closed.length === 0) return [];
-  const internal = closed.filter(({ policy }) => policy === "internal").flatMap(({ pools }) => pools);
+  const hasInternal = closed.some(({ policy }) => policy === "internal");
   const sets = protocols.flatMap(([family, protocol]) => [
     ...ownPools(family, protocol, closed),
     addressSet(
@@ -67,34 +63,21 @@ export function policyObjects(
       family,
       closed.flatMap(({ pools }) => pools),
     ),
-    addressSet(`internal${family}`, family, internal),
   ]);
-  return [
-    ...sets,
-    ...forwardChain(networks.some(hasSegment), serviceRanges),
-    ...inputChain(internal.length > 0),
-  ];
+  return [...sets, ...forwardChain(networks, serviceRanges), ...inputChain(hasInternal)];
 }
 
-/** `hasGroups`: frames to groups pass, as they stay in their segment. */
-function forwardChain(hasGroups: boolean, serviceRanges: readonly Cidr[]): NftObject[] {
+function forwardChain(networks: readonly FabricNetwork[], serviceRanges: readonly Cidr[]): NftObject[] {
   const name = "isolation";
   const each = (...rules: ((protocol: "ip" | "ip6", family: Family) => readonly unknown[])[]) =>
     rules.flatMap((make) => protocols.map(([family, protocol]) => rule(name, ...make(protocol, family))));
   return [
     chain(name, "filter", "forward", filterPriority),
-    ...(hasGroups ? [rule(name, toGroup, accept)] : []),
     rule(name, match("in", { ct: { key: "state" } }, ["established", "related"]), accept),
+    ...switchedFrames(name, networks),
     ...each(
       (protocol, family) => [{ vmap: { key: field(protocol, "saddr"), data: `@within${family}` } }],
       (protocol, family) => [match("==", field(protocol, "saddr"), `@internal${family}`), counter, drop],
-      (protocol, family) => [
-        match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`),
-        match("==", field(protocol, "daddr"), `@internal${family}`),
-        match("!=", field(protocol, "saddr"), `@pools${family}`),
-        counter,
-        drop,
-      ],
     ),
     rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
     ...publishedPorts(name, serviceRanges),

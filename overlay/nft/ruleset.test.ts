@@ -6,8 +6,11 @@ import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBigInt, parseCidr, parseIp } from "../../addr/index.ts";
 import { requireWorld } from "../../test/world.ts";
+import { backendNames } from "../backends/index.ts";
+import type { FabricNetwork } from "../desired.ts";
 import { canonicalTable } from "./canonical.ts";
-import { deleteTable, desiredTable, replaceTable } from "./ruleset.ts";
+import { deleteTable, nodeTable, replaceTable, type TableInput } from "./ruleset.ts";
+import { frameTable } from "./segment.ts";
 
 requireWorld();
 const directory = mkdtempSync(join(tmpdir(), "heddle-nft-"));
@@ -21,6 +24,12 @@ const web = {
   policy: "isolated",
 } as const;
 
+const self = { underlay: [parseIp("10.1.0.7")], vxlanPort: 4789, wireguard: { link: "heddlewg0" } };
+
+function desiredTable(networks: TableInput["networks"], published: TableInput["published"] = []) {
+  return nodeTable({ self, networks, published, sharedLinks: ["eth0"] });
+}
+
 function nft(commands: readonly unknown[]): void {
   const file = join(directory, "ruleset.json");
   writeFileSync(file, JSON.stringify({ nftables: commands }));
@@ -28,8 +37,8 @@ function nft(commands: readonly unknown[]): void {
   expect(result.stderr).toBe("");
 }
 
-function listed(): unknown[] {
-  const result = spawnSync("nft", ["-j", "list", "table", "inet", "heddle"], { encoding: "utf8" });
+function listed(family = "inet"): unknown[] {
+  const result = spawnSync("nft", ["-j", "list", "table", family, "heddle"], { encoding: "utf8" });
   return JSON.parse(result.stdout).nftables;
 }
 
@@ -37,7 +46,7 @@ function areDisjoint(pools: readonly Cidr[]): boolean {
   return pools.every((pool, i) => pools.slice(i + 1).every((other) => !cidrOverlaps(pool, other)));
 }
 
-describe("desiredTable", () => {
+describe("nodeTable", () => {
   it("gives packets from a container's pool the address of the node when they leave the fabric", () => {
     nft(replaceTable(desiredTable([web])));
     const { stdout } = spawnSync("nft", ["list", "table", "inet", "heddle"], { encoding: "utf8" });
@@ -55,6 +64,7 @@ describe("desiredTable", () => {
     const network = fc.record({
       pools: fc.array(fc.oneof(pool4, pool6), { maxLength: 3 }),
       masquerade: fc.boolean(),
+      backend: fc.constantFrom(...backendNames),
       policy: fc.constantFrom("isolated", "open", "internal"),
     });
     // No two pools of a fabric overlap (ipam/plan/network.ts), and nft refuses sets where they do.
@@ -95,6 +105,32 @@ describe("desiredTable", () => {
       }),
       { numRuns: 20 },
     );
+  });
+
+  it("is the same after the ruleset was saved as text and loaded again, with every feature in use", () => {
+    const networks = backendNames.map((backend, i): FabricNetwork => {
+      const pools = [parseCidr(`10.${i}.0.0/16`), parseCidr(`fd00:${i}::/32`)];
+      const policy = (["open", "internal", "isolated"] as const)[i % 3] ?? "open";
+      return { name: backend, pools, backend, masquerade: i % 2 === 1, policy };
+    });
+    const ips = [parseIp("10.1.0.1"), parseIp("fd00:1::1")];
+    const packets = nodeTable({
+      self,
+      networks,
+      published: ips.map((ip) => ({ protocol: "tcp", hostPort: 80, ip, port: 8080 })),
+      serviceRanges: [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")],
+      tunnelPorts: { own: [443], reserved: [8472], endpoints: ips.map((ip) => ({ ip, port: 443 })) },
+      sharedLinks: ["eth0", "eth1"],
+      routedPools: [parseCidr("10.2.0.0/16")],
+    });
+    const frames = frameTable(networks);
+    nft([...replaceTable(packets), ...replaceTable(frames, "bridge")]);
+    const file = join(directory, "saved.nft");
+    writeFileSync(file, `flush ruleset\n${spawnSync("nft", ["list", "ruleset"]).stdout}`);
+    expect(spawnSync("nft", ["-f", file], { encoding: "utf8" }).stderr).toBe("");
+    expect(canonicalTable(listed())).toBe(canonicalTable(packets));
+    expect(canonicalTable(listed("bridge"))).toBe(canonicalTable(frames));
+    nft(deleteTable("heddle", "bridge"));
   });
 
   it.each([

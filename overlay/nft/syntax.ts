@@ -14,6 +14,14 @@ export type NftObject = Readonly<Record<string, unknown>>;
 
 export const place = { family: nftFamily, table: nftTableName } as const;
 export const drop = { drop: null } as const;
+export const accept = { accept: null } as const;
+export const counter = { counter: { packets: 0, bytes: 0 } } as const;
+export const protocols = [
+  [4, "ip"],
+  [6, "ip6"],
+] as const;
+/** Matches the names of the VXLAN and the WireGuard device. */
+export const tunnelLinks = "heddle*";
 
 export function chain(name: string, type: string, hook: string, prio: number): NftObject {
   return { chain: { ...place, name, type, hook, prio, policy: "accept" } };
@@ -34,6 +42,25 @@ export function field(protocol: string, name: string): NftObject {
   return { payload: { protocol, field: name } };
 }
 
+export function link(key: "iifname" | "oifname", op: "==" | "!=", name: string): NftObject {
+  return match(op, { meta: { key } }, name);
+}
+
+export function prefix(addr: string, len: number): NftObject {
+  return { prefix: { addr, len } };
+}
+
+/** A named set of single values. */
+export function plainSet(
+  name: string,
+  type: string | readonly string[],
+  values: readonly unknown[],
+): NftObject {
+  const elem = [...new Map(values.map((value) => [JSON.stringify(value), value])).values()];
+  const set = { ...place, name, type };
+  return { set: elem.length === 0 ? set : { ...set, elem } };
+}
+
 /** A named set of address blocks. */
 export function addressSet(name: string, family: Family, cidrs: readonly Cidr[]): NftObject {
   // An interval set refuses overlaps.
@@ -46,5 +73,5 @@ export function addressSet(name: string, family: Family, cidrs: readonly Cidr[])
 export function cidrElement(cidr: Cidr): unknown {
   return cidrPrefix(cidr) === familyBits(cidrFamily(cidr))
     ? cidrFirst(cidr)
-    : { prefix: { addr: cidrFirst(cidr), len: cidrPrefix(cidr) } };
+    : prefix(cidrFirst(cidr), cidrPrefix(cidr));
 }

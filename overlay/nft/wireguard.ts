@@ -2,29 +2,34 @@
  * Rules for WireGuard. They are absent on a node that does not use it.
  *
  * - `encrypted_forward` and `encrypted_output` make encrypted networks fail closed, whatever happens to routes and
- *   devices: their packets enter and leave the node only through WireGuard. Traffic with the outside is not affected.
- * - `wireguard_forward` lowers the MSS of TCP to the MTU of the route, so containers with a larger MTU need no ICMP. It
- *   keeps containers away from probe addresses, where masquerade would make them look like this node.
+ *   devices: their packets leave the node only through WireGuard, and source-table.ts lets them enter only there. Traffic
+ *   with the outside is not affected.
+ * - `wireguard_forward` lowers the MSS of TCP to the MTU of the route, so containers with a larger MTU need no ICMP.
  * - `wireguard_output` drops the redirects of a relay, which forwards packets to the link on which they arrived.
  */
 import { encryptedPools } from "../backends/index.ts";
-import type { NodeDesired } from "../desired.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { probeRange, wireguardPrefix } from "../wireguard/index.ts";
-import { addressSet, chain, cidrElement, drop, field, match, type NftObject, rule } from "./syntax.ts";
+import { wireguardPrefix } from "../wireguard/index.ts";
+import type { SourceInput } from "./source-scope.ts";
+import {
+  accept,
+  addressSet,
+  chain,
+  counter,
+  drop,
+  field,
+  link,
+  match,
+  type NftObject,
+  protocols,
+  rule,
+} from "./syntax.ts";
 
 /** Hook priorities by name in nft(8). */
 const [manglePriority, filterPriority] = [-150, 0];
-const counter = { counter: { packets: 0, bytes: 0 } };
-const protocols = [
-  [4, "ip"],
-  [6, "ip6"],
-] as const;
 const [wireguard, containers] = [`${wireguardPrefix}*`, `${hostPrefix}*`];
 
-export function wireguardObjects(
-  desired: Pick<NodeDesired, "self" | "networks" | "sharedPools">,
-): NftObject[] {
+export function wireguardObjects(desired: SourceInput): NftObject[] {
   return [...encryptedObjects(desired), ...(desired.self.wireguard ? linkObjects() : [])];
 }
 
@@ -35,7 +40,6 @@ function linkObjects(): NftObject[] {
   };
   return [
     chain("wireguard_forward", "filter", "forward", manglePriority),
-    rule("wireguard_forward", leaves, match("==", field("ip", "daddr"), cidrElement(probeRange)), drop),
     rule("wireguard_forward", leaves, match("in", field("tcp", "flags"), "syn"), clamp),
     chain("wireguard_output", "filter", "output", filterPriority),
     rule("wireguard_output", leaves, match("==", field("icmp", "type"), "redirect"), drop),
@@ -43,44 +47,30 @@ function linkObjects(): NftObject[] {
 }
 
 /** The host itself has peers in a shared pool, so its own packets to that pool pass. */
-function encryptedObjects({
-  networks,
-  sharedPools = [],
-}: Pick<NodeDesired, "networks" | "sharedPools">): NftObject[] {
+function encryptedObjects({ networks, sharedPools = [] }: SourceInput): NftObject[] {
   const pools = encryptedPools(networks);
   if (pools.length === 0) return [];
   const exclusive = pools.filter((pool) => !sharedPools.includes(pool));
   const [forward, output] = ["encrypted_forward", "encrypted_output"];
-  const accept = { accept: null };
-  const entersPlain = [link("iifname", "!=", containers), link("oifname", "==", containers)];
   const leavesPlain = [link("iifname", "==", containers), link("oifname", "!=", containers)];
   return [
     chain(forward, "filter", "forward", manglePriority),
     chain(output, "filter", "postrouting", filterPriority),
     // Names of links come first, so that packets of the tunnel cost no look-up in a set.
-    rule(forward, link("iifname", "==", wireguard), accept),
     rule(forward, link("oifname", "==", wireguard), accept),
     ...[wireguard, containers, "lo"].map((name) => rule(output, link("oifname", "==", name), accept)),
     ...protocols.flatMap(([family, protocol]) => {
       const from = (set: string) => match("==", field(protocol, "saddr"), `@${set}${family}`);
       const to = (set: string) => match("==", field(protocol, "daddr"), `@${set}${family}`);
       return [
-        addressSet(`encrypted${family}`, family, pools),
         addressSet(`exclusive${family}`, family, exclusive),
         ...[
           [from("encrypted"), to("pools")],
           [from("pools"), to("encrypted")],
-        ].flatMap((ends) => [
-          rule(forward, ...entersPlain, ...ends, counter, drop),
-          rule(forward, ...leavesPlain, ...ends, counter, drop),
-        ]),
+        ].map((ends) => rule(forward, ...leavesPlain, ...ends, counter, drop)),
         rule(output, to("exclusive"), counter, drop),
         rule(output, from("exclusive"), to("pools"), counter, drop),
       ];
     }),
   ];
-}
-
-function link(key: "iifname" | "oifname", op: "==" | "!=", name: string): NftObject {
-  return match(op, { meta: { key } }, name);
 }

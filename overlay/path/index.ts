@@ -8,5 +8,6 @@ export {
   type PathReport,
   pathDefaults,
   pathKey,
+  probePorts,
 } from "./path-prober.ts";
 export { ProbePorts } from "./probe-ports.ts";

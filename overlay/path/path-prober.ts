@@ -52,7 +52,8 @@ export const pathDefaults: PathLimits = {
 
 const unproven: PathChoice = { way: "vxlan", reason: "the direct path is not proven yet" };
 const assumed: PathChoice = { way: "direct", reason: "its release routes directly without probes" };
-const protocol = { sourcePort: 7273, port: 7272, encode: encodeProbe, decode: decodeProbe };
+export const probePorts = { sourcePort: 7273, port: 7272 } as const;
+const protocol = { ...probePorts, encode: encodeProbe, decode: decodeProbe };
 
 /** Minimum time between two turns, because a wake-up costs more than a packet. */
 const tickMinMs = 100;

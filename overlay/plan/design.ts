@@ -5,15 +5,14 @@
  * - the gateway address on loopback for the DNS listener
  * - a route to the service addresses (services/service-routes.ts)
  * - the path to each remote block (remote-entries.ts)
- * - the blocks that are announced to BGP peers, in a table of their own
+ * - the blocks that are announced to BGP peers (announced-entries.ts)
  *
  * Pure and independent of order. Where two owners request the same entry, the first keeps it and the other is
  * reported as a problem, so that two reconciliations never fight. Endpoints come before remotes.
  */
-import type { AnnouncedPrefix, NodeDesired } from "../desired.ts";
+import type { NodeDesired } from "../desired.ts";
 import { type AttachedEndpoint, hostEntries } from "../endpoint/index.ts";
 import {
-  announcedTable,
   type EntryTable,
   entryKey,
   entryText,
@@ -21,7 +20,6 @@ import {
   isHostEnd,
   mainTable,
   metricOf,
-  routeProtocol,
   type TableEntry,
 } from "../entry/index.ts";
 import { gatewayEntry } from "../host/index.ts";
@@ -29,6 +27,7 @@ import { kernelHasIpv6, type TablesObserved } from "../observed/index.ts";
 import type { Problem } from "../problem.ts";
 import { serviceRoutes } from "../services/index.ts";
 import { underlayLinks } from "../underlay.ts";
+import { announcedEntries } from "./announced-entries.ts";
 import { loopbackRoutes } from "./loopback-routes.ts";
 import { poolEntries } from "./pool-entries.ts";
 import { designRemotes, type RemoteEntries } from "./remote-entries.ts";
@@ -71,15 +70,9 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
     const pools = network.pools.filter((pool) => !shared.has(pool));
     for (const entry of pools.flatMap(poolEntries)) put(`network ${network.name}`, entry);
   }
-  for (const prefix of desired.announced ?? []) put("BGP", announcement(prefix));
-  return { entries, endpoints, ...designRemotes(desired, observed, put, problems), problems };
-}
-
-function announcement({ cidr: to, metric }: AnnouncedPrefix): TableEntry {
-  return {
-    kind: "route",
-    route: { to, type: "blackhole", protocol: routeProtocol, table: announcedTable, metric },
-  };
+  const remotes = designRemotes(desired, observed, put, problems);
+  for (const entry of announcedEntries(desired, observed, remotes.devices)) put("BGP", entry);
+  return { entries, endpoints, ...remotes, problems };
 }
 
 /** True when another program's route to the same destination takes the place of Heddle's or precedence over it. */

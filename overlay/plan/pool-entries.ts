@@ -10,8 +10,8 @@
  *   from POOL  lookup the table of unreachable routes
  *
  * The host's own packets do not come from a pool, so they use the main table as if the rules did not exist. The
- * main table has no unreachable route, not even for a block that this node has claimed: another plugin may have
- * created a bridge with addresses of it. Cost: 2 rules and 1 route per pool.
+ * main table has no unreachable route, except for announced blocks (announced-entries.ts): another plugin may have
+ * created a bridge with addresses of a block. Cost: 2 rules and 1 route per pool.
  */
 import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
 import {

@@ -1,8 +1,7 @@
 /**
  * One pass over a node: observe, plan, apply. Between passes it keeps:
  * - the caches of paths and design
- * - the contents of the nftables table. Listing it starts a process, so a pass lists it only when the pass is
- *   thorough or another program changed the table. A table loaded here counts as known.
+ * - the contents of its nftables tables (own-table.ts)
  * - the time since which each host end has had no endpoint
  * - the tables as read and the design, so that a change of rulesets or settings needs no new dump, and a single lost
  *   entry returns before the next pass
@@ -19,9 +18,9 @@ import {
   type KernelTopic,
 } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
-import { type EntryTable, entryOperation, nftFamily, nftTableName, nftTopic } from "../entry/index.ts";
+import { type EntryTable, entryOperation, nftFamily, nftTableName } from "../entry/index.ts";
 import { type HostState, type HostStateJournal, observeSysctls, planPurge, remember } from "../host/index.ts";
-import { canonicalTable, deleteTable, type NftObject, nodeTable, replaceTable } from "../nft/index.ts";
+import { deleteTable, frameFamily, frameTable, hostFacts, type NftObject, nodeTable } from "../nft/index.ts";
 import {
   kernelHasIpv6,
   type NodeObserved,
@@ -35,6 +34,7 @@ import { policyTableName, segmentFamily } from "../policy/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { servicesTableName } from "../services/index.ts";
 import type { Attachments } from "./attachments.ts";
+import { OwnTable, tableTopic } from "./own-table.ts";
 import { brokenEntries, isUndoneByRepair, type LastPass } from "./quick-repair.ts";
 import { UserChain } from "./user-chain.ts";
 
@@ -60,6 +60,7 @@ interface Planned extends Omit<NodePlan, "words"> {
   readonly hasIpv6: boolean;
   readonly candidates: readonly DirectCandidate[];
   readonly desiredEntries: EntryTable;
+  readonly desiredTable: readonly NftObject[];
 }
 
 export interface NodePassOptions {
@@ -96,14 +97,8 @@ export class NodePass {
   readonly #paths = new PathCache();
   readonly #designs = new DesignCache();
   readonly #orphanSinceMs = new Map<number, number>();
-  /** Canonical text of the table, empty for none; undefined when unknown. */
-  #table: string | undefined;
-  /** Contents of the table before its last replacement. */
-  #replaced: string | undefined;
-  /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
-  #spelling: { readonly listed: string; readonly written: string } | undefined;
-  /** The next pass must list the table. */
-  #isTableStale = true;
+  readonly #packetTable: OwnTable;
+  readonly #frameTable: OwnTable;
   #isUserChainStale = true;
   /** Number of attachments and detachments at the last pass. */
   #calls: number | undefined;
@@ -114,6 +109,8 @@ export class NodePass {
 
   constructor(options: NodePassOptions) {
     this.#options = options;
+    this.#packetTable = new OwnTable(options.kernel, nftFamily);
+    this.#frameTable = new OwnTable(options.kernel, frameFamily);
     this.#userChain = new UserChain(options.kernel);
   }
 
@@ -129,7 +126,8 @@ export class NodePass {
   /** Notes changes in the kernel that `putBack` does not get. */
   changed(topics: ReadonlySet<KernelTopic>): void {
     for (const topic of topics)
-      if (topic === nftTopic) this.#isTableStale = true;
+      if (topic === tableTopic(nftFamily)) this.#packetTable.isStale = true;
+      else if (topic === tableTopic(frameFamily)) this.#frameTable.isStale = true;
       else if (topic.startsWith("nft ")) this.#isUserChainStale = true;
       else if (topic !== "sysctl") this.#tables = undefined;
   }
@@ -157,6 +155,7 @@ export class NodePass {
       candidates: _candidates,
       hasIpv6: _hasIpv6,
       desiredEntries: _desiredEntries,
+      desiredTable: _desiredTable,
       ...plan
     } = this.#plan(desired, observed);
     const words = wordsOf(plan.operations, observed);
@@ -190,10 +189,8 @@ export class NodePass {
     }
     if (plan.operations.some(({ op }) => op !== "sysctl.put")) this.#tables = undefined;
     const entries = await attachments.whileApplying(() => this.#apply(plan.operations, observed));
-    const makes = nodeTable(desired);
-    const before = this.#table;
-    const refused = [...entries, ...unread, ...(await this.#load(plan.ruleset, makes))];
-    if (plan.ruleset && before !== this.#table) await this.#learnSpelling(before);
+    const unloaded = await this.#load(plan.ruleset, plan.desiredTable);
+    const refused = [...entries, ...unread, ...unloaded, ...(await this.#loadFrameTable(desired))];
     this.#last = { desired: plan.desiredEntries, links: observed.links };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
     return { ...plan, problems: [...plan.problems, ...refused], refused };
@@ -220,7 +217,8 @@ export class NodePass {
     const observed = await observe(this.#options.kernel, { remotes: [] }, this.#paths);
     const operations = planPurge(state, observed, { keepsForwarding: this.#userChain.isThere });
     const ruleset = [
-      ...(this.#table ? deleteTable() : []),
+      ...(this.#packetTable.exists ? deleteTable() : []),
+      ...(this.#frameTable.exists ? deleteTable(nftTableName, frameFamily) : []),
       ...((await this.#hasTable(nftFamily, servicesTableName)) ? deleteTable(servicesTableName) : []),
       ...((await this.#hasTable(segmentFamily, policyTableName))
         ? deleteTable(policyTableName, segmentFamily)
@@ -249,9 +247,8 @@ export class NodePass {
     for (const name of this.#youngOrphans(now, observed, spared)) spared.add(name);
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
-    const wanted = nodeTable(desired);
-    const isLoaded = this.#table === undefined || this.#table === canonicalTable(wanted);
-    const commands = [...(isLoaded ? [] : replaceTable(wanted)), ...this.#userChain.missing];
+    const desiredTable = nodeTable({ ...desired, ...hostFacts(desired, observed) });
+    const commands = [...this.#packetTable.commands(desiredTable), ...this.#userChain.missing];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
     const { problems, usesVxlan, candidates } = design;
     return {
@@ -261,6 +258,7 @@ export class NodePass {
       usesVxlan,
       candidates,
       desiredEntries: design.entries,
+      desiredTable,
       hasIpv6: kernelHasIpv6(observed.links),
     };
   }
@@ -297,30 +295,19 @@ export class NodePass {
     return refused.map(({ error }, i) => problemOf(words[i] ?? "operation", error));
   }
 
-  /** Loads a ruleset. After a refusal the table counts as unknown until it is listed again. */
+  /** Loads the table `inet heddle` and Docker's chain. */
   async #load(ruleset: readonly unknown[] | undefined, makes: readonly NftObject[]): Promise<Problem[]> {
     if (!ruleset) return [];
     this.#userChain.settled();
-    return await this.#settleTable(async () => {
-      await this.#options.kernel.nftApply(ruleset);
-      return makes;
-    });
+    const problems = await this.#packetTable.load(ruleset, makes);
+    if (problems.length > 0) this.#isUserChainStale = true;
+    return problems;
   }
 
-  /**
-   * Learns how this nft lists the table. If the table reads the same after a replacement as before, it was
-   * correct before, and nft only lists it differently. Runs only when a table reads the same for the second
-   * time, so that a single repair needs no further listing.
-   */
-  async #learnSpelling(before: string | undefined): Promise<void> {
-    const written = this.#table;
-    const isRepeated = before === this.#replaced;
-    this.#replaced = before;
-    if (!before || !written || !isRepeated) return;
-    await this.#lookAtOwnTable();
-    if (this.#table !== before) return;
-    this.#spelling = { listed: before, written };
-    this.#table = written;
+  /** Has a transaction of its own, because a kernel may lack the family. */
+  #loadFrameTable({ networks }: NodeDesired): Promise<Problem[]> {
+    const table = frameTable(networks);
+    return this.#frameTable.load(this.#frameTable.commands(table), table);
   }
 
   /** A failure concerns every table, so `#lookAtTable` reports it. */
@@ -333,30 +320,17 @@ export class NodePass {
 
   /** Lists the nftables that changed, or all. Each listing starts a process, so they run side by side. */
   async #lookAtTable(all = true): Promise<Problem[]> {
-    const [own, docker] = [all || this.#isTableStale, all || this.#isUserChainStale];
-    this.#isTableStale = false;
+    const looksAtDocker = all || this.#isUserChainStale;
     this.#isUserChainStale = false;
-    return (
-      await Promise.all([own ? this.#lookAtOwnTable() : [], docker ? this.#userChain.look() : []])
-    ).flat();
-  }
-
-  #lookAtOwnTable(): Promise<Problem[]> {
-    const { kernel } = this.#options;
-    return this.#settleTable(async () => (await kernel.nftTable(nftFamily, nftTableName)) ?? []);
-  }
-
-  async #settleTable(work: () => Promise<readonly unknown[]>): Promise<Problem[]> {
-    this.#table = undefined;
-    try {
-      const text = canonicalTable(await work());
-      this.#table = text === this.#spelling?.listed ? this.#spelling.written : text;
-      return [];
-    } catch (error) {
-      this.#isTableStale = true;
-      this.#isUserChainStale = true;
-      return [problemOf(`nft table ${nftTableName}`, error)];
-    }
+    const look = (table: OwnTable) => (all || table.isStale ? table.look() : []);
+    const [packets, frames, docker] = await Promise.all([
+      look(this.#packetTable),
+      look(this.#frameTable),
+      looksAtDocker ? this.#userChain.look() : [],
+    ]);
+    if (packets.length > 0) this.#isUserChainStale = true;
+    // A failure of nft itself concerns both own tables, and is reported once.
+    return [...(packets.length > 0 ? packets : frames), ...docker];
   }
 }
 

@@ -16,12 +16,14 @@ import {
   EndpointChurn,
   type EndpointSpec,
 } from "../endpoint/index.ts";
-import { nftTopic } from "../entry/index.ts";
+import { nftFamily } from "../entry/index.ts";
 import type { HostStateJournal } from "../host/index.ts";
+import { frameFamily } from "../nft/index.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
 import { type Comparison, NodePass, type NodePlan, type PassResult } from "./node-pass.ts";
+import { tableTopic } from "./own-table.ts";
 import { Pace, type PaceLimits } from "./pace.ts";
 import { userChainTopics } from "./user-chain.ts";
 
@@ -81,7 +83,8 @@ const topics: readonly KernelTopic[] = [
   "rule",
   "neighbour",
   "sysctl",
-  nftTopic,
+  tableTopic(nftFamily),
+  tableTopic(frameFamily),
   ...userChainTopics,
 ];
 const emptyResult: PassResult = {

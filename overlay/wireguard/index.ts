@@ -2,7 +2,14 @@
 import type { Mesh, MeshOptions } from "./mesh.ts";
 
 export { wireguardLimits } from "./limits.ts";
-export { encryptedTable, probeRange, wireguardLinkName, wireguardMtu, wireguardPrefix } from "./link.ts";
+export {
+  encryptedTable,
+  meshProbePort,
+  probeRange,
+  wireguardLinkName,
+  wireguardMtu,
+  wireguardPrefix,
+} from "./link.ts";
 export type { MeshNode } from "./members.ts";
 export type { Mesh } from "./mesh.ts";
 export type { MeshPath } from "./mesh-peer.ts";

@@ -7,6 +7,7 @@ export const wireguardPrefix = "heddlewg";
 
 /** Each node has one address of this reserved range (RFC 1112 section 4). Only probes between agents use them. */
 export const probeRange = parseCidr("254.0.0.0/8");
+export const meshProbePort = 7274;
 
 /** Table with a route through WireGuard to each remote block. Packets from encrypted networks use it. */
 export const encryptedTable = 7372;

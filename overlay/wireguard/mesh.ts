@@ -13,7 +13,7 @@ import { ProbePorts } from "../path/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { type InheritedPaths, newPath, readInheritedPaths } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";
-import { wireguardMtu } from "./link.ts";
+import { meshProbePort, wireguardMtu } from "./link.ts";
 import { type MeshNode, membersOf } from "./members.ts";
 import { ensureLink, type LinkSettings } from "./mesh-link.ts";
 import { decodeMessage, encodeMessage, type MeshMessage } from "./mesh-message.ts";
@@ -23,7 +23,12 @@ import { planPeers } from "./plan-peers.ts";
 
 const { turnEveryMs, deviceRetryMs } = wireguardLimits;
 /** Both nodes send between the same two ports, so a stateful host firewall accepts the other's probes as replies. */
-const protocol = { sourcePort: 7274, port: 7274, encode: encodeMessage, decode: decodeMessage };
+const protocol = {
+  sourcePort: meshProbePort,
+  port: meshProbePort,
+  encode: encodeMessage,
+  decode: decodeMessage,
+};
 
 export interface MeshOptions {
   readonly kernel: Kernel;

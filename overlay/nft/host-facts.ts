@@ -1,0 +1,43 @@
+/** What the rules of source-table.ts need to know about the host's own links and routes. Pure. */
+import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp } from "../../addr/index.ts";
+import type { NodeDesired } from "../desired.ts";
+import { hostMetricMax } from "../entry/index.ts";
+import type { TablesObserved } from "../observed/index.ts";
+
+export interface HostFacts {
+  /** Names of the links on which other nodes are neighbours. */
+  readonly sharedLinks: readonly string[];
+  /** Pools into which the host has routes of its own, such as those of another plugin that uses Heddle's addresses. */
+  readonly routedPools: readonly Cidr[];
+}
+
+type Observed = Pick<TablesObserved, "links" | "addresses" | "paths" | "foreign">;
+
+/** There may be 10,000 paths, and they rarely change. */
+const neighbourLinks = new WeakMap<Observed["paths"], ReadonlySet<number>>();
+
+export function hostFacts(
+  { self, networks }: Pick<NodeDesired, "self" | "networks">,
+  observed: Observed,
+): HostFacts {
+  const routes = [...observed.foreign].flatMap(([to, metric]) => (metric <= hostMetricMax ? [to] : []));
+  const pools = networks.flatMap((network) => network.pools);
+  return {
+    sharedLinks: sharedLinks(self, observed),
+    routedPools: pools.filter((pool) => routes.some((to) => cidrContainsCidr(pool, to))),
+  };
+}
+
+/** Linux answers ARP for an address on each link in its subnet, so packets of a neighbour may arrive on any of those. */
+function sharedLinks({ underlay }: NodeDesired["self"], { links, addresses, paths }: Observed): string[] {
+  const toNeighbours =
+    neighbourLinks.get(paths) ??
+    new Set(paths.values().flatMap(({ via, linkIndex }) => (via === undefined ? [linkIndex] : [])));
+  neighbourLinks.set(paths, toNeighbours);
+  const subnets = addresses
+    .filter(({ ip, linkIndex }) => toNeighbours.has(linkIndex) && underlay.includes(ip))
+    .map(({ ip, prefix }) => cidrFromIp(ip, prefix));
+  const inSubnet = addresses.filter(({ ip }) => subnets.some((subnet) => cidrContains(subnet, ip)));
+  const indexes = new Set([...toNeighbours, ...inSubnet.map(({ linkIndex }) => linkIndex)]);
+  return links.filter(({ index }) => indexes.has(index)).map(({ name }) => name);
+}

@@ -1,0 +1,92 @@
+/**
+ * Rules for layer-2 networks. With br_netfilter, the IP hooks also see the frames that a bridge switches, as packets that
+ * enter and leave by that bridge. No rule for routed packets may change or drop them.
+ */
+import { cidrFamily } from "../../addr/index.ts";
+import { bridgeOf, hasSegment, segmentLinks } from "../backends/index.ts";
+import type { FabricNetwork } from "../desired.ts";
+import { gatewayRanges, nftTableName } from "../entry/index.ts";
+import {
+  accept,
+  chain,
+  cidrElement,
+  drop,
+  field,
+  link,
+  match,
+  type NftObject,
+  rule,
+  toGroup,
+} from "./syntax.ts";
+
+export const frameFamily = "bridge";
+
+/** Hook priorities by name in nft(8): filter, in the families `inet` and `bridge`. */
+const filterPriority = 0;
+const framePriority = -200;
+const toBridge = link("oifname", "==", `${segmentLinks.bridge}*`);
+
+/** Rules for a chain on `forward` that accept the frames of each segment. */
+export function switchedFrames(inChain: string, networks: readonly FabricNetwork[]): NftObject[] {
+  return networks
+    .flatMap((network) => bridgeOf(network) ?? [])
+    .map((bridge) => rule(inChain, link("iifname", "==", bridge), link("oifname", "==", bridge), accept));
+}
+
+/**
+ * Rules for the chain `source_nat`. A container that calls a published port of its own segment needs the host's address as
+ * source; otherwise it would get the reply directly, past the host's NAT. Other frames keep their source.
+ */
+export function segmentSources(networks: readonly FabricNetwork[]): NftObject[] {
+  const pools = networks.filter(hasSegment).flatMap((network) => network.pools);
+  if (pools.length === 0) return [];
+  const isTranslated = match("in", { ct: { key: "status" } }, "dnat");
+  return [
+    rule("source_nat", toGroup, accept),
+    ...pools.map((pool) => {
+      const protocol = cidrFamily(pool) === 4 ? "ip" : "ip6";
+      const inPool = ["saddr", "daddr"].map((side) => match("==", field(protocol, side), cidrElement(pool)));
+      return rule("source_nat", ...inPool, isTranslated, { masquerade: null });
+    }),
+    rule("source_nat", toBridge, accept),
+  ];
+}
+
+/**
+ * Linux takes a packet that was translated on a bridge for one that should not have come to the node, and redirects its
+ * sender. The container would then look for the translated address on its own link.
+ */
+export function redirectChain(networks: readonly FabricNetwork[]): NftObject[] {
+  if (!networks.some(hasSegment)) return [];
+  const name = "segment_output";
+  return [
+    chain(name, "filter", "output", filterPriority),
+    rule(name, toBridge, match("==", field("icmp", "type"), "redirect"), drop),
+    rule(name, toBridge, match("==", field("icmpv6", "type"), "nd-redirect"), drop),
+  ];
+}
+
+/**
+ * The table `bridge heddle`; empty without a layer-2 network. All nodes have the same gateway addresses, and each container
+ * must resolve them to its own node. The bridge's neighbour suppression would also hide announcements of floating addresses.
+ */
+export function frameTable(networks: readonly FabricNetwork[]): NftObject[] {
+  if (!networks.some(hasSegment)) return [];
+  const place = { family: frameFamily, table: nftTableName };
+  const name = "own_gateway";
+  const [gateways4, gateways6] = gatewayRanges.map(cidrElement);
+  const dropped = [
+    [match("==", field("arp", "saddr ip"), gateways4)],
+    [match("==", field("arp", "daddr ip"), gateways4)],
+    [
+      match("==", field("ip6", "saddr"), gateways6),
+      match("==", field("icmpv6", "type"), "nd-neighbor-advert"),
+    ],
+  ];
+  const fromTunnel = link("iifname", "==", `${segmentLinks.tunnel}*`);
+  return [
+    { table: { family: frameFamily, name: nftTableName } },
+    { chain: { ...place, name, type: "filter", hook: "prerouting", prio: framePriority, policy: "accept" } },
+    ...dropped.map((matches) => ({ rule: { ...place, chain: name, expr: [fromTunnel, ...matches, drop] } })),
+  ];
+}

@@ -1,0 +1,93 @@
+/**
+ * Turns source-table.ts into nftables chains: per stage one base chain, which chooses one chain by the kind of the incoming
+ * link. Each rule has the name of its row as its comment, and counts the packets that it drops.
+ *
+ * Cost: one route look-up for a packet from a container or from a direct path, and none for one from a tunnel.
+ */
+import { bridgeOf } from "../backends/index.ts";
+import { hostPrefix, vxlanDevice } from "../entry/index.ts";
+import { type SourceInput, type SourceScope, sourceScopes } from "./source-scope.ts";
+import { type SourceRow, type Stage, sourceTable, type Way } from "./source-table.ts";
+import { type Alternatives, both } from "./source-terms.ts";
+import { accept, chain, counter, drop, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
+
+/** Priorities by name in nft(8): raw, after dstnat, and mangle. */
+const baseChains: Readonly<Record<Stage, { name: string; hook: string; priority: number }>> = {
+  raw: { name: "antispoof", hook: "prerouting", priority: -300 },
+  translated: { name: "sources", hook: "prerouting", priority: -90 },
+  input: { name: "sources_input", hook: "input", priority: -150 },
+  forward: { name: "sources_forward", hook: "forward", priority: -150 },
+};
+
+/** The first kind that matches takes the packet. */
+const linkKinds: readonly { name: string; ways: readonly Way[]; isOfKind: NftObject }[] = [
+  {
+    name: "containers",
+    ways: ["container link", "bridge"],
+    isOfKind: link("iifname", "==", `${hostPrefix}*`),
+  },
+  { name: "tunnels", ways: ["VXLAN", "WireGuard"], isOfKind: link("iifname", "==", tunnelLinks) },
+  { name: "underlay", ways: ["underlay", "BGP", "published port"], isOfKind: link("iifname", "!=", "lo") },
+];
+
+const statements: Readonly<Record<SourceRow["verdict"], readonly unknown[]>> = {
+  pass: [accept],
+  "pass untracked": [{ notrack: null }, accept],
+  drop: [counter, drop],
+  refuse: [counter, { reject: null }],
+};
+
+export function sourceChains(input: SourceInput): NftObject[] {
+  return (Object.keys(baseChains) as Stage[]).flatMap((stage) => stageChains(stage, input));
+}
+
+function stageChains(stage: Stage, input: SourceInput): NftObject[] {
+  const { name: base, hook, priority } = baseChains[stage];
+  const scopes = sourceScopes(input, stage);
+  const branches = linkKinds.map(({ name, ways, isOfKind }) => {
+    const target = `${base}_${name}`;
+    const rows = sourceTable.filter(
+      (row) => row.stages.includes(stage) && row.ways.some((way) => ways.includes(way)),
+    );
+    const rules = rows.flatMap((row) =>
+      distinct(matchesOf(row, ways, scopes, input)).map((matches) => ({
+        rule: { ...place, chain: target, comment: row.name, expr: [...matches, ...statements[row.verdict]] },
+      })),
+    );
+    return { target, isOfKind, rules };
+  });
+  const used = branches.slice(0, branches.findLastIndex(({ rules }) => rules.length > 0) + 1);
+  return [
+    chain(base, "filter", hook, priority),
+    ...used.flatMap(({ target, isOfKind, rules }) =>
+      rules.length === 0
+        ? [rule(base, isOfKind, accept)]
+        : [{ chain: { ...place, name: target } }, ...rules, rule(base, isOfKind, { goto: { target } })],
+    ),
+  ];
+}
+
+/** A row for only one of the `ways` of its chain names its link. The rows of a bridge leave no packet to later ones. */
+function matchesOf(
+  row: SourceRow,
+  ways: readonly Way[],
+  scopes: readonly SourceScope[],
+  { networks }: SourceInput,
+): Alternatives {
+  const ends = (scope: SourceScope) => both(row.from.matches(scope), row.to.matches(scope));
+  const on = (name: string, matches: Alternatives) => both([[link("iifname", "==", name)]], matches);
+  const own = row.ways.filter((way) => ways.includes(way)).join();
+  if (own === "VXLAN") return on(vxlanDevice, scopes.flatMap(ends));
+  if (own !== "bridge") return scopes.flatMap(ends);
+  return networks.flatMap((network) => {
+    const bridge = bridgeOf(network);
+    if (bridge === undefined) return [];
+    const segment = { bridge, pools: network.pools };
+    return scopes.flatMap((scope) => on(bridge, ends({ ...scope, segment })));
+  });
+}
+
+/** Matches without an address are the same for both families. */
+function distinct(alternatives: Alternatives): Alternatives {
+  return [...new Map(alternatives.map((matches) => [JSON.stringify(matches), matches])).values()];
+}

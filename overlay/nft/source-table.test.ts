@@ -1,0 +1,33 @@
+import { readFileSync } from "node:fs";
+import { expect, it } from "vitest";
+import { parseCidr, parseIp } from "../../addr/index.ts";
+import { backendNames } from "../backends/index.ts";
+import type { FabricNetwork } from "../desired.ts";
+import { sourceChains } from "./source-rules.ts";
+import { sourceTable } from "./source-table.ts";
+
+it("SECURITY.md prints the source table", () => {
+  const page = readFileSync(new URL("../../SECURITY.md", import.meta.url), "utf8");
+  const printed = /^\| row +\| way.*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
+  const rows = sourceTable.map(
+    ({ name, ways, from, to, verdict }) =>
+      `| \`${name}\` | ${ways.join(", ")} | ${from.text} | ${to.text} | ${verdict} |\n`,
+  );
+  expect(printed.replaceAll(/ +/g, " ")).toBe(rows.join(""));
+});
+
+it("each row with a stage has rules in a fabric that uses every feature", () => {
+  const networks = backendNames.map(
+    (backend, i): FabricNetwork => ({
+      name: backend,
+      pools: [parseCidr(`10.${i}.0.0/16`)],
+      backend,
+      masquerade: i > 0,
+      policy: i === 1 ? "internal" : "open",
+    }),
+  );
+  const self = { underlay: [parseIp("192.0.2.1")], vxlanPort: 4789, wireguard: { link: "heddlewg0" } };
+  const rules = JSON.stringify(sourceChains({ self, networks, sharedPools: [parseCidr("10.2.0.0/16")] }));
+  const withRules = sourceTable.filter(({ name }) => rules.includes(`"comment":"${name}"`));
+  expect(withRules).toEqual(sourceTable.filter(({ stages }) => stages.length > 0));
+});

@@ -1,0 +1,79 @@
+/**
+ * The sources and destinations that may use each way into a node. source-rules.ts turns this table into nftables rules,
+ * and SECURITY.md prints it. The first row that matches a packet decides. A packet that passes still needs the consent
+ * of its network's policy (policy.ts) and of the policies by label.
+ *
+ * Rows of different stages are in different chains, and a pass in one does not skip a drop in another. So a row that
+ * drops in `input` or `forward` stands before the rows of its way that pass.
+ */
+import { from, type Term, to } from "./source-terms.ts";
+
+/** BGP and published ports are uses of the underlay. A bridge is the container link of a layer-2 network. */
+export type Way = "container link" | "bridge" | "VXLAN" | "WireGuard" | "underlay" | "BGP" | "published port";
+
+/** `raw` precedes conntrack. `translated` follows destination NAT, and is the last stage at which Linux 5.10 finds routes. */
+export type Stage = "raw" | "translated" | "input" | "forward";
+
+export interface SourceRow<Name extends string = string> {
+  /** The comment of its rules. */
+  readonly name: Name;
+  readonly ways: readonly Way[];
+  readonly from: Term;
+  readonly to: Term;
+  readonly verdict: "pass" | "pass untracked" | "drop" | "refuse";
+  /** Empty for a row that needs no rule. */
+  readonly stages: readonly Stage[];
+}
+
+const containers: readonly Way[] = ["container link", "bridge"];
+const otherHosts: readonly Way[] = ["underlay", "VXLAN", "WireGuard"];
+
+export const sourceTable = [
+  row("loopback", containers, from.any, to.loopback, "drop", "raw"),
+  row("own-port", containers, from.any, to.ownPort, "drop", "input"),
+  row("node-port", containers, from.any, to.nodePort, "drop", "forward"),
+  row("probe", containers, from.probePort, to.probePort, "drop", "forward"),
+  row("probe-address", [...containers, ...otherHosts], from.any, to.probeAddress, "drop", "forward"),
+
+  row("leaves-segment", ["bridge"], from.outsideSegment, to.beyondSegment, "drop", "input", "forward"),
+  row("switched", ["bridge"], from.outsideSegment, to.segment, "pass untracked", "raw"),
+  row("segment", ["bridge"], from.segment, to.any, "pass", "raw"),
+
+  row("unspecified", ["container link"], from.unspecified, to.icmpv6, "pass", "raw"),
+  row("forged", ["container link"], from.notOwn, to.any, "drop", "raw"),
+  row("container", ["container link"], from.own, to.any, "pass"),
+
+  row("pool-port", otherHosts, from.any, to.ownPortInPool, "drop", "input"),
+  row("internal", otherHosts, from.outside, to.internal, "drop", "forward"),
+  row("from-encrypted", ["underlay", "VXLAN"], from.encrypted, to.container, "drop", "forward"),
+  row("to-encrypted", ["underlay", "VXLAN"], from.pool, to.encrypted, "drop", "forward"),
+  row("tunnel", ["VXLAN", "WireGuard"], from.any, to.any, "pass"),
+
+  // The route of plan/announced-entries.ts refuses these packets.
+  row("unused", ["BGP"], from.any, to.unusedAnnounced, "refuse"),
+  row("transit", ["underlay"], from.poolOnSharedLink, to.tunnel, "drop", "forward"),
+  row("outside", ["underlay", "BGP", "published port"], from.outside, to.any, "pass", "translated"),
+  row("local", ["underlay", "BGP", "published port"], from.localContainer, to.any, "drop", "translated"),
+  row("reply", ["underlay"], from.pool, to.masqueradedClient, "pass", "translated"),
+  row("direct", ["underlay"], from.pool, to.directPath, "pass", "translated"),
+  row("routed", ["BGP"], from.pool, to.bgpNetwork, "pass", "translated"),
+  row("prober", ["underlay"], from.probePort, to.ownProbePort, "pass", "translated"),
+  row("host-range", ["underlay", "published port"], from.hostRange, to.notInternal, "pass", "translated"),
+  row("unmasqueraded", ["published port"], from.unmasqueraded, to.publishedPort, "pass", "translated"),
+  row("no-path", ["underlay", "published port"], from.pool, to.routedContainer, "drop", "translated"),
+  row("tunnelled", ["underlay"], from.tunnelled, to.node, "drop", "translated"),
+  row("host", ["underlay"], from.pool, to.any, "pass"),
+] as const;
+
+export type SourceRowName = (typeof sourceTable)[number]["name"];
+
+function row<Name extends string>(
+  name: Name,
+  ways: readonly Way[],
+  source: Term,
+  destination: Term,
+  verdict: SourceRow["verdict"],
+  ...stages: readonly Stage[]
+): SourceRow<Name> {
+  return { name, ways, from: source, to: destination, verdict, stages };
+}

@@ -1,0 +1,43 @@
+import { expect, it } from "vitest";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { segmentOf } from "../backends/index.ts";
+import type { FabricNetwork } from "../desired.ts";
+import { announcedEntries } from "./announced-entries.ts";
+
+const block = parseCidr("10.1.0.64/26");
+const lan: FabricNetwork = {
+  name: "lan",
+  pools: [parseCidr("10.1.0.0/16")],
+  backend: "bridge",
+  masquerade: true,
+  policy: "isolated",
+};
+const self = {
+  name: "n1",
+  underlay: [parseIp("192.0.2.1")],
+  vtepMac: parseMac("02:00:00:00:01:00"),
+  vni: parseVni(7272),
+  vxlanPort: 4789,
+  zone: "z",
+};
+
+function routeTypes(foreign: Readonly<Record<string, number>>, hasBridge = false): string[] {
+  const routes = new Map(Object.entries(foreign).map(([to, metric]) => [parseCidr(to), metric]));
+  const link = hasBridge ? segmentOf(lan, self, 1500)?.bridge : undefined;
+  const desired = { announced: [{ cidr: block, metric: 7 }], networks: [lan] };
+  return announcedEntries(desired, { foreign: routes }, link ? [{ link, entries: [] }] : []).flatMap(
+    (entry) => (entry.kind === "route" && entry.route.to === block ? [entry.route.type] : []),
+  );
+}
+
+it("an announced block is unreachable first, also beside a default route, a VPN and a learned aggregate", () => {
+  expect(routeTypes({ "0.0.0.0/0": 0, "10.0.0.0/8": 0, "10.1.0.0/16": 5000 })).toEqual([
+    "unreachable",
+    "blackhole",
+  ]);
+});
+
+it("a block on a bridge is only announced", () => {
+  expect(routeTypes({}, true)).toEqual(["blackhole"]);
+  expect(routeTypes({ "10.1.0.0/16": 0 })).toEqual(["blackhole"]);
+});

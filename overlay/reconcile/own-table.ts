@@ -1,0 +1,85 @@
+/**
+ * The known contents of one nftables table `heddle`. Listing it starts a process, so that happens only in a thorough pass
+ * or after another program changed the table. A table loaded here counts as known.
+ */
+import type { Kernel, NftTopic } from "../../kernel/index.ts";
+import { nftTableName } from "../entry/index.ts";
+import { canonicalTable, type NftObject, replaceTable } from "../nft/index.ts";
+import { type Problem, problemOf } from "../problem.ts";
+
+export function tableTopic(family: string): NftTopic {
+  return `nft ${family} ${nftTableName}`;
+}
+
+export class OwnTable {
+  readonly #kernel: Kernel;
+  readonly family: string;
+  /** The next pass must list the table. */
+  isStale = true;
+  /** Canonical text of the table, empty for none; undefined when unknown. */
+  #contents: string | undefined;
+  /** Contents of the table before its last replacement. */
+  #replaced: string | undefined;
+  /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
+  #spelling: { readonly listed: string; readonly written: string } | undefined;
+
+  constructor(kernel: Kernel, family: string) {
+    this.#kernel = kernel;
+    this.family = family;
+  }
+
+  get exists(): boolean {
+    return Boolean(this.#contents);
+  }
+
+  look(): Promise<Problem[]> {
+    this.isStale = false;
+    return this.#settle(async () => (await this.#kernel.nftTable(this.family, nftTableName)) ?? []);
+  }
+
+  /** Returns the commands that give the table these objects; none while its contents are unknown. */
+  commands(desired: readonly NftObject[]): readonly unknown[] {
+    const isLoaded = this.#contents === undefined || this.#contents === canonicalTable(desired);
+    return isLoaded ? [] : replaceTable(desired, this.family);
+  }
+
+  /** Runs commands after which the table has these objects. After a refusal it is unknown until it is listed again. */
+  async load(commands: readonly unknown[], desired: readonly NftObject[]): Promise<Problem[]> {
+    if (commands.length === 0) return [];
+    const before = this.#contents;
+    const problems = await this.#settle(async () => {
+      await this.#kernel.nftApply(commands);
+      return desired;
+    });
+    if (before !== this.#contents) await this.#learnSpelling(before);
+    return problems;
+  }
+
+  /**
+   * Learns how this nft lists the table. If the table reads the same after a replacement as before, it was
+   * correct before, and nft only lists it differently. Runs only when a table reads the same for the second
+   * time, so that a single repair needs no further listing.
+   */
+  async #learnSpelling(before: string | undefined): Promise<void> {
+    const written = this.#contents;
+    const isRepeated = before === this.#replaced;
+    this.#replaced = before;
+    if (!before || !written || !isRepeated) return;
+    await this.look();
+    if (this.#contents !== before) return;
+    this.#spelling = { listed: before, written };
+    this.#contents = written;
+  }
+
+  async #settle(work: () => Promise<readonly unknown[]>): Promise<Problem[]> {
+    this.#contents = undefined;
+    try {
+      const text = canonicalTable(await work());
+      this.#contents = text === this.#spelling?.listed ? this.#spelling.written : text;
+      return [];
+    } catch (error) {
+      this.isStale = true;
+      return [problemOf(`nft table ${nftTableName}`, error)];
+    }
+  }
+}

@@ -1,0 +1,120 @@
+/** The ways into a node with real agents: one walk over the source table, and the node's tables as others see them. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { waitFor } from "../lab/command.ts";
+import { port, SourceLab } from "../lab/source-lab.ts";
+import { sourceWalk } from "../lab/source-walk.ts";
+
+let lab: SourceLab;
+
+beforeAll(async () => {
+  lab = await SourceLab.open();
+});
+afterAll(() => lab?.dispose());
+
+it.each(sourceWalk("short"))("row $row holds for backend $backend and IPv$family", ({ run }) => run(lab));
+
+describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
+  const ipv = `ipv${family}`;
+
+  it("carries the announcement of a floating address to the clients on other nodes", async () => {
+    const { far, near, target, unclaimed } = await lab.network("bridge");
+    const floating = unclaimed[family].replace(/\d$/, "7");
+    const address = [`${floating}/${family === 4 ? 17 : 64}`, "dev", "eth0"];
+    const macAtClient = () =>
+      /lladdr (\S+)/.exec(near.container.run(["ip", "neighbour", "show", floating]))?.[1];
+    target.container.run(["ip", "address", "add", ...address]);
+    await lab.arrives({ from: near, to: floating, port });
+    const before = macAtClient();
+    target.container.run(["ip", "address", "del", ...address]);
+    far.container.run(["ip", "address", "add", ...address, ...(family === 6 ? ["nodad"] : [])]);
+    // The client sends nothing, so only an announcement changes its entry. Linux announces when a MAC is set.
+    const mac = /ether (\S+)/.exec(far.container.run(["ip", "link", "show", "eth0"]))?.[1] ?? "";
+    expect(before).not.toBe(mac);
+    await waitFor("the client to learn the new owner", () => {
+      if (family === 4)
+        far.container.tryRun(["busybox", "arping", "-U", "-c1", "-w1", "-I", "eth0", floating]);
+      else far.container.run(["ip", "link", "set", "eth0", "address", mac]);
+      return macAtClient() === mac;
+    });
+    far.container.run(["ip", "address", "del", ...address]);
+  });
+
+  it("gets no redirect for a service address", async () => {
+    const { near } = await lab.network("bridge");
+    const { target } = await lab.network("vxlan");
+    near.container.run(["sysctl", "-qw", `net.${ipv}.conf.eth0.accept_redirects=1`]);
+    await lab.isAnswered({ from: near, to: await lab.service(target[family], port), port });
+    await lab.isAnswered({ from: near, to: target[family], port });
+    const counter = family === 4 ? "IcmpInRedirects" : "Icmp6InRedirects";
+    expect(near.container.run(["nstat", "-asz", counter])).toMatch(new RegExp(`${counter} +0 `));
+  });
+});
+
+it("only a container's own node answers ARP for the gateway", async () => {
+  const { near } = await lab.network("bridge");
+  const answers = near.container.run(["busybox", "arping", "-b", "-c2", "-I", "eth0", "169.254.1.1"]);
+  const macs = [...answers.matchAll(/\[(\S+)\]/g)].map(([, mac]) => mac);
+  expect(new Set(macs).size).toBe(1);
+  expect(lab.h2.run(["ip", "link", "show", "type", "bridge"])).toContain(macs[0]);
+});
+
+describe("a ruleset that an administrator saved", () => {
+  const file = () => join(lab.stage.lab.directory, "saved.nft");
+  const tables = [
+    "inet heddle",
+    "bridge heddle",
+    "inet heddle_policy",
+    "bridge heddle_policy",
+    "inet heddle_services",
+  ];
+  /** Sorted, because the order of tables, chains and elements depends on their history. */
+  const words = () =>
+    lab.h2
+      .run(["nft", "--stateless", "list", "ruleset"])
+      .split(/[\s,]+/)
+      .sort()
+      .join(" ");
+
+  function applyPolicy(name: string, app: string): void {
+    const from = [{ podSelector: { matchLabels: { app } } }, { ipBlock: { cidr: "192.0.2.0/24" } }];
+    const spec = { podSelector: {}, ingress: [{ from, ports: [{ port: 80 }] }], egress: [{ to: from }] };
+    const metadata = { name: "closed", namespace: name };
+    const policy = join(lab.stage.lab.directory, "policy.json");
+    writeFileSync(
+      policy,
+      JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
+    );
+    lab.stage.fabric.ask(lab.h1, "policy", "apply", policy);
+  }
+
+  it("loads on a host without Heddle, with all of Heddle's tables", async () => {
+    for (const name of ["open-bridge", "open-auto"]) applyPolicy(name, "web");
+    await lab.service((await lab.network("auto")).target[4], port);
+    const hasAll = (listed: string) => tables.every((table) => listed.includes(`table ${table} {`));
+    const saved = await waitFor("all tables", () => {
+      const listed = lab.h2.run(["nft", "list", "ruleset"]);
+      return hasAll(listed) && listed.includes("open-auto/closed") ? listed : undefined;
+    });
+    writeFileSync(file(), `flush ruleset\n${saved}`);
+    lab.beside.run(["nft", "-f", file()]);
+    expect(hasAll(lab.beside.run(["nft", "list", "ruleset"]))).toBe(true);
+  });
+
+  it("is replaced by the agent when it is outdated, also at a boot", async () => {
+    for (const name of ["open-bridge", "open-auto"])
+      lab.stage.fabric.ask(lab.h1, "policy", "rm", `${name}/closed`);
+    const { far, target } = await lab.network("direct", "bare");
+    await waitFor("the policies to go", () => !words().includes("heddle_policy"));
+    const isCurrent = () => !words().includes("heddle_policy") && words().includes(target[4]);
+    const service = await lab.service(far[4], port);
+    for (const isBoot of [false, true]) {
+      if (isBoot) await lab.stage.fabric.agent(lab.h2).killHard();
+      lab.h2.run(["nft", "-f", file()]);
+      if (isBoot) await lab.stage.startAgent(lab.h2);
+      await waitFor("the current tables", isCurrent);
+      await lab.isAnswered({ from: target, to: service, port });
+    }
+  });
+});

@@ -1,0 +1,24 @@
+/** Walks the source table over every backend and both families, with a running agent and without one. */
+import { afterAll, beforeAll, describe, it } from "vitest";
+import { SourceLab } from "../lab/source-lab.ts";
+import { sourceWalk } from "../lab/source-walk.ts";
+
+const title = "row $row holds for backend $backend and IPv$family";
+let lab: SourceLab;
+
+beforeAll(async () => {
+  lab = await SourceLab.open();
+});
+afterAll(() => lab?.dispose());
+
+it.each(sourceWalk("whole"))(title, ({ run }) => run(lab));
+
+describe("after the agent was killed", () => {
+  beforeAll(() => lab.stage.fabric.agent(lab.h2).killHard());
+
+  // The other nodes leave a direct path of `auto` when their probes get no answer.
+  it.each(sourceWalk("whole").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
+    title,
+    ({ run }) => run(lab),
+  );
+});

@@ -1,7 +1,7 @@
 /** What the rules of source-table.ts need to know about the host's own links and routes. Pure. */
-import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp } from "../../addr/index.ts";
+import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp, hostCidr } from "../../addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
-import { hostMetricMax } from "../entry/index.ts";
+import { hostMetricMax, isOurs } from "../entry/index.ts";
 import type { TablesObserved } from "../observed/index.ts";
 
 export interface HostFacts {
@@ -20,7 +20,14 @@ export function hostFacts(
   { self, networks }: Pick<NodeDesired, "self" | "networks">,
   observed: Observed,
 ): HostFacts {
-  const routes = [...observed.foreign].flatMap(([to, metric]) => (metric <= hostMetricMax ? [to] : []));
+  // Linux adds a route for each IPv6 address, also for the node's own one in a pool.
+  const devices = new Set(observed.links.filter(isOurs).map(({ index }) => index));
+  const own = observed.addresses
+    .filter(({ linkIndex }) => devices.has(linkIndex))
+    .map(({ ip }) => hostCidr(ip));
+  const routes = [...observed.foreign].flatMap(([to, metric]) =>
+    metric <= hostMetricMax && !own.includes(to) ? [to] : [],
+  );
   const pools = networks.flatMap((network) => network.pools);
   return {
     sharedLinks: sharedLinks(self, observed),

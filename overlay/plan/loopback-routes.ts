@@ -29,8 +29,8 @@ export function loopbackRoutes(
   const taken = new Set<number>();
   const links = endpoints
     .filter(({ addresses }) => addresses.some((ip) => reached.has(ip)))
-    .map(({ hostIfname }) => hostIfname);
-  return links.toSorted().map((link): TableEntry => {
+    .map(({ hostIfname, segment }) => segment?.bridge.name ?? hostIfname);
+  return [...new Set(links)].sort().map((link): TableEntry => {
     let metric = metricBase + Number.parseInt(link.slice(hostPrefix.length).slice(0, hashDigits), 16);
     while (taken.has(metric)) metric++;
     taken.add(metric);

@@ -190,7 +190,8 @@ const steps: Readonly<Record<SourceRowName, Step>> = {
     await lab.isAnswered({ from: (await lab.network("auto")).near, to: distant[family], port });
     await lab.isDropped("transit", lab.fromBeside(far[family], distant[family]));
   }),
-  outside: step(all, async ({ lab, target, publishedPort, family }) => {
+  outside: step(["bridge", ...routed], async ({ lab, target, publishedPort, family }) => {
+    await lab.isAnswered({ from: lab.h2, to: family === 4 ? "127.0.0.1" : "::1", port: publishedPort });
     await lab.arrives(lab.fromBeside(undefined, target[family]));
     await lab.isAnswered({ from: lab.beside, to: lab.underlay(lab.h2)[family], port: publishedPort });
   }),

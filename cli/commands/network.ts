@@ -13,7 +13,7 @@ import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
   readonly pool: readonly string[];
-  readonly backend: BackendName;
+  readonly backend?: BackendName;
   readonly blockPrefix?: readonly string[];
   readonly mtu?: string;
   readonly masquerade: boolean;
@@ -98,7 +98,7 @@ function specOf(
   name: string,
   { pool, backend, blockPrefix = [], mtu, masquerade, policy, advertise, encrypt, label }: CreateOptions,
 ): NetworkSpec {
-  if (encrypt && backend !== "auto" && backend !== "wireguard") {
+  if (encrypt && backend !== undefined && backend !== "auto" && backend !== "wireguard") {
     throw new FabricError(
       "CLI_USAGE",
       `create network ${JSON.stringify(name)}: backend ${backend} does not encrypt; omit --backend or --encrypt`,
@@ -119,7 +119,8 @@ function specOf(
   return {
     name,
     pools,
-    backend: encrypt ? "wireguard" : backend,
+    ...(backend && { backend }),
+    ...(encrypt && { backend: "wireguard" }),
     masquerade,
     policy,
     ...(advertise && { advertise }),

@@ -28,9 +28,10 @@ export function defineNetwork(program: Command): void {
     .argument("<name>")
     .requiredOption("--pool <cidr...>", "address pools (IPv4, IPv6 or both)")
     .addOption(
-      new Option("--backend <name>", `transport between nodes: ${backends.join("; ")}`)
-        .choices(backendNames)
-        .default("auto"),
+      new Option(
+        "--backend <name>",
+        `transport between nodes (default: auto; vxlan for an internal network): ${backends.join("; ")}`,
+      ).choices(backendNames),
     )
     .option("--encrypt", "encrypt traffic between nodes with WireGuard; the same as --backend wireguard")
     .option("--block-prefix <length...>", "prefix length of the blocks assigned to nodes, one per pool")

@@ -11,6 +11,13 @@ const poolOf = (spec: NetworkSpec["pools"][number]) => {
   return pool;
 };
 
+test("an internal network has no direct paths unless its backend is chosen", () => {
+  const backendOf = (rest: Partial<NetworkSpec>) => define({ cidr: "10.0.0.0/24" }, rest).backend;
+  expect(backendOf({})).toBe("auto");
+  expect(backendOf({ policy: "internal" })).toBe("vxlan");
+  expect(backendOf({ policy: "internal", backend: "auto" })).toBe("auto");
+});
+
 describe("defineNetwork() refuses", () => {
   const bad: readonly [string, NetworkSpec, RegExp][] = [
     ["an empty name", { name: "", pools: [{ cidr: "10.0.0.0/24" }] }, /the name must be/],

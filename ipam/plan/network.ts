@@ -125,7 +125,8 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
   return {
     name: spec.name,
     pools,
-    backend: spec.backend ?? "auto",
+    // Other machines on a link could use its direct paths.
+    backend: spec.backend ?? (spec.policy === "internal" ? "vxlan" : "auto"),
     ...(spec.mtu === undefined ? {} : { mtu: spec.mtu }),
     masquerade: spec.masquerade ?? true,
     policy: spec.policy ?? "isolated",

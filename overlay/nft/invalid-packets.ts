@@ -12,22 +12,17 @@
  * Packets in transit and frames within a layer-2 network always pass. `nf_conntrack_tcp_be_liberal` would need no rule,
  * but it weakens the host's own firewall.
  */
+import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { chain, drop, field, match, type NftObject, rule } from "./syntax.ts";
+import { accept, chain, counter, drop, field, match, type NftObject, protocols, rule } from "./syntax.ts";
 
 /** Before the filters of the host, which might answer with a reset of their own. */
 const priority = -10;
-const bridgePrefix = `${hostPrefix}br`;
-const accept = { accept: null };
-const counter = { counter: { packets: 0, bytes: 0 } };
+const bridgePrefix = segmentLinks.bridge;
 const isTracked = match("!=", { ct: { key: "state" } }, "invalid");
 /** No user has this id, and the match fails for a packet without a user. */
 const isFromProgram = match("!=", { meta: { key: "skuid" } }, 0xffff_ffff);
 const isReset = match("in", field("tcp", "flags"), "rst");
-const protocols = [
-  [4, "ip"],
-  [6, "ip6"],
-] as const;
 
 /** Uses the sets `pools…` and `masquerade…` of the node's table. */
 export function invalidPacketObjects(): NftObject[] {

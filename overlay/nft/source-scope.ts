@@ -79,7 +79,7 @@ function poolSets({ networks: all, sharedPools = [], routedPools = [] }: SourceI
     networks.filter(isMember).flatMap((network) => network.pools);
   const pools = poolsOf(() => true);
   const bgp = poolsOf((network) => backendOf(network)?.usesBgp);
-  // The routes that BIRD learns make every `bgp` pool count as shared.
+  // In a `bgp` pool, the routes to containers of other nodes look like the host's own.
   const isShared = (pool: Cidr) =>
     !bgp.includes(pool) && (sharedPools.includes(pool) || routedPools.includes(pool));
   return {

@@ -27,7 +27,14 @@ it("each row with a stage has rules in a fabric that uses every feature", () => 
     }),
   );
   const self = { underlay: [parseIp("192.0.2.1")], vxlanPort: 4789, wireguard: { link: "heddlewg0" } };
-  const rules = JSON.stringify(sourceChains({ self, networks, sharedPools: [parseCidr("10.2.0.0/16")] }));
+  const rules = JSON.stringify(
+    sourceChains({
+      self,
+      networks,
+      serviceRanges: [parseCidr("240.72.0.0/16")],
+      sharedPools: [parseCidr("10.2.0.0/16")],
+    }),
+  );
   const withRules = sourceTable.filter(({ name }) => rules.includes(`"comment":"${name}"`));
   expect(withRules).toEqual(sourceTable.filter(({ stages }) => stages.length > 0));
 });

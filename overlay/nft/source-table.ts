@@ -51,6 +51,7 @@ export const sourceTable = [
 
   // The route of plan/announced-entries.ts refuses these packets.
   row("unused", ["BGP"], from.any, to.unusedAnnounced, "refuse"),
+  row("service-port", ["underlay"], from.any, to.balancedNodePort, "drop", "forward"),
   row("transit", ["underlay"], from.poolOnSharedLink, to.tunnel, "drop", "forward"),
   row("outside", ["underlay", "BGP", "published port"], from.outside, to.any, "pass", "translated"),
   row("local", ["underlay", "BGP", "published port"], from.localContainer, to.any, "drop", "translated"),

@@ -78,20 +78,12 @@ export const to = {
       noProbe.flatMap((port) => within(scope, "daddr", "pools", ...notUnderlay, port)),
     );
   }),
-  // In a pool the source is not masqueraded, so the receiving node can decide. Nested overlays work there.
-  nodePort: term("a tunnel or probe port of any node, at an address outside the pools", (scope) => {
-    const leaves = [
-      link("oifname", "!=", containerLinks),
-      link("oifname", "!=", tunnelLinks),
-      opensConnection,
-    ];
-    const endpoint = { concat: [field(scope.ip, "daddr"), field("udp", "dport")] };
-    const atEndpoint = [match("==", endpoint, `@node_endpoints${scope.family}`), ...leaves];
-    return [
-      [udp("dport", "==", "@node_ports"), outside(scope, "daddr", "unshared"), ...leaves],
-      ...(scope.endpoints.length > 0 ? [atEndpoint] : []),
-    ];
-  }),
+  nodePort: term("a tunnel or probe port of any node, at an address outside the pools", nodePort),
+  balancedNodePort: term("a tunnel or probe port of any node, by a service address", (scope) =>
+    scope.serviceRanges.flatMap((range) =>
+      both(nodePort(scope), [[match("==", originalDestination(scope), cidrElement(range))]]),
+    ),
+  ),
   probePort: term(`UDP port ${probePorts.port} on another node`, () => [
     [udp("dport", "==", probePorts.port), link("oifname", "!=", containerLinks)],
   ]),
@@ -125,8 +117,9 @@ export const to = {
   ]),
   publishedPort: term("a published port", (scope) => {
     const translated = match("in", { ct: { key: "status" } }, "dnat");
-    const original = { ct: { key: `${scope.ip} daddr`, dir: "original" } };
-    const noService = scope.serviceRanges.map((range) => match("!=", original, cidrElement(range)));
+    const noService = scope.serviceRanges.map((range) =>
+      match("!=", originalDestination(scope), cidrElement(range)),
+    );
     return [[translated, ...noService, outside(scope, "daddr", "internal"), route("daddr", containerLinks)]];
   }),
   routedContainer: term("a container", (scope) => [
@@ -144,6 +137,21 @@ export function both(left: Alternatives, right: Alternatives): Alternatives {
 
 function term(text: string, matches: Term["matches"]): Term {
   return { text, matches };
+}
+
+/** In a pool the source is not masqueraded, so the receiving node can decide. Nested overlays work there. */
+function nodePort(scope: SourceScope): Alternatives {
+  const leaves = [link("oifname", "!=", containerLinks), link("oifname", "!=", tunnelLinks), opensConnection];
+  const endpoint = { concat: [field(scope.ip, "daddr"), field("udp", "dport")] };
+  const atEndpoint = [match("==", endpoint, `@node_endpoints${scope.family}`), ...leaves];
+  return [
+    [udp("dport", "==", "@node_ports"), outside(scope, "daddr", "unshared"), ...leaves],
+    ...(scope.endpoints.length > 0 ? [atEndpoint] : []),
+  ];
+}
+
+function originalDestination({ ip }: SourceScope): NftObject {
+  return { ct: { key: `${ip} daddr`, dir: "original" } };
 }
 
 /** Excludes what the host forwards for other reasons, such as the frames of its own bridges. */

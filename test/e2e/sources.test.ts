@@ -1,7 +1,7 @@
 /** The ways into a node with real agents: one walk over the source table, and the node's tables as others see them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { port, SourceLab } from "../lab/source-lab.ts";
 import { sourceWalk } from "../lab/source-walk.ts";
@@ -39,6 +39,16 @@ describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
       return macAtClient() === mac;
     });
     far.container.run(["ip", "address", "del", ...address]);
+  });
+
+  it("publishes ports on loopback", async () => {
+    const { publishedPort } = await lab.network("bridge");
+    // With br_netfilter, Linux translates the reply before it checks for ::1, and then drops it.
+    const setFilter = (value: number) =>
+      lab.h2.run(["sysctl", "-qw", `net.bridge.bridge-nf-call-ip6tables=${value}`]);
+    setFilter(0);
+    onTestFinished(() => void setFilter(1));
+    await lab.isAnswered({ from: lab.h2, to: family === 4 ? "127.0.0.1" : "::1", port: publishedPort });
   });
 
   it("gets no redirect for a service address", async () => {

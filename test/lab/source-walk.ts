@@ -185,13 +185,16 @@ const steps: Readonly<Record<SourceRowName, Step>> = {
       refusal.test((await lab.beside.runAsync(["ping", "-n", "-c1", "-W1", to])).stdout),
     );
   }),
+  "service-port": step(["auto"], async ({ lab, family }) => {
+    const to = await lab.service(lab.underlay(lab.h1)[family], vxlanPort);
+    await lab.isDropped("service-port", lab.fromBeside(undefined, to, "eth0", vxlanPort));
+  }),
   transit: step(["auto"], async ({ lab, far, family }) => {
     const distant = await lab.attach(lab.h3, "open-auto");
     await lab.isAnswered({ from: (await lab.network("auto")).near, to: distant[family], port });
     await lab.isDropped("transit", lab.fromBeside(far[family], distant[family]));
   }),
-  outside: step(["bridge", ...routed], async ({ lab, target, publishedPort, family }) => {
-    await lab.isAnswered({ from: lab.h2, to: family === 4 ? "127.0.0.1" : "::1", port: publishedPort });
+  outside: step(all, async ({ lab, target, publishedPort, family }) => {
     await lab.arrives(lab.fromBeside(undefined, target[family]));
     await lab.isAnswered({ from: lab.beside, to: lab.underlay(lab.h2)[family], port: publishedPort });
   }),

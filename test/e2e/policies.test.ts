@@ -187,6 +187,22 @@ it("a changed policy applies at once, and without it everybody gets through agai
   await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 
+it("a manifest in UTF-16 on standard input is applied, and the status counts each container once", async () => {
+  const manifest = [
+    "{apiVersion: v1, kind: Service}",
+    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
+  ];
+  const file = join(h1.dataDir, "chart.yaml");
+  writeFileSync(file, `\ufeff${manifest.join("\r\n---\r\n")}`, "utf16le");
+  const command = h1.heddle("policy", "apply", "--network", "demo", "-");
+  expect(h1.tryRun(["sh", "-c", 'exec "$@" <"$0"', file, ...command])).toMatchObject({
+    stdout: "applied policy demo/db\n",
+    stderr: "heddle: skipped other objects: 1 Service\n",
+  });
+  await expect.poll(() => h1.tryRun(h1.heddle("status")).stdout).toContain("ingress of 1 endpoint and");
+  stage.fabric.ask(h1, "policy", "rm", "demo/db");
+});
+
 it("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
   const file = join(h1.dataDir, "wrong.yaml");
   const policy = (namespace: string, field: string) =>

@@ -1,9 +1,11 @@
 /** The processes: agent, server, and both in one. */
 export { definitionLookMs } from "./definitions/definition-folder.ts";
 export { definitionFilesMax } from "./definitions/read-folder.ts";
+export { socketLookMs } from "./docker/plugin-socket.ts";
 export { releaseLimits } from "./flows/release-log.ts";
 export { poolWarnings } from "./host/pool-warnings.ts";
 export { httpsRefreshMs } from "./http/pem-files.ts";
+export { handOverMs } from "./http/shared-ports.ts";
 export { agentTokensMax, tokenTtlMs } from "./link/node-rights.ts";
 export { viewCatalogLimits } from "./names/view-catalog.ts";
 export { hostStateJournal, journalPath, openAgentJournal } from "./node/agent-journal.ts";

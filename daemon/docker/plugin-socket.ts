@@ -14,7 +14,7 @@ import { readJson, writeJson } from "../node/agent-journal.ts";
 import type { Log } from "../process/log.ts";
 
 /** Interval at which the directory and the socket are checked. */
-const socketLookMs = 500;
+export const socketLookMs = 500;
 const socketsKey = "docker-sockets";
 
 export interface PluginSocketOptions {

@@ -16,8 +16,8 @@ import type { Log } from "../process/log.ts";
 import { type Role, runningProcesses } from "../process/pid-file.ts";
 
 const claimsFile = "agent.ports";
-/** How long the agent waits for the server to close an address, and the interval between its attempts. */
-const handOverMs = 10_000;
+/** Maximum time that the agent waits for the server to close an address. */
+export const handOverMs = 10_000;
 const retryMs = 50;
 
 export interface Listener {

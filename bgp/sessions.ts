@@ -22,9 +22,16 @@ export interface BgpSession {
 
 export const bgpPort = 179;
 
-/** Returns true if BIRD could not listen on `bgpPort`. It then disables the session and never tries again. */
+/** BIRD could not listen on `bgpPort`. It then disables the session and never tries again. */
+const noPort = "No listening socket";
+
 export function lacksPort({ isEstablished, lastError = "" }: BgpSession): boolean {
-  return !isEstablished && lastError.includes("No listening socket");
+  return !isEstablished && lastError.includes(noPort);
+}
+
+/** Returns BIRD's names of those sessions, from its short answer to `show protocols`. */
+export function sessionsWithoutPort(lines: readonly string[]): readonly string[] {
+  return lines.filter((line) => line.includes(noPort)).flatMap((line) => protocolHead.exec(line)?.[1] ?? []);
 }
 
 /** Name, kind, table, state and time of a protocol: `tor1  BGP  ---  up  1797617377  Established`. */

@@ -24,7 +24,7 @@ import { deleteLearned, learnedRoutes } from "./learned-routes.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 import { blocksUpgrade } from "./release-change.ts";
-import { type BgpSession, lacksPort, readSessions } from "./sessions.ts";
+import { type BgpSession, readSessions, sessionsWithoutPort } from "./sessions.ts";
 
 /** Reads the desired state. A failure is reported, and the speaker asks again. */
 export type DesiredSource = () => Promise<SpeakerDesired>;
@@ -85,7 +85,7 @@ export class BgpSpeaker {
   async status(): Promise<SpeakerStatus | undefined> {
     if (!this.#desired) return undefined;
     await this.#pass;
-    const sessions = await this.#sessions();
+    const sessions = readSessions(await this.#tryAsk("show protocols all"), this.#peerings);
     const routes = await Promise.all(this.#families.map((family) => this.#tryAsk(showIgnored(family))));
     const ignored = readIgnoredRoutes(routes.flat(), this.#peerings);
     return { sessions, ignored, ...(this.#problem && { problem: this.#problem.message }) };
@@ -150,15 +150,8 @@ export class BgpSpeaker {
 
   /** Retries the sessions that BIRD has given up. */
   async #enableSessions(control: ControlSocket): Promise<void> {
-    const sessions = await this.#sessions();
-    for (const [i, { id }] of this.#peerings.entries()) {
-      const session = sessions[i];
-      if (session && lacksPort(session)) await control.ask(`enable "${id}"`);
-    }
-  }
-
-  async #sessions(): Promise<readonly BgpSession[]> {
-    return readSessions(await this.#tryAsk("show protocols all"), this.#peerings);
+    for (const id of sessionsWithoutPort(await control.ask("show protocols")))
+      await control.ask(`enable "${id}"`);
   }
 
   /** Returns no lines if BIRD refuses or does not answer. */

@@ -193,6 +193,14 @@ describe("ServiceBalancer", () => {
     expect(ask("d", web)[0]).toMatch(/^[abc] /);
   });
 
+  it("has a table that loads again from a saved ruleset", () => {
+    const saved = run("nft list ruleset");
+    expect(saved).toContain("chain source");
+    const load = "nft -f - && nft list table inet heddle_services";
+    const loaded = execFileSync("unshare", ["--net", "sh", "-c", load], { input: saved, encoding: "utf8" });
+    expect(loaded).toContain(`${web} . 80 : goto random_3`);
+  });
+
   it("does not lead into a network that the client cannot reach itself", () => {
     expect(ask("x", containers[0]?.ip ?? "", 8080)).toEqual(["ETIMEDOUT"]);
     expect(ask("x", web)).toEqual(["ETIMEDOUT"]);

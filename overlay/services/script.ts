@@ -17,6 +17,7 @@
  * transaction of their own, and an existing table is refilled.
  */
 import { type Cidr, cidrFamily, familyOf, type Ip } from "../../addr/index.ts";
+import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { type MapName, mapNames, randomChain, type ServiceElements, stickyChain } from "./elements.ts";
 import { serviceSlots } from "./slots.ts";
@@ -183,7 +184,7 @@ function sourceRules(range: Cidr, { pools, fabric, guarded = [] }: BalancingPlac
     `${translated} . ${ip} saddr . ${ip} daddr @own${family} masquerade`,
     ...ruleFor(pools, (list) => `${foreign} ${ip} saddr ${list} accept`),
     ...ruleFor(guarded, (list) => `${foreign} ${ip} daddr ${list} accept`),
-    `${foreign} oifname "${hostPrefix}*" oifname != "${hostPrefix}br*" accept`,
+    `${foreign} oifname "${hostPrefix}*" oifname != "${segmentLinks.bridge}*" accept`,
     ...(address ? ruleFor(pools, (list) => `${balanced} ${ip} daddr ${list} snat ${ip} to ${address}`) : []),
     `${balanced} masquerade`,
   ];

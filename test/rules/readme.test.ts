@@ -25,10 +25,10 @@ describe("README.md", () => {
     expect(readmeText).toContain(`\`${endCommand}\``);
   });
 
-  it("names the same test command as .ci/run", () => {
+  it("names the test command that .ci/run calls before the long tests", () => {
     const script = readFileSync(join(projectRoot, ".ci", "run"), "utf8").split("\n");
     const commands = script.filter((line) => !/^(#.*|set -e|cd .*|)$/.test(line));
-    expect(commands).toEqual(testBlock);
+    expect(commands).toEqual([...testBlock, "npm run test:long"]);
   });
 
   it("names only existing npm scripts", () => {

@@ -318,9 +318,17 @@ export function assertDone(response: ClientResponse): ClientResponse {
     throw new FabricError(code as ErrorCode, message, {
       details: (details ?? {}) as Record<string, unknown>,
     });
-  throw new FabricError("API_RESPONSE", `the API returned status ${response.status}: ${text.slice(0, 500)}`, {
-    details: { status: response.status },
-  });
+  // Heddle's own client asks only for paths that its release has.
+  const advice = text.startsWith("Invalid URL path")
+    ? "; the agent or its server runs an earlier release, upgrade it"
+    : "";
+  throw new FabricError(
+    "API_RESPONSE",
+    `the API returned status ${response.status}: ${text.slice(0, 500)}${advice}`,
+    {
+      details: { status: response.status },
+    },
+  );
 }
 
 function unreachable(address: ApiAddress, cause: unknown): FabricError {

@@ -141,7 +141,7 @@ function syncComponents(failure: FabricError | undefined): readonly ComponentSta
 
 function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {
   const accept = (check: CheckDefinition, serviceId: string) =>
-    runner.assertAccepts({ ...check, id: check.id ?? "new", serviceId });
+    runner.assertAccepts({ ...check, id: check.id || check.name || `service:${serviceId}`, serviceId });
   return {
     services: () => state.services(),
     checks: () => state.checks().map(({ record }) => record),

@@ -23,15 +23,14 @@ export interface FailedStart {
 
 const text = z.string().catch("");
 
+const namespacesSchema = z.object({ NetworkMode: text, IpcMode: text, PidMode: text });
+
 const inspectionSchema = z.object({
   Id: z.string().min(1),
   Name: text,
   State: z.object({ Status: z.enum(["exited", "restarting"]), Error: text }),
-  HostConfig: z.object({
+  HostConfig: namespacesSchema.extend({
     RestartPolicy: z.object({ Name: z.enum(["always", "unless-stopped", "on-failure"]) }),
-    NetworkMode: text,
-    IpcMode: text,
-    PidMode: text,
   }),
 });
 
@@ -46,27 +45,42 @@ export function readFailedStart(inspection: unknown): FailedStart | undefined {
   const parsed = inspectionSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
   const { Id: id, Name, State, HostConfig } = parsed.data;
-  const cause = causeOf(State.Error, [HostConfig.NetworkMode, HostConfig.IpcMode, HostConfig.PidMode]);
+  const cause = causeOf(State.Error, sharedWith(HostConfig));
   return cause && { id, name: Name.replace(/^\//, ""), error: State.Error, cause };
 }
 
 const runningSchema = z.object({
   State: z.object({ Status: z.literal("running") }),
+  HostConfig: namespacesSchema,
   NetworkSettings: z.object({ Networks: z.record(z.string(), z.object({ NetworkID: text })) }),
 });
 
-/** Returns the ids of the networks of a container; none unless it runs. */
-export function readNetworks(inspection: unknown): readonly string[] {
-  const networks = runningSchema.safeParse(inspection).data?.NetworkSettings.Networks ?? {};
-  return Object.values(networks).map(({ NetworkID }) => NetworkID);
+export interface RunningContainer {
+  readonly networkIds: readonly string[];
+  /** Names or ids of the containers whose namespaces it shares. */
+  readonly sharesWith: readonly string[];
 }
 
-function causeOf(error: string, namespaceModes: readonly string[]): FailureCause | undefined {
+/** Returns undefined unless the container runs. */
+export function readRunning(inspection: unknown): RunningContainer | undefined {
+  const parsed = runningSchema.safeParse(inspection);
+  if (!parsed.success) return undefined;
+  const { NetworkSettings, HostConfig } = parsed.data;
+  return {
+    networkIds: Object.values(NetworkSettings.Networks).map(({ NetworkID }) => NetworkID),
+    sharesWith: sharedWith(HostConfig),
+  };
+}
+
+function sharedWith({ NetworkMode, IpcMode, PidMode }: z.infer<typeof namespacesSchema>): readonly string[] {
+  return [NetworkMode, IpcMode, PidMode].flatMap((mode) => /^container:(.+)/.exec(mode)?.[1] ?? []);
+}
+
+function causeOf(error: string, on: readonly string[]): FailureCause | undefined {
   const code = error.match(/\b[A-Z]+(?:_[A-Z]+)+(?=: )/g)?.find(isErrorCode);
   // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
   if (code) return { kind: isTemporary(code) || code === "IPAM_POOL_EXHAUSTED" ? "temporary" : "refused" };
   if (noAgent.test(error)) return { kind: "temporary" };
-  const on = namespaceModes.flatMap((mode) => /^container:(.+)/.exec(mode)?.[1] ?? []);
   return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
 }
 

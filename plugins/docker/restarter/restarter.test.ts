@@ -116,6 +116,32 @@ test("a container in the network namespace of another starts after that one", as
   expect(node.starts).toEqual(["web", "sidecar"]);
 });
 
+const sharing = (name: string) => ({
+  error: `cannot join network of a non running container: ${name}`,
+  networkMode: `container:${name}`,
+});
+
+test("a chain of containers that share namespaces waits as a whole, and starts in its order", async () => {
+  const { node, pass, waiting } = setUp({ c: sharing("b"), b: sharing("a"), a: sharing("web"), web: {} });
+  node.canAllocate = false;
+  await pass(1);
+  expect(waiting()).toEqual(["web", "a", "b", "c"]);
+  node.canAllocate = true;
+  await pass(1);
+  expect(node.starts).toEqual(["web", "a", "b", "c"]);
+});
+
+test("the rest of a chain starts when its first containers already run", async () => {
+  const { node, pass } = setUp({
+    c: sharing("b"),
+    b: sharing("a"),
+    a: { status: "running", error: "", networkMode: "container:web" },
+    web: { status: "running", error: "" },
+  });
+  await pass(1);
+  expect(node.starts).toEqual(["b", "c"]);
+});
+
 test.each([
   ["shop", ["sidecar"]],
   ["bridge", []],

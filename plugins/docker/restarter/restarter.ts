@@ -10,7 +10,7 @@
  */
 import type { Clock, Timer } from "../../../clock/index.ts";
 import { isFabricError } from "../../../errors/index.ts";
-import { type FailedStart, readFailedStart, readNetworks } from "./failed-start.ts";
+import { type FailedStart, readFailedStart, readRunning } from "./failed-start.ts";
 
 export const restarterLimits = {
   /** Delay before the first attempt; doubled after each round that leaves a container down. */
@@ -125,12 +125,13 @@ export class Restarter {
     }
     // A container that waits already goes on waiting whatever Heddle's next refusal is, for example while its fixed
     // address still belongs to an earlier node lease.
-    const own = failed.filter(({ id, cause }) => cause.kind === "temporary" || this.#waiting.has(id));
-    const dependents: FailedStart[] = [];
+    const waiting = new Map<string, FailedStart>();
     for (const each of failed)
-      if (own.some((other) => dependsOn(each, other)) || (await this.#wasTooEarly(each)))
-        dependents.push(each);
-    const waiting = new Map([...own, ...dependents].map((each) => [each.id, each]));
+      if (each.cause.kind === "temporary" || this.#waiting.has(each.id) || (await this.#wasTooEarly(each)))
+        waiting.set(each.id, each);
+    // The iteration includes the entries that it adds, so it follows chains of any length.
+    for (const needed of waiting.values())
+      for (const each of failed) if (dependsOn(each, needed)) waiting.set(each.id, each);
     for (const { id, name, error } of waiting.values())
       if (!this.#waiting.has(id))
         log("warn", "a container could not start; the agent will start it", {
@@ -143,16 +144,25 @@ export class Restarter {
   /** An engine starts all containers at once, so one can fail while the driver still attaches the one that it needs. */
   async #wasTooEarly({ cause }: FailedStart): Promise<boolean> {
     const { engine, isOwnNetwork } = this.#options;
-    for (const id of cause.kind === "dependent" ? cause.on : [])
-      if (readNetworks(await engine.inspect(id, this.#stopped.signal)).some(isOwnNetwork)) return true;
+    const needed = new Set(cause.kind === "dependent" ? cause.on : []);
+    for (const id of needed) {
+      const running = readRunning(await engine.inspect(id, this.#stopped.signal));
+      if (running?.networkIds.some(isOwnNetwork)) return true;
+      for (const next of running?.sharesWith ?? []) needed.add(next);
+    }
     return false;
   }
 
+  /** Tries each container once, after those whose namespaces it shares. */
   async #startWaiting(): Promise<void> {
-    const all = [...this.#waiting.values()];
-    const first = all.filter(({ cause }) => cause.kind !== "dependent");
-    await this.#startAll(first);
-    await this.#startAll(all.filter((each) => !first.includes(each)));
+    const untried = new Set(this.#waiting.values());
+    while (untried.size > 0) {
+      const all = [...untried];
+      const next = all.filter((each) => !all.some((other) => dependsOn(each, other)));
+      if (next.length === 0) return;
+      await this.#startAll(next);
+      for (const each of next) untried.delete(each);
+    }
   }
 
   async #startAll(containers: readonly FailedStart[]): Promise<void> {

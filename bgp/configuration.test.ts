@@ -18,6 +18,8 @@ const others = [{ name: "b c", zone: "", underlay: [parseIp("fd00::3")] }];
 const isOnLink = (address: Ip) => address.startsWith("10.1.");
 const precedence = {
   hostRoutes: ["0.0.0.0/0", "10.1.0.0/24", "10.30.4.0/24", "::/0", "fd00::/64"].map(parseCidr),
+  laterRoutes: ["0.0.0.0/0", "10.66.0.0/16", "10.67.0.1/32", "fd66::/48"].map(parseCidr),
+  ownBlocks: ["10.30.1.0/26", "10.30.2.0/31", "10.30.3.9/32", "fd30::/122"].map(parseCidr),
   essential: ["192.0.2.1", "2001:db8::1"].map(parseIp),
   pools: [parseCidr("10.30.0.0/16")],
 };
@@ -46,7 +48,11 @@ describe("BIRD accepts the configuration of", () => {
     ["a router on the link", [tor], {}],
     ["a router behind another, with BFD", [{ ...tor, address: "192.0.2.1", bfd: true }], {}],
     ["a cloud's router with a link-local address", [{ ...tor, address: "169.254.10.2" }], {}],
-    ["a host without routes", [tor], { precedence: { hostRoutes: [], essential: [], pools: [] } }],
+    [
+      "a host without routes",
+      [tor],
+      { precedence: { hostRoutes: [], laterRoutes: [], ownBlocks: [], essential: [], pools: [] } },
+    ],
     ["a route reflector", [{ ...tor, as: 64_512, bfd: true }], {}],
     ["a mesh", [{ name: "mesh", bfd: true }], {}],
     [

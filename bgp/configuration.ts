@@ -113,7 +113,7 @@ function familyTables(
   ipv${family} { table own${family}; preference ${preference.announced}; import where krt_source = ${protocol}; export none; };
 }`,
     `protocol pipe { table own${family}; peer table master${family}; export all; import none; }`,
-    `filter host_routes${family} { if krt_source = ${protocol} then reject; if dest = RTD_UNICAST then preference = ${preference.host}; accept; }`,
+    `filter host_routes${family} { if krt_source = ${protocol} then reject; if dest = RTD_UNICAST || net.len > 0 then preference = ${preference.host}; accept; }`,
     `protocol kernel learned${family} {
   learn; persist; graceful restart; metric ${learnedMetric};
   ipv${family} { import filter host_routes${family}; export where source = RTS_BGP && ${installs}; };

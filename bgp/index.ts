@@ -11,6 +11,7 @@ export { bgpLimits } from "./limits.ts";
 export { type BgpPeer, type BgpPeerSpec, definePeer, isPeerOf, peersPrefix } from "./peer.ts";
 export { PeerBook } from "./peer-book.ts";
 export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
+export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
 export { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

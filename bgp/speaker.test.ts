@@ -45,7 +45,7 @@ const self = { name: "a", zone: "", underlay: [parseIp("10.1.0.2")] };
 function withPeers(...names: readonly string[]): () => Promise<SpeakerDesired> {
   const peers = names.map((name, i) => definePeer({ name, address: `10.1.0.${i + 10}`, as: 65_000 }));
   const peerings = peeringsOf(peers, self, [], () => true);
-  const precedence = { hostRoutes: [], essential: [], pools: [] };
+  const precedence = { hostRoutes: [], laterRoutes: [], ownBlocks: [], essential: [], pools: [] };
   return async () => ({ routerId: parseIpv4("10.1.0.2"), families: [4], peerings, refused: [], precedence });
 }
 

@@ -66,7 +66,7 @@ export interface Address {
   readonly scope: number;
 }
 
-export type RouteType = "unicast" | "local" | "unreachable" | "blackhole";
+export type RouteType = "unicast" | "local" | "unreachable" | "blackhole" | "prohibit";
 
 export interface Route {
   readonly to: Cidr;

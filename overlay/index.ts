@@ -49,6 +49,7 @@ export {
   hostPrefix,
   isGateway,
   isHostEnd,
+  localTable,
   mainTable,
   nftFamily,
   nftTableName,

@@ -2,7 +2,7 @@
  * The node's part in BGP: which of its blocks are announced, and to which peers. The overlay writes the blocks to a
  * kernel table, from which BIRD reads them, so a node that leaves the fabric withdraws them like its other entries.
  *
- * Cost: nothing without a peer of this node; else one pass over the fabric view and one dump of the main table
+ * Cost: nothing without a peer of this node; else one pass over the fabric view and one dump of the host's routes
  * for each change of the view and every `birdCheckMs`.
  */
 import { createHash } from "node:crypto";
@@ -10,6 +10,7 @@ import {
   type Cidr,
   cidrContains,
   cidrFromIp,
+  type Family,
   familyOf,
   hostCidr,
   type Ip,
@@ -19,7 +20,6 @@ import {
 import type { ComponentStatus } from "../../api/index.ts";
 import {
   BgpSpeaker,
-  isLearned,
   isPeerOf,
   type PeeringNode,
   peeringsOf,
@@ -34,12 +34,12 @@ import {
   announcedTable,
   backendOf,
   kernelHasIpv6,
-  mainTable,
   routeProtocol,
 } from "../../overlay/index.ts";
 import type { Log } from "../process/log.ts";
 import { bgpComponent } from "./bgp-component.ts";
 import type { FabricView } from "./fabric-view.ts";
+import { readHostRoutes } from "./host-routes.ts";
 import { ServerAddresses } from "./server-addresses.ts";
 
 export interface NodeBgpOptions {
@@ -127,10 +127,9 @@ export class NodeBgp {
   }
 
   async #desired({ view, self, isMember }: BgpSituation): Promise<SpeakerDesired> {
-    const [links, addresses, routes, servers] = await Promise.all([
+    const [links, addresses, servers] = await Promise.all([
       this.#kernel.links(),
       this.#kernel.addresses(),
-      this.#kernel.routes({ table: mainTable }),
       this.#servers.current(),
     ]);
     const subnets = addresses.map(({ ip, prefix }) => cidrFromIp(ip, prefix));
@@ -143,15 +142,18 @@ export class NodeBgp {
       [...view.networks.values()]
         .filter((network) => (isMember && backendOf(network)?.usesBgp === true) === isLearnedByBgp)
         .flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
-    const hostRoutes = routes
-      .filter((route) => route.type === "unicast" && route.protocol !== routeProtocol && !isLearned(route))
-      .map(({ to }) => to);
+    const families: readonly Family[] = kernelHasIpv6(links) ? [4, 6] : [4];
     return {
       routerId: routerIdOf(self),
-      families: kernelHasIpv6(links) ? [4, 6] : [4],
+      families,
       peerings: peeringsOf(view.peers, self, others, isOnLink),
       refused: poolsOf(false),
-      precedence: { hostRoutes, essential: [...servers, ...routers], pools: poolsOf(true) },
+      precedence: {
+        ...(await readHostRoutes(this.#kernel, families)),
+        ownBlocks: this.#held.map(({ cidr }) => cidr),
+        essential: [...servers, ...routers],
+        pools: poolsOf(true),
+      },
     };
   }
 }

@@ -160,13 +160,15 @@ describe("reads", () => {
   test("entries of other programs are read or skipped, and never cause an error", async () => {
     const inside = (...args: string[]) => ip("-n", "k1", ...args);
     inside("route", "add", "10.1.0.0/16", "nexthop", "via", "10.255.0.2", "nexthop", "via", "10.255.0.3");
-    inside("route", "add", "prohibit", "10.2.0.0/16");
+    inside("route", "add", "throw", "10.2.0.0/16");
+    inside("route", "add", "prohibit", "10.4.0.0/16");
     inside("rule", "add", "from", "10.3.0.0/16", "iif", "v1", "lookup", "99");
     inside("rule", "add", "priority", "5", "prohibit");
     inside("link", "add", "m1", "link", "v1", "type", "macvlan");
     const routes = await kernel.routes({ table: 254, family: 4 });
     expect(routes.find((route) => route.to === "10.1.0.0/16")?.via).toBe("10.255.0.2");
     expect(routes.find((route) => route.to === "10.2.0.0/16")).toBeUndefined();
+    expect(routes.find((route) => route.to === "10.4.0.0/16")?.type).toBe("prohibit");
     expect((await kernel.rules(4)).map((rule) => rule.table)).toContain(99);
     expect((await kernel.link("m1"))?.detail).toEqual({ kind: "other", type: "macvlan" });
     expect(await kernel.link("no-such-link-and-too-long")).toBeUndefined();

@@ -31,6 +31,7 @@ const typeNumbers: Readonly<Record<RouteType, number>> = {
   local: 2,
   blackhole: 6,
   unreachable: 7,
+  prohibit: 8,
 };
 const typesByNumber = new Map(Object.entries(typeNumbers).map(([type, n]) => [n, type as RouteType]));
 

@@ -35,7 +35,7 @@ export async function lookUpPaths(
 
 /**
  * Only a path through a router is shared. A wrong path on a link would become a direct route, and dumps omit some types
- * of routes, such as `prohibit`.
+ * of routes, such as `throw`.
  */
 function sharedPath([first, ...others]: readonly (RoutePath | undefined)[]): RoutePath | undefined {
   if (first?.via === undefined) return undefined;

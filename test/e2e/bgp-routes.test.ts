@@ -40,6 +40,7 @@ afterEach(async () => {
 function follow(peer?: { readonly address: string; readonly as: number }): void {
   const items = new Map<string, unknown>([
     ["ipam/networks/flat", { name: "flat", backend: "bgp", pools: [{ cidr: "10.30.0.0/16" }] }],
+    ["ipam/blocks/flat/7", { network: "flat", cidr: "10.30.7.0/24", node: "node", serial: 1 }],
   ]);
   if (peer) items.set("bgp/peers/p", definePeer({ name: "p", ...peer }));
   const self = { name: "node", zone: "", underlay: [parseIp(node.address)] };
@@ -133,6 +134,26 @@ it.each([
   expect(ignored.map(({ to, peer, reason }) => `${to} ${peer} ${reason}`).sort()).toEqual(
     expected.map((to) => `${to} p host`).sort(),
   );
+});
+
+it("takes nothing from rejecting routes, from tables after main, or from the node's own block", async () => {
+  ip("route add blackhole 10.65.0.0/16");
+  ip("route add unreachable 10.64.0.1 metric 9000");
+  ip("route add prohibit fd65::/48");
+  ip("route add 10.66.0.0/16 via 10.77.1.99 table 100");
+  ip("route add fd66::/48 via fd77:0:0:1::99 table 100");
+  ip("route add 10.50.0.0/16 via 10.77.1.99 table 99");
+  for (const family of ["-4", "-6"]) {
+    ip(`${family} rule add pref 99 from ${family === "-4" ? "192.0.2.1" : "2001:db8::1"} lookup 99`);
+    ip(`${family} rule add pref 100 lookup main suppress_prefixlength 0`);
+    ip(`${family} rule add pref 101 lookup 100`);
+  }
+  const rejected = ["10.65.0.0/16", "10.65.1.0/24", "10.64.0.1/32", "fd65::/48", "fd65::/64"];
+  const inLaterTable = ["10.66.0.0/15", "10.66.0.0/16", "10.66.1.0/24", "fd66::/32", "fd66::/64"];
+  const routes = [...rejected, ...inLaterTable, "10.30.7.128/25", "10.30.7.9/32", "10.50.0.0/24"];
+  await peerWith(lab.addHost("peer", 1), { as: 65_000, routes });
+  await waitFor("all routes", async () => (await status()).learned === routes.length);
+  await installs("10.30.7.9", "10.50.0.0/24");
 });
 
 it("follows the host's routes as they come and go", async () => {

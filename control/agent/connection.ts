@@ -25,7 +25,7 @@ export interface ConnectionEvents {
   /** Called for every message except the welcome. */
   readonly onMessage: (kind: ServerMessage["kind"]) => void;
   readonly onLost: (error: FabricError) => void;
-  /** Silence timeout for the intervals that the server requests. Default: `deadAfterMs`. */
+  /** Current silence timeout for the intervals that the server requests. Default: `deadAfterMs`. */
   readonly silenceTimeoutMs?: (heartbeatIntervalMs: number, deadAfterMs: number) => number;
 }
 
@@ -186,13 +186,13 @@ export class Connection {
     const intervalMs = Math.max(kind.value.heartbeatIntervalMs, heartbeatFloorMs);
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
     this.#sendHeartbeat(intervalMs);
-    this.#watchSilence(this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs);
+    this.#watchSilence(() => this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs);
     welcomed(kind.value);
   }
 
   /** Messages received before `sinceMs` do not count. */
-  #watchSilence(timeoutMs: number, sinceMs = 0): void {
-    const dueMs = Math.max(this.#lastContactAtMs, this.#lastDataAtMs, sinceMs) + timeoutMs;
+  #watchSilence(timeoutMs: () => number, sinceMs = 0): void {
+    const dueMs = Math.max(this.#lastContactAtMs, this.#lastDataAtMs, sinceMs) + timeoutMs();
     const leftMs = dueMs - this.#clock.monotonicMs();
     if (leftMs <= 0) {
       this.#isSilent = true;

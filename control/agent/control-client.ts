@@ -232,7 +232,7 @@ export class ControlClient {
     const connection = await this.#connectionTo(address, {
       onMessage: (kind) => this.#receive(connection as Connection, kind),
       onLost: (error) => connection === this.#connection && this.#lose(error),
-      silenceTimeoutMs: (intervalMs, deadAfterMs) => this.#silenceTimeout.ms(intervalMs, deadAfterMs),
+      silenceTimeoutMs: (intervalMs, maxMs) => this.#silenceTimeout.ms(intervalMs, maxMs, this.#store),
     });
     return connection;
   }

@@ -24,3 +24,9 @@ it("doubles the wait after each loss by silence, up to half of deadAfterMs, unti
   silenceTimeout.ended(60_000, true);
   expect(silenceTimeout.ms(250, 6000)).toBe(1500);
 });
+
+it("an agent waits for the whole time while its server has lost the store", () => {
+  const timeout = new SilenceTimeout({ silenceMinMs: 750, calmAfterMs: 60_000 }, 2);
+  expect(timeout.ms(250, 6000, { silentMs: undefined })).toBe(750);
+  expect(timeout.ms(250, 6000, { silentMs: 5000 })).toBe(6000);
+});

@@ -3,11 +3,14 @@
  * silence is the only sign.
  *
  * An agent that knows another server switches early, well before the node's liveness expires. An agent with a single
- * server waits for the full `deadAfterMs`, because leaving would gain nothing. Each loss by silence doubles the next
- * wait, up to half of `deadAfterMs`, so the node stays alive. This keeps agents from cycling between servers that are
- * all slow.
+ * server waits for the full `deadAfterMs`, because leaving would gain nothing. So does an agent whose server has lost
+ * the store: it asks the others already, and this one still answers stale reads.
+ *
+ * Each loss by silence doubles the next wait, up to half of `deadAfterMs`, so the node stays alive. This keeps agents from
+ * cycling between servers that are all slow.
  */
 import type { ControlClientLimits } from "../limits.ts";
+import type { StoreContact } from "./store-contact.ts";
 
 export type SilenceLimits = Pick<ControlClientLimits, "silenceMinMs" | "calmAfterMs">;
 
@@ -26,8 +29,8 @@ export class SilenceTimeout {
   }
 
   /** Returns the timeout for a connection with the intervals that its server requested. */
-  ms(heartbeatIntervalMs: number, deadAfterMs: number): number {
-    if (this.#isBound) return deadAfterMs;
+  ms(heartbeatIntervalMs: number, deadAfterMs: number, store?: Pick<StoreContact, "silentMs">): number {
+    if (this.#isBound || store?.silentMs !== undefined) return deadAfterMs;
     const leastMs = Math.max(this.#limits.silenceMinMs, beatsBorne * heartbeatIntervalMs);
     return Math.min(deadAfterMs / 2, leastMs * 2 ** this.#losses);
   }

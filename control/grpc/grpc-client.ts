@@ -36,6 +36,9 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** TLS 1.3 lets a server refuse a certificate only after the client has finished its handshake. */
+const afterHandshake = "it closed the connection, as it does for a revoked certificate (see its log)";
+
 export class GrpcClient {
   /** IP address of the server, once it has accepted the TCP connection. */
   remoteAddress: string | undefined;
@@ -61,7 +64,7 @@ export class GrpcClient {
       const socket = tls ? await secured(tcp, tls) : tcp;
       this.#socket = socket;
       this.#beginStep(handshakeTimeoutMs, "it does not answer");
-      this.#session = await settled(socket);
+      this.#session = await settled(socket, tls ? afterHandshake : "the connection ended");
     } catch (error) {
       this.close();
       throw this.#unreachable(error);
@@ -184,7 +187,7 @@ function secured(socket: Socket, tls: ServerTls): Promise<Socket> {
 }
 
 /** Resolves when the server has sent its HTTP/2 settings, which proves that it serves requests. */
-function settled(socket: Socket): Promise<ClientHttp2Session> {
+function settled(socket: Socket, whyClosed: string): Promise<ClientHttp2Session> {
   return new Promise((resolve, reject) => {
     const session = connectHttp2("http://heddle", {
       createConnection: () => socket,
@@ -192,7 +195,7 @@ function settled(socket: Socket): Promise<ClientHttp2Session> {
       settings: { enablePush: false, initialWindowSize: grpcLimits.callWindowBytes },
     });
     session.on("error", reject);
-    session.once("close", () => reject(new Error("the connection ended")));
+    session.once("close", () => reject(new Error(whyClosed)));
     session.once("remoteSettings", () => {
       session.setLocalWindowSize(grpcLimits.connectionWindowBytes);
       resolve(session);

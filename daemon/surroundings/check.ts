@@ -29,6 +29,8 @@ export interface Check<Facts> {
   readonly needsRoot?: boolean;
   /** Returns undefined when the facts are not available on this host or to this user. */
   read(host: HostView, uses: HostUses): Promise<Facts | undefined> | Facts | undefined;
+  /** Returns why `read` found no facts, if the user can change that. */
+  whyUnknown?(host: HostView): string;
   judge(facts: Facts, uses: HostUses): readonly Obstacle[];
 }
 

@@ -34,6 +34,7 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
   try {
     const facts = await Promise.race([check.read(host, uses), late.promise]);
     if (facts === "late") return unknown(`it took more than ${checkTimeoutMs} ms`);
+    if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
     if (facts === undefined) return { name, state: "unknown", obstacles: [] };
     const obstacles = check.judge(facts, uses);
     return { name, state: obstacles.length === 0 ? "ok" : "obstacle", obstacles };

@@ -186,6 +186,17 @@ describe("the checks", () => {
     expect(await obstacles({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
   });
 
+  it("name the package to install when ports cannot be checked", async () => {
+    const reports = await inspect(
+      hostOf({ more: { run: async () => undefined } }),
+      defaultUses("/var/lib/heddle"),
+    );
+    expect(reports.find(({ name }) => name === "ports")).toMatchObject({
+      state: "unknown",
+      reason: "the program ss is missing or failed; run `apt-get install iproute2`",
+    });
+  });
+
   it("report an unknown state, and continue, when a program hangs or a permission is missing", async () => {
     const run = async () => undefined;
     const reports = await inspect(hostOf({ more: { isRoot: false, run } }), defaultUses("/var/lib/heddle"));

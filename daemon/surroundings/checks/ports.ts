@@ -1,6 +1,7 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { isIp, parseIp } from "../../../addr/index.ts";
 import type { Check, Obstacle } from "../check.ts";
+import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
 
 export interface Listener {
@@ -19,6 +20,14 @@ export const ports: Check<readonly Listener[]> = {
   read: async (host) => {
     const text = await host.run(["ss", "-Hlntup"]);
     return text?.split("\n").flatMap(listenerOf);
+  },
+  // Heddle needs ss for nothing else, so a small host may lack it.
+  whyUnknown: (host) => {
+    const install = installCommand(host.read("/etc/os-release") ?? "", {
+      debian: "iproute2",
+      redhat: "iproute",
+    });
+    return `the program ss is missing or failed; run \`${install}\``;
   },
   judge: (listeners, uses) => {
     const others = listeners.filter(({ pid }) => pid === undefined || !uses.pids.includes(pid));

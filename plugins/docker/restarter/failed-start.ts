@@ -7,7 +7,7 @@ import { type ErrorCode, errorCodes } from "../../../errors/index.ts";
 import { isTemporary } from "../../cni/index.ts";
 
 export type FailureCause =
-  /** Heddle refused for a reason that passes by itself, or no agent responded. */
+  /** Heddle refused for a reason that is worth retrying, or no agent responded. */
   | { readonly kind: "temporary" }
   /** Heddle refused for another reason, such as a port that is taken. */
   | { readonly kind: "refused" }
@@ -36,6 +36,14 @@ const inspectionSchema = z.object({
 
 /** The engine's words for a plugin that it does not find, and for a call without a response. */
 const noAgent = /plugin "heddle" not found|heddle[^\s"]*\.sock\/(?:Plugin|NetworkDriver|IpamDriver)\./;
+
+const retriedCodes: ReadonlySet<ErrorCode> = new Set([
+  // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
+  "IPAM_POOL_EXHAUSTED",
+  // After a purge, no container of the Docker network can start. While they wait, the status names them and the fix.
+  "DOCKER_POOL_NOT_FOUND",
+  "DOCKER_NETWORK_NOT_FOUND",
+]);
 
 /**
  * Returns undefined unless the container has a restart policy and is down because of Heddle or of another container. A
@@ -78,8 +86,7 @@ function sharedWith({ NetworkMode, IpcMode, PidMode }: z.infer<typeof namespaces
 
 function causeOf(error: string, on: readonly string[]): FailureCause | undefined {
   const code = error.match(/\b[A-Z]+(?:_[A-Z]+)+(?=: )/g)?.find(isErrorCode);
-  // After a reboot, a small pool is exhausted until the previous addresses have left their quarantine.
-  if (code) return { kind: isTemporary(code) || code === "IPAM_POOL_EXHAUSTED" ? "temporary" : "refused" };
+  if (code) return { kind: isTemporary(code) || retriedCodes.has(code) ? "temporary" : "refused" };
   if (noAgent.test(error)) return { kind: "temporary" };
   return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
 }

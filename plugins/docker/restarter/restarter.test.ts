@@ -166,6 +166,17 @@ test("it retries with growing delays, and a container that fails does not hold u
   expect(containers.get("web")?.status).toBe("running");
 });
 
+test("it reports a container whose Docker network was purged, until the container is removed", async () => {
+  const error =
+    "remote: DOCKER_POOL_NOT_FOUND: the pool is unknown on this node; recreate the Docker network";
+  const { containers, restarter, pass, waiting } = setUp({ web: { error, refusal: error } });
+  await pass(60);
+  expect(restarter.status().waiting).toEqual([{ name: "web", error }]);
+  containers.delete("web");
+  await pass(restarterLimits.restartMaxMs / 1000);
+  expect(waiting()).toEqual([]);
+});
+
 test("a waiting container stays down when its user removes the restart policy", async () => {
   const { containers, node, pass, waiting } = setUp({ web: {} });
   node.canAllocate = false;

@@ -134,9 +134,14 @@ export function valuesBefore(
   return value === undefined ? [] : [[key, `${value}`]];
 }
 
-/** True for forwarding itself, and for what Linux changes along with it. */
+/**
+ * True for forwarding itself, for what Linux changes along with it, and for `accept_ra`: with forwarding on and its
+ * previous value, the host would lose its IPv6 default route.
+ */
 export function isOfForwarding(key: string): boolean {
-  return key === sysctlKey(forward4) || key === sysctlKey(redirects) || key.endsWith("/forwarding");
+  return (
+    key === sysctlKey(forward4) || key === sysctlKey(redirects) || /\/(?:forwarding|accept_ra)$/.test(key)
+  );
 }
 
 async function read(kernel: Kernel, path: Path): Promise<string | undefined> {

@@ -421,6 +421,31 @@ describe("Reconciler.purge", () => {
     expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("1");
   });
 
+  it.each([
+    ["DOCKER-USER", { forwarding: "1", acceptRa: "2" }],
+    ["OTHER", { forwarding: "0", acceptRa: "1" }],
+  ])("leaves a host with the chain %s accepting router advertisements", async (name, expected) => {
+    const { kernel, reconciler } = await bench();
+    const acceptRa = ["ipv6", "conf", "eth0", "accept_ra"];
+    const forwarding = ["ipv6", "conf", "all", "forwarding"];
+    await kernel.apply([
+      { op: "sysctl.put", path: forwarding, value: "0" },
+      { op: "sysctl.put", path: acceptRa, value: "1" },
+    ]);
+    const networks = desired.networks.map((each) => ({
+      ...each,
+      pools: [...each.pools, parseCidr("fd01::/48")],
+    }));
+    reconciler.setDesired({ ...desired, networks });
+    await reconciler.reconcileNow();
+    const table = { family: "ip", name: "filter" };
+    await kernel.nftApply([{ add: { table } }, { add: { chain: { family: "ip", table: "filter", name } } }]);
+    await reconciler.purge();
+    expect({ forwarding: await kernel.sysctl(forwarding), acceptRa: await kernel.sysctl(acceptRa) }).toEqual(
+      expected,
+    );
+  });
+
   it("continues after a failure and returns what is left", async () => {
     const { kernel, reconciler } = await bench();
     reconciler.setDesired(desired);

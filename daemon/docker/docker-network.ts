@@ -67,6 +67,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     clock,
     limits: { graceMs, intervalMs: graceMs / 3 },
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
+    isTunnelPort: (port) => dataplane.reconciler.ownsUdpPort(port),
     onPublished: () => dataplane.republish(),
     onAnswer: ({ method, durationMs, error }) => {
       if (error === undefined) return log.debug({ method, durationMs }, "docker: call");

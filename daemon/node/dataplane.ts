@@ -137,6 +137,7 @@ export class Dataplane {
       pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
       onPublished: () => dataplane.republish(),
       publishedElsewhere: () => dataplane.#published(),
+      isTunnelPort: (port) => reconciler.ownsUdpPort(port),
     });
     teardown.add("endpoints", () => endpoints.idle());
     const { relinquish } = options;

@@ -3,7 +3,8 @@ export { canonicalTable } from "./canonical.ts";
 export { hostFacts } from "./host-facts.ts";
 export { deleteTable, nodeTable, replaceTable } from "./ruleset.ts";
 export { frameFamily, frameTable } from "./segment.ts";
-export type { NftObject } from "./syntax.ts";
+export { ownUdpPorts } from "./source-scope.ts";
+export { type NftObject, tunnelLinks } from "./syntax.ts";
 export {
   hasUserChain,
   userChainCommands,

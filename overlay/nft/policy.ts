@@ -49,6 +49,14 @@ const dnsPorts = [
   ["tcp", 853],
 ] as const;
 
+/** Returns rules that accept the queries of containers to their node's DNS server. */
+export function gatewayDnsRules(inChain: string): NftObject[] {
+  const toGateway = match("==", field("ip", "daddr"), gateway4);
+  return dnsPorts.map(([protocol, port]) =>
+    rule(inChain, toGateway, match("==", field(protocol, "dport"), port), accept),
+  );
+}
+
 export function policyObjects(
   networks: readonly FabricNetwork[],
   serviceRanges: readonly Cidr[],
@@ -118,14 +126,7 @@ function inputChain(hasInternal: boolean): NftObject[] {
     ...gatewayIcmp.map(([protocol, icmp, range]) =>
       rule(name, match("==", field(protocol, "daddr"), range), match("==", transport, icmp), accept),
     ),
-    ...dnsPorts.map(([protocol, port]) =>
-      rule(
-        name,
-        match("==", field("ip", "daddr"), gateway4),
-        match("==", field(protocol, "dport"), port),
-        accept,
-      ),
-    ),
+    ...gatewayDnsRules(name),
     // A link-local source does not show the container's network, so it has the rights of the most restricted one.
     ...(hasInternal
       ? [

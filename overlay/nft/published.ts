@@ -6,17 +6,25 @@
 import { type Family, familyOf, type Ip } from "../../addr/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { chain, field, match, type NftObject, rule } from "./syntax.ts";
+import { gatewayDnsRules } from "./policy.ts";
+import { accept, chain, field, match, type NftObject, rule } from "./syntax.ts";
 
 /** Hook priority by name in nft(8): dstnat. */
 const dstnatPriority = -100;
 
-/** No chains when nothing is published. */
+/** No chains when nothing is published. A published port takes neither the node's tunnels nor the DNS of its containers. */
 export function publishedChains(published: readonly PublishedPort[]): NftObject[] {
   if (published.length === 0) return [];
   return (["prerouting", "output"] as const).flatMap((hook) => {
     const name = hook === "output" ? "publish_local" : "publish";
-    return [chain(name, "nat", hook, dstnatPriority), ...published.map((port) => redirect(name, port))];
+    // The plugins refuse a tunnel port, but a container may have got it before the node needed it.
+    const ownPorts = rule(name, match("==", field("udp", "dport"), "@own_ports"), accept);
+    return [
+      chain(name, "nat", hook, dstnatPriority),
+      ownPorts,
+      ...gatewayDnsRules(name),
+      ...published.map((port) => redirect(name, port)),
+    ];
   });
 }
 

@@ -3,13 +3,14 @@
  * enter and leave by that bridge. No rule for routed packets may change or drop them.
  */
 import { cidrFamily } from "../../addr/index.ts";
-import { bridgeOf, hasSegment, segmentLinks } from "../backends/index.ts";
+import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gatewayRanges, nftTableName } from "../entry/index.ts";
 import {
   accept,
   chain,
   cidrElement,
+  counter,
   drop,
   field,
   link,
@@ -24,6 +25,9 @@ export const frameFamily = "bridge";
 /** Hook priorities by name in nft(8): filter, in the families `inet` and `bridge`. */
 const filterPriority = 0;
 const framePriority = -200;
+const framePlace = { family: frameFamily, table: nftTableName };
+const fromTunnel = link("iifname", "==", `${segmentLinks.tunnel}*`);
+const toTunnel = link("oifname", "==", `${segmentLinks.tunnel}*`);
 const toBridge = link("oifname", "==", `${segmentLinks.bridge}*`);
 
 /** Rules for a chain on `forward` that accept the frames of each segment. */
@@ -66,14 +70,21 @@ export function redirectChain(networks: readonly FabricNetwork[]): NftObject[] {
   ];
 }
 
-/**
- * The table `bridge heddle`; empty without a layer-2 network. All nodes have the same gateway addresses, and each container
- * must resolve them to its own node. The bridge's neighbour suppression would also hide announcements of floating addresses.
- */
+/** The table `bridge heddle`; empty without a layer-2 network. */
 export function frameTable(networks: readonly FabricNetwork[]): NftObject[] {
   if (!networks.some(hasSegment)) return [];
-  const place = { family: frameFamily, table: nftTableName };
-  const name = "own_gateway";
+  return [
+    { table: { family: frameFamily, name: nftTableName } },
+    ...gatewayChain(),
+    ...encryptedChains(networks),
+  ];
+}
+
+/**
+ * All nodes have the same gateway addresses, and each container must resolve them to its own node. The bridge's neighbour
+ * suppression would also hide announcements of floating addresses.
+ */
+function gatewayChain(): NftObject[] {
   const [gateways4, gateways6] = gatewayRanges.map(cidrElement);
   const dropped = [
     [match("==", field("arp", "saddr ip"), gateways4)],
@@ -83,10 +94,30 @@ export function frameTable(networks: readonly FabricNetwork[]): NftObject[] {
       match("==", field("icmpv6", "type"), "nd-neighbor-advert"),
     ],
   ];
-  const fromTunnel = link("iifname", "==", `${segmentLinks.tunnel}*`);
+  const rules = dropped.map((matches) => ({ expr: [fromTunnel, ...matches, drop] }));
+  return frameChain("own_gateway", "prerouting", rules);
+}
+
+/** A segment's tunnel is plain VXLAN, so it carries no packet of an encrypted network. The IP hooks do not see a frame's port. */
+function encryptedChains(networks: readonly FabricNetwork[]): NftObject[] {
+  const pools = encryptedPools(networks);
+  if (pools.length === 0) return [];
+  const rules = (onTunnel: NftObject) =>
+    pools.flatMap((pool) =>
+      Object.entries({ saddr: "from-encrypted", daddr: "to-encrypted" }).map(([side, comment]) => {
+        const inPool = match("==", field(cidrFamily(pool) === 4 ? "ip" : "ip6", side), cidrElement(pool));
+        return { comment, expr: [onTunnel, inPool, counter, drop] };
+      }),
+    );
   return [
-    { table: { family: frameFamily, name: nftTableName } },
-    { chain: { ...place, name, type: "filter", hook: "prerouting", prio: framePriority, policy: "accept" } },
-    ...dropped.map((matches) => ({ rule: { ...place, chain: name, expr: [fromTunnel, ...matches, drop] } })),
+    ...frameChain("encrypted_in", "prerouting", rules(fromTunnel)),
+    ...frameChain("encrypted_out", "postrouting", rules(toTunnel)),
+  ];
+}
+
+function frameChain(name: string, hook: string, rules: readonly NftObject[]): NftObject[] {
+  return [
+    { chain: { ...framePlace, name, type: "filter", hook, prio: framePriority, policy: "accept" } },
+    ...rules.map((each) => ({ rule: { ...framePlace, chain: name, ...each } })),
   ];
 }

@@ -2,7 +2,7 @@
  * Turns source-table.ts into nftables chains: per stage one base chain, which chooses one chain by the kind of the incoming
  * link. Each rule has the name of its row as its comment, and counts the packets that it drops.
  *
- * Cost: one route look-up for a packet from a container or from a direct path, and none for one from a tunnel.
+ * Cost: one route look-up for a packet that arrives, and in IPv6 one more if it goes from another host to a container.
  */
 import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";

@@ -49,14 +49,18 @@ export function sourceScopes(input: SourceInput, stage: Stage): SourceScope[] {
   }));
 }
 
+/** Returns the tunnel and probe ports of this node. */
+export function ownUdpPorts({ self, tunnelPorts }: Pick<SourceInput, "self" | "tunnelPorts">): number[] {
+  return [self.vxlanPort, probePorts.port, meshProbePort, ...(tunnelPorts?.own ?? [])];
+}
+
 /** The other chains of the table use these sets too. */
 export function sourceSets(input: SourceInput): NftObject[] {
   const { self, tunnelPorts, sharedLinks = [] } = input;
-  const everywhere = [self.vxlanPort, probePorts.port, meshProbePort];
   return [
     plainSet("shared_links", "ifname", sharedLinks),
-    plainSet("own_ports", "inet_service", [...everywhere, ...(tunnelPorts?.own ?? [])]),
-    plainSet("node_ports", "inet_service", [...everywhere, ...(tunnelPorts?.reserved ?? [])]),
+    plainSet("own_ports", "inet_service", ownUdpPorts(input)),
+    plainSet("node_ports", "inet_service", [...ownUdpPorts({ self }), ...(tunnelPorts?.reserved ?? [])]),
     ...protocols.flatMap(([family]) => [
       ...Object.entries(poolSets(input, family)).map(([name, pools]) =>
         addressSet(`${name}${family}`, family, pools),

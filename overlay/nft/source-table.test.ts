@@ -20,7 +20,7 @@ it("each row with a stage has rules in a fabric that uses every feature", () => 
   const networks = backendNames.map(
     (backend, i): FabricNetwork => ({
       name: backend,
-      pools: [parseCidr(`10.${i}.0.0/16`)],
+      pools: [parseCidr(`10.${i}.0.0/16`), parseCidr(`fd00:${i}::/64`)],
       backend,
       masquerade: i > 0,
       policy: i === 1 ? "internal" : "open",

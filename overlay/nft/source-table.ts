@@ -45,8 +45,13 @@ export const sourceTable = [
 
   row("pool-port", otherHosts, from.any, to.ownPortInPool, "drop", "input"),
   row("internal", otherHosts, from.outside, to.internal, "drop", "forward"),
+  // segment.ts applies these two rows to the VXLAN devices of layer-2 networks.
   row("from-encrypted", ["underlay", "VXLAN"], from.encrypted, to.container, "drop", "forward"),
   row("to-encrypted", ["underlay", "VXLAN"], from.pool, to.encrypted, "drop", "forward"),
+  row("encrypted-node", ["VXLAN"], from.encrypted, to.nodeExceptProbes, "drop", "input"),
+  row("own-address", otherHosts, from.thisNode, to.container, "drop", "forward"),
+  row("returned", ["VXLAN", "WireGuard"], from.routedLocalContainer, to.any, "drop", "translated"),
+  row("foreign-nat", otherHosts, from.masqueraded, to.outside, "drop", "forward"),
   row("tunnel", ["VXLAN", "WireGuard"], from.any, to.any, "pass"),
 
   // The route of plan/announced-entries.ts refuses these packets.

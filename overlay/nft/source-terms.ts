@@ -1,5 +1,6 @@
 /** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
 import { cidrContains, cidrFamily } from "../../addr/index.ts";
+import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { probePorts } from "../path/index.ts";
 import { probeRange, wireguardPrefix } from "../wireguard/index.ts";
@@ -51,6 +52,15 @@ export const from = {
   ),
   encrypted: term("an address of an encrypted network", (scope) => within(scope, "saddr", "encrypted")),
   localContainer: term("the address of a container of this node", () => [[route("saddr", containerLinks)]]),
+  // A floating address of a layer-2 network may be on another node than its block; see policy/segment-changes.ts.
+  routedLocalContainer: term(
+    "the address of a container of this node, in a layer-2 network only with a policy",
+    () => [[route("saddr", containerLinks), route("saddr", `${segmentLinks.bridge}*`, "!=")]],
+  ),
+  // Linux drops these packets itself in IPv4.
+  thisNode: term("an address of this node", (scope) =>
+    scope.family === 6 ? [[match("==", { fib: { result: "type", flags: ["saddr"] } }, "local")]] : [],
+  ),
   hostRange: term("an address of a shared pool that the host's own routes lead to", (scope) =>
     [notOnSharedLink, outside(scope, "saddr", "direct")].flatMap((noDirectPath) =>
       within(scope, "saddr", "shared", noDirectPath, match("!=", reverseRoute, "0")),
@@ -58,6 +68,14 @@ export const from = {
   ),
   unmasqueraded: term("an address of a network without masquerading", (scope) =>
     within(scope, "saddr", "unmasqueraded"),
+  ),
+  // Another plugin's bridge may have addresses from Heddle. Its pool then counts as shared, unless it is a `bgp` pool.
+  masqueraded: term(
+    "a masqueraded address: of no shared pool, and of a `bgp` pool only on a shared link",
+    (scope) =>
+      [outside(scope, "saddr", "bgp"), onSharedLink].flatMap((isForeign) =>
+        within(scope, "saddr", "masquerade", outside(scope, "saddr", "shared"), isForeign),
+      ),
   ),
   tunnelled: term("a masqueraded address that the node routes into a tunnel", (scope) =>
     within(scope, "saddr", "masquerade", route("saddr", tunnelLinks)),
@@ -106,6 +124,14 @@ export const to = {
   encrypted: term("an encrypted network", (scope) =>
     both(within(scope, "daddr", "encrypted"), staysInFabric()),
   ),
+  // At the node's pool address, Docker may publish a port of a container outside the pools.
+  outside: term("another host outside the pools, except replies", (scope) => [
+    [
+      outside(scope, "daddr", "pools"),
+      match("in", { ct: { key: "state" } }, "new"),
+      match("!=", originalDestination(scope), `@pools${scope.family}`),
+    ],
+  ]),
   tunnel: term("a tunnel", () => [[link("oifname", "==", tunnelLinks)]]),
   unusedAnnounced: term("an unused address in a block that the node announces", () => always),
   directPath: term("an `auto` or `direct` network, on a shared link", (scope) =>
@@ -128,6 +154,10 @@ export const to = {
     ...both(within(scope, "daddr", "direct"), within(scope, "daddr", "unshared", isRouted)),
   ]),
   node: term("the node, except replies", () => [[opensConnection, toThisNode]]),
+  nodeExceptProbes: term("the node, except probes", () => [
+    [match("!=", { meta: { key: "l4proto" } }, "udp")],
+    [udp("dport", "!=", probePorts.port)],
+  ]),
 } as const;
 
 /** Returns the alternatives that satisfy one of each side. */
@@ -169,8 +199,8 @@ function outside({ ip, family }: SourceScope, side: Side, set: PoolSet): NftObje
 }
 
 /** Matches the link to which the node routes that address. */
-function route(side: Side, name: string): NftObject {
-  return match("==", { fib: { result: "oifname", flags: [side] } }, name);
+function route(side: Side, name: string, op: "==" | "!=" = "=="): NftObject {
+  return match(op, { fib: { result: "oifname", flags: [side] } }, name);
 }
 
 function udp(port: "sport" | "dport", op: "==" | "!=", value: number | string): NftObject {

@@ -13,6 +13,8 @@
  * beside it that closes a restricted port when the lookup fails.
  */
 import { type Cidr, cidrFamily, familyOf } from "../../addr/index.ts";
+import { segmentLinks } from "../backends/index.ts";
+import { tunnelLinks } from "../nft/index.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
 import {
   baseChain,
@@ -80,6 +82,7 @@ const portSets: readonly PortSet[] = [
         type: `ifname . ${type}`,
         of: (port) => ipsOf(port).map((ip) => `${quoted(port.name)} . ${ip}`),
       },
+      ...[frameTable, packetTable].map((table) => ({ table, name: `addresses${family}`, type, of: ipsOf })),
       {
         table: packetTable,
         name: `hairpin${family}`,
@@ -120,6 +123,7 @@ export function portChanges(before: readonly SegmentPort[] = [], after: readonly
 function frameChains(): Script {
   return [
     ...baseChain(frameTable, { name: "antispoof", hook: "prerouting", priority: priorities.beforeIp }, [
+      ...returned(`${segmentLinks.tunnel}*`),
       "iifname != @ports accept",
       `${isVlan} counter drop`,
       "iifname . ip saddr @sources4 accept",
@@ -152,6 +156,11 @@ function packetChains(pools: readonly Cidr[]): Script {
       `add rule ${packetTable} egress ${ip} saddr @egress_restricted${family} counter drop`,
       `add rule ${packetTable} ingress ${ip} daddr @ingress_restricted${family} counter drop`,
     ]),
+    ...baseChain(
+      packetTable,
+      { name: "antispoof", hook: "prerouting", priority: priorities.beforeIp },
+      returned(tunnelLinks),
+    ),
     ...baseChain(packetTable, { name: "untag", hook: "forward", priority: priorities.untag }, [
       `${isTagged} meta priority set none`,
     ]),
@@ -161,6 +170,14 @@ function packetChains(pools: readonly Cidr[]): Script {
       pools.map(keepSource),
     ),
   ];
+}
+
+/** The row `returned` of nft/source-table.ts, for the ports' addresses. With a policy, no other node can have them. */
+function returned(tunnels: string): Script {
+  return families.map(
+    ({ family, ip }) =>
+      `iifname "${tunnels}" ${ip} saddr @addresses${family} counter drop comment "returned"`,
+  );
 }
 
 /**

@@ -18,7 +18,7 @@ import {
 } from "../endpoint/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import type { HostStateJournal } from "../host/index.ts";
-import { frameFamily } from "../nft/index.ts";
+import { frameFamily, ownUdpPorts } from "../nft/index.ts";
 import { type PathLimits, PathProber, type PathReport } from "../path/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { type AttachmentLimits, Attachments } from "./attachments.ts";
@@ -163,6 +163,11 @@ export class Reconciler {
   /** Sets the function that is called after each pass, with the state that the pass applied. */
   onPass(listener: (applied: NodeDesired, isRulesetReplaced: boolean) => void): void {
     this.#onPass = listener;
+  }
+
+  /** Returns true for a tunnel or probe port of this node, which no container may publish. */
+  ownsUdpPort(port: number): boolean {
+    return this.#desired !== undefined && ownUdpPorts(this.#desired).includes(port);
   }
 
   /** Replaces the whole desired state. For endpoints see attachments.ts. `isApplied`: `attach` or `detach` makes the whole change. */

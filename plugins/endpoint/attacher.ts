@@ -77,9 +77,17 @@ export class Attacher {
 
   /** @throws ENDPOINT_LIMIT, ENDPOINT_HOST_NETWORK, ENDPOINT_PORT_TAKEN */
   #assertPossible(request: AttachRequest): void {
-    const { publishedElsewhere = () => [], netnsExists = existsSync } = this.#options;
+    const {
+      publishedElsewhere = () => [],
+      isTunnelPort = () => false,
+      netnsExists = existsSync,
+    } = this.#options;
     assertOwnNamespace(request);
-    assertPortsFree(request, this.#journal.list(), { elsewhere: publishedElsewhere(), netnsExists });
+    assertPortsFree(request, this.#journal.list(), {
+      elsewhere: publishedElsewhere(),
+      isTunnelPort,
+      netnsExists,
+    });
     this.#journal.assertRoom(request);
   }
 

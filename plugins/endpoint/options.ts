@@ -32,6 +32,8 @@ export interface EndpointServiceOptions {
   readonly onPublished?: () => Promise<void>;
   /** Host ports published by other plugins. */
   readonly publishedElsewhere?: () => readonly PublishedPort[];
+  /** Returns true for a UDP port on which the node receives tunnels or probes. */
+  readonly isTunnelPort?: (port: number) => boolean;
   readonly limits?: Partial<EndpointLimits>;
   readonly netnsExists?: (path: string) => boolean;
 }

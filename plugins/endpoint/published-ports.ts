@@ -31,14 +31,15 @@ export function publishedPorts(endpoints: readonly Endpoint[]): readonly Publish
 export interface PortSurroundings {
   /** Ports published for containers of other plugins. */
   readonly elsewhere: readonly PublishedPort[];
+  readonly isTunnelPort: (port: number) => boolean;
   readonly netnsExists: (path: string) => boolean;
 }
 
-/** @throws ENDPOINT_PORT_TAKEN when another container has a requested port */
+/** @throws ENDPOINT_PORT_TAKEN when the node or another container has a requested port */
 export function assertPortsFree(
   request: AttachRequest,
   endpoints: readonly Endpoint[],
-  { elsewhere, netnsExists }: PortSurroundings,
+  { elsewhere, isTunnelPort, netnsExists }: PortSurroundings,
 ): void {
   const refuse = (port: PublishedPort, holder: string) => {
     throw new FabricError(
@@ -48,6 +49,7 @@ export function assertPortsFree(
     );
   };
   for (const port of requestedPorts(request)) {
+    if (port.protocol === "udp" && isTunnelPort(port.hostPort)) refuse(port, "the node's tunnels");
     if (elsewhere.some((other) => collides(other, port))) refuse(port, "a Docker container");
     const holder = endpoints.find(
       (other) =>

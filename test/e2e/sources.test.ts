@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { port, SourceLab } from "../lab/source-lab.ts";
-import { sourceWalk } from "../lab/source-walk.ts";
+import { bySegment, byVxlan, sourceWalk } from "../lab/source-walk.ts";
 
 let lab: SourceLab;
 
@@ -70,6 +70,26 @@ it("only a container's own node answers ARP for the gateway", async () => {
   expect(lab.h2.run(["ip", "link", "show", "type", "bridge"])).toContain(macs[0]);
 });
 
+it.each([4789, 51_873, 7272, 7274])("a container cannot publish the node's UDP port %d", async (hostPort) => {
+  await expect(lab.attach(lab.h2, "open-auto", hostPort)).rejects.toThrow(/in use by the node's tunnels/);
+});
+
+it("a container that publishes port 53 does not get the DNS queries of the others", async () => {
+  await lab.attach(lab.h2, "open-vxlan", 53);
+  await lab.isAnswered({ from: lab.beside, to: lab.h2.address, port: 53 });
+  const { near } = await lab.network("auto");
+  expect(near.container.run(["dig", "+short", "@169.254.1.1", "h2.node.consul"])).toContain(lab.h2.address);
+});
+
+it("no tunnel carries the address of a node's own layer-2 container once its network has a policy", async () => {
+  const { target } = await lab.network("bridge");
+  applyPolicy("open-bridge", "web");
+  onTestFinished(() => void lab.stage.fabric.ask(lab.h1, "policy", "rm", "open-bridge/closed"));
+  await waitFor("the policy", () => lab.h2.run(["nft", "list", "ruleset"]).includes("open-bridge/closed"));
+  for (const ip of [target[4], target[6]])
+    for (const by of [byVxlan, bySegment]) await lab.isDropped("returned", by(lab, ip, ip));
+});
+
 describe("a ruleset that an administrator saved", () => {
   const file = () => join(lab.stage.lab.directory, "saved.nft");
   const tables = [
@@ -86,18 +106,6 @@ describe("a ruleset that an administrator saved", () => {
       .split(/[\s,]+/)
       .sort()
       .join(" ");
-
-  function applyPolicy(name: string, app: string): void {
-    const from = [{ podSelector: { matchLabels: { app } } }, { ipBlock: { cidr: "192.0.2.0/24" } }];
-    const spec = { podSelector: {}, ingress: [{ from, ports: [{ port: 80 }] }], egress: [{ to: from }] };
-    const metadata = { name: "closed", namespace: name };
-    const policy = join(lab.stage.lab.directory, "policy.json");
-    writeFileSync(
-      policy,
-      JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
-    );
-    lab.stage.fabric.ask(lab.h1, "policy", "apply", policy);
-  }
 
   it("loads on a host without Heddle, with all of Heddle's tables", async () => {
     for (const name of ["open-bridge", "open-auto"]) applyPolicy(name, "web");
@@ -128,3 +136,15 @@ describe("a ruleset that an administrator saved", () => {
     }
   });
 });
+
+function applyPolicy(name: string, app: string): void {
+  const from = [{ podSelector: { matchLabels: { app } } }, { ipBlock: { cidr: "192.0.2.0/24" } }];
+  const spec = { podSelector: {}, ingress: [{ from, ports: [{ port: 80 }] }], egress: [{ to: from }] };
+  const metadata = { name: "closed", namespace: name };
+  const policy = join(lab.stage.lab.directory, "policy.json");
+  writeFileSync(
+    policy,
+    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
+  );
+  lab.stage.fabric.ask(lab.h1, "policy", "apply", policy);
+}

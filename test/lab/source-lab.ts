@@ -168,7 +168,7 @@ export class SourceLab {
 
   #drops(row: SourceRowName): number {
     const counters = new RegExp(`packets (\\d+) bytes \\d+ drop comment "${row}"`, "g");
-    const found = this.h2.run(["nft", "list", "table", "inet", "heddle"]).matchAll(counters);
+    const found = this.h2.run(["nft", "list", "ruleset"]).matchAll(counters);
     return found.reduce((sum, [, packets]) => sum + Number(packets), 0);
   }
 

@@ -161,10 +161,44 @@ const steps: Readonly<Record<SourceRowName, Step>> = {
     const { target } = await lab.network("auto");
     await lab.isDropped("from-encrypted", lab.fromBeside(far[family], target[family]));
     await lab.isDropped("from-encrypted", byVxlan(lab, far[family], target[family]));
+    const segment = await lab.network("bridge");
+    await lab.isDropped("from-encrypted", bySegment(lab, far[family], segment.target[family]));
+    // A container with a link in both networks must not send in plain text either.
+    await lab.isDropped("from-encrypted", {
+      from: segment.near,
+      source: far[family],
+      to: segment.far[family],
+      port,
+    });
   }),
   "to-encrypted": step(["wireguard"], async ({ lab, far, target, family }) => {
     const source = (await lab.network("vxlan")).far[family];
     for (const to of [target, far]) await lab.isDropped("to-encrypted", byVxlan(lab, source, to[family]));
+    const segment = await lab.network("bridge");
+    await lab.isDropped("to-encrypted", bySegment(lab, segment.far[family], target[family]));
+  }),
+  "encrypted-node": step(["wireguard"], async ({ lab, far, family }) => {
+    const own = await lab.poolAddress(lab.h2, family);
+    await lab.isDropped("encrypted-node", byVxlan(lab, far[family], own));
+    await lab.arrives(byVxlan(lab, (await lab.network("vxlan")).far[family], own));
+  }),
+  "own-address": {
+    backends: all,
+    families: [6],
+    async run({ lab, target }) {
+      await lab.isDropped("own-address", lab.fromBeside(lab.underlay(lab.h2)[6], target[6]));
+      await lab.isDropped("own-address", byVxlan(lab, lab.underlay(lab.h2)[6], target[6]));
+    },
+  },
+  returned: step(routed, async ({ lab, near, target, family }) => {
+    for (const source of [near, target])
+      await lab.isDropped("returned", byVxlan(lab, source[family], target[family]));
+  }),
+  "foreign-nat": step(routed, async ({ lab, far, unclaimed, family }) => {
+    const to = lab.underlay(lab.h3)[family];
+    await lab.isDropped("foreign-nat", lab.fromBeside(unclaimed[family], to));
+    await lab.isDropped("foreign-nat", byVxlan(lab, (await lab.network("vxlan")).far[family], to));
+    await lab.isAnswered({ from: far, to: lab.underlay(lab.beside)[family], port });
   }),
   // The limit that SECURITY.md states: only a firewall keeps other machines away from the VXLAN port.
   tunnel: step(["vxlan"], ({ lab, far, target, family }) =>
@@ -296,12 +330,23 @@ async function crossesNetworks({ lab, far, target, family }: Place): Promise<voi
 }
 
 /** Returns a datagram that `beside` sends into the VXLAN device of h2. */
-function byVxlan({ beside, h2 }: SourceLab, source: string, to: string): Datagram {
-  const device = ["type", "vxlan", "id", "7272", "dstport", `${vxlanPort}`, "remote", h2.address];
-  const mac = /ether (\S+)/.exec(h2.run(["ip", "link", "show", "heddle0"]))?.[1] ?? "";
-  if (beside.tryRun(["ip", "link", "show", "vx"]).status !== 0)
-    beside.run(["ip", "link", "add", "vx", "up", ...device]);
-  beside.run(["ip", "neighbour", "replace", to, "lladdr", mac, "dev", "vx"]);
-  beside.run(["ip", "route", "replace", to, "dev", "vx"]);
+export function byVxlan(lab: SourceLab, source: string, to: string): Datagram {
+  const mac = /ether (\S+)/.exec(lab.h2.run(["ip", "link", "show", "heddle0"]))?.[1] ?? "";
+  return byVni(lab, "7272", mac, source, to);
+}
+
+/** Returns a datagram that `beside` broadcasts in a layer-2 network of h2. */
+export function bySegment(lab: SourceLab, source: string, to: string): Datagram {
+  const devices = lab.h2.run(["ip", "-d", "-o", "link", "show", "type", "vxlan"]);
+  return byVni(lab, /hdvx.* vxlan id (\d+)/.exec(devices)?.[1] ?? "", "ff:ff:ff:ff:ff:ff", source, to);
+}
+
+function byVni({ beside, h2 }: SourceLab, vni: string, mac: string, source: string, to: string): Datagram {
+  const name = `vx${vni}`;
+  const device = ["type", "vxlan", "id", vni, "dstport", `${vxlanPort}`, "remote", h2.address];
+  if (beside.tryRun(["ip", "link", "show", name]).status !== 0)
+    beside.run(["ip", "link", "add", name, "up", ...device]);
+  beside.run(["ip", "neighbour", "replace", to, "lladdr", mac, "dev", name]);
+  beside.run(["ip", "route", "replace", to, "dev", name]);
   return { from: beside, source, to, port };
 }

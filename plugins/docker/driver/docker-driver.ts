@@ -16,7 +16,7 @@ import { DockerJournal } from "./journal.ts";
 import { endpointRef, NetworkDriver } from "./network-driver.ts";
 import { PluginServer } from "./plugin-server.ts";
 import { PoolDriver } from "./pool-driver.ts";
-import { probePort } from "./port-bindings.ts";
+import { type PortProbe, probePort } from "./port-bindings.ts";
 import type { DockerEndpoint } from "./records.ts";
 
 /** The driver's name in Docker: the name of the socket or spec file. */
@@ -34,6 +34,8 @@ export interface DockerDriverOptions {
   readonly hasLink: (name: string) => Promise<boolean>;
   /** Resolves when the packet filter contains the current result of `published`. */
   readonly onPublished: () => Promise<void>;
+  /** Returns true for a UDP port on which the node receives tunnels or probes. */
+  readonly isTunnelPort?: (port: number) => boolean;
   readonly onAnswer?: (call: AnsweredDockerCall) => void;
   readonly onCollected?: (report: CollectReport) => void;
   readonly limits?: Partial<DockerPluginLimits & CollectorLimits>;
@@ -59,7 +61,9 @@ export class DockerDriver {
       const { containerId, ifname } = endpointRef(endpoint.id);
       return !(await hasLink(hostInterfaceName(containerId, ifname)));
     };
-    const networks = new NetworkDriver({ ...parts, endpoints, isDead, probe: probePort, onPublished });
+    const probe: PortProbe = async (protocol, ip, port) =>
+      protocol === "udp" && options.isTunnelPort?.(port) ? undefined : probePort(protocol, ip, port);
+    const networks = new NetworkDriver({ ...parts, endpoints, isDead, probe, onPublished });
     const addresses = new AddressDriver({
       ...parts,
       random: randomBytes,

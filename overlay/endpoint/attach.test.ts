@@ -1,6 +1,7 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { parseIp, parseMac } from "../../addr/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
+import { refusal } from "../../kernel/refusal.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { endpointAlias, hostInterfaceName, peerInterfaceName } from "../entry/ownership.ts";
 import { entryText } from "../entry/table-entry.ts";
@@ -63,6 +64,20 @@ describe("attachEndpoint", () => {
         "route ::/0 via fe80::1 dev eth0 proto 3 scope global metric 1024",
       ]),
     );
+  });
+
+  it("repeats the host's side if another program has turned IPv6 off meanwhile", async () => {
+    const { host } = world();
+    const apply = host.apply.bind(host);
+    const spy = vi.spyOn(host, "apply").mockImplementation(async (operations) => {
+      if (!operations.some(({ op }) => op === "address.put")) return apply(operations);
+      spy.mockRestore();
+      return operations.map(({ op }) =>
+        op === "address.put" ? refusal("add an address", "EACCES") : undefined,
+      );
+    });
+    await attachEndpoint(host, spec);
+    expect(await stateOf(host)).toContain(`address fe80::1/64 dev ${hostIfname}`);
   });
 
   it("gives one gateway per family of the addresses", async () => {

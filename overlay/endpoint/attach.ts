@@ -88,12 +88,21 @@ async function program(
 ): Promise<void> {
   if (made.length > 0) await check(kernel, spec, made);
   try {
-    await check(kernel, spec, hostOperations(spec));
+    await programHost(kernel, spec);
     if (container) await check(container, spec, containerOperations(spec));
   } catch (error) {
     const [undone] = await kernel.apply([{ op: "link.delete", link: spec.hostIfname }]);
     throw undone ? alsoNotUndone(spec, error, undone) : error;
   }
+}
+
+/** NetworkManager turns IPv6 off for a moment on each new link, and Linux then refuses an address with EACCES. */
+async function programHost(kernel: Kernel, spec: EndpointSpec): Promise<void> {
+  const operations = hostOperations(spec);
+  await check(kernel, spec, operations).catch((error: unknown) => {
+    if (!isFabricError(error) || refusedErrno(error.cause) !== "EACCES") throw error;
+    return check(kernel, spec, operations);
+  });
 }
 
 /** An interface in a segment has its network's pools on the link, so it needs no routes to them. */

@@ -7,7 +7,7 @@ import type { NetworkSpec } from "../../ipam/index.ts";
 import { hasNodePeer, type NetworkPolicy } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
-/** What a fabric contains, or what a request would add to it. */
+/** The contents of a fabric, or the additions of a request. */
 export interface FabricUse {
   readonly networks?: readonly Pick<NetworkSpec, "backend" | "advertise" | "labels">[];
   readonly policies?: readonly NetworkPolicy[];

@@ -3,7 +3,7 @@
  * would take the first one off the mesh.
  *
  * `wireguard-keys/<key>` names the node that last claimed the key, and is written in one transaction with that node's
- * record. Of two claims, at any servers, one therefore fails. An entry counts only while the record still has the key.
+ * record. So one of two concurrent claims fails, at any server. An entry counts only while the record still has the key.
  *
  * Earlier releases write no entries, so the catalog in memory is searched too. Cost: two or three reads for a new key,
  * and one pass over the nodes per `catalogAgeMaxMs`.

@@ -1,23 +1,23 @@
 /** The parts of one process that its API uses. */
-import type { Clock } from "../clock/index.ts";
+import type { Clock } from "../base/clock/index.ts";
 import type { LinkBook } from "../control/index.ts";
 import type { AutopilotSettings, Datacenters, RegistryReads, RegistryWrites } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
+import type { MesosBackend } from "./consul/mesos-backend.ts";
+import type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
+import type { FollowLog } from "./consul/routes/monitor.ts";
+import type { BgpBackend } from "./heddle/bgp.ts";
 import type {
   AuthorityBackend,
   FabricBackend,
   LocalBackend,
   RecoveryBackend,
   TrustBackend,
-} from "./fabric-backend.ts";
-import type { BgpBackend } from "./heddle/bgp.ts";
+} from "./heddle/fabric-backend.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
-import type { MesosBackend } from "./mesos-backend.ts";
+import type { ApiHandler, ApiRequest } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
-import type { ApiHandler, ApiRequest } from "./request.ts";
-import type { AgentTokenBackend } from "./routes/acl/agent-token.ts";
-import type { FollowLog } from "./routes/monitor.ts";
 
 export interface ApiOptions {
   readonly self: SelfInfo;

@@ -1,15 +1,15 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { systemClock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import { systemClock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { NetworkRecord, NetworkSpec } from "../ipam/index.ts";
 import { catalogVerbs, kvVerbs, type RegistryWriter } from "../registry/index.ts";
 import { agentBackend, listen, nodeRecord, startApi } from "../test/fixtures/api.ts";
 import type { ApiOptions } from "./api-options.ts";
-import { ApiClient } from "./client.ts";
+import { ApiClient } from "./client/client.ts";
 import { createApi } from "./create-api.ts";
-import type { FabricBackend } from "./fabric-backend.ts";
-import type { ApiRequest } from "./request.ts";
+import type { FabricBackend } from "./heddle/fabric-backend.ts";
+import type { ApiRequest } from "./http/request.ts";
 
 const self = {
   node: "n1",

@@ -5,7 +5,7 @@
  * Cost: one look-up in a radix tree per request; the query is parsed only if there is one.
  */
 import createRouter, { type HTTPVersion, type Instance } from "find-my-way";
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { allRights, noRights, type Rights } from "../registry/index.ts";
 import {
   currentRights,
@@ -18,35 +18,42 @@ import { guardedAgent, openAgent } from "./access/guarded-agent.ts";
 import { GuardedReads } from "./access/guarded-reads.ts";
 import { guardedWrites } from "./access/guarded-writes.ts";
 import { routeBackends } from "./access/route-backends.ts";
-import { acrossDatacenters } from "./across-datacenters.ts";
 import type { ApiOptions, ServerBackends } from "./api-options.ts";
-import type { ReadContext } from "./blocking.ts";
-import { withCacheHeaders } from "./cache-headers.ts";
-import { confirmed } from "./confirmation.ts";
-import { httpStatusOf, isRefusal } from "./error-status.ts";
-import { forwardingLists } from "./fanout/forwarded-lists.ts";
-import { LockQueues } from "./fanout/lock-queues.ts";
-import { SharedAnswers } from "./fanout/shared-answers.ts";
+import type { ReadContext } from "./blocking/blocking.ts";
+import { confirmed } from "./blocking/confirmation.ts";
+import { forwardingLists } from "./blocking/forwarded-lists.ts";
+import { withIndexFloor } from "./blocking/index-floor.ts";
+import { LockQueues } from "./blocking/lock-queues.ts";
+import { LongPolls } from "./blocking/long-polls.ts";
+import { SharedAnswers } from "./blocking/shared-answers.ts";
+import { acrossDatacenters } from "./consul/across-datacenters.ts";
+import { withCacheHeaders } from "./consul/cache-headers.ts";
+import { AgentStreams } from "./consul/operator/agent-streams.ts";
+import { agentTokenRoute } from "./consul/routes/acl/agent-token.ts";
+import { selfRoutes } from "./consul/routes/agent-self.ts";
+import { completedRoutes, forwardedRoutes } from "./consul/routes/forwarded.ts";
+import * as consul from "./consul/routes/index.ts";
+import { metricsRoutes } from "./consul/routes/metrics.ts";
+import { monitorRoute } from "./consul/routes/monitor.ts";
+import { profileRoutes } from "./consul/routes/profile.ts";
+import { unsupportedRoutes } from "./consul/routes/unsupported.ts";
+import { Warnings } from "./consul/warnings.ts";
 import { heartbeatMs } from "./heddle/event-stream.ts";
 import * as heddle from "./heddle/index.ts";
 import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
-import { withIndexFloor } from "./index-floor.ts";
-import { LongPolls } from "./long-polls.ts";
+import { httpStatusOf, isRefusal } from "./http/error-status.ts";
+import { Query } from "./http/query.ts";
+import {
+  type ApiHandler,
+  type ApiRequest,
+  type ApiResponse,
+  empty,
+  jsonText,
+  plainText,
+} from "./http/request.ts";
+import type { Call, PassedRoute, Route } from "./http/route.ts";
 import { agentMetrics } from "./metrics/agent-meter.ts";
-import { AgentStreams } from "./operator/agent-streams.ts";
-import { Query } from "./query.ts";
-import { type ApiHandler, type ApiRequest, type ApiResponse, empty, jsonText, plainText } from "./request.ts";
-import type { Call, PassedRoute, Route } from "./route.ts";
-import { agentTokenRoute } from "./routes/acl/agent-token.ts";
-import { selfRoutes } from "./routes/agent-self.ts";
-import { completedRoutes, forwardedRoutes } from "./routes/forwarded.ts";
-import * as consul from "./routes/index.ts";
-import { metricsRoutes } from "./routes/metrics.ts";
-import { monitorRoute } from "./routes/monitor.ts";
-import { profileRoutes } from "./routes/profile.ts";
-import { unsupportedRoutes } from "./routes/unsupported.ts";
-import { Warnings } from "./warnings.ts";
 
 type Router = Instance<HTTPVersion.V1>;
 

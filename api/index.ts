@@ -4,15 +4,9 @@ export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from ".
 export { loginLimits } from "./access/login/verifier.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions } from "./api-options.ts";
-export { BodyFields, bodyDepthMax } from "./body/body-fields.ts";
-export {
-  type DefinitionFile,
-  definitionDepthMax,
-  type FileDefinition,
-  locatedError,
-  readDefinitions,
-} from "./body/definition-file.ts";
-export { readCheck, readService } from "./body/service-body.ts";
+export { fanoutLimits } from "./blocking/limits.ts";
+export { waitDefaultMs, waitMaxMs } from "./blocking/long-polls.ts";
+export { BlockingRead } from "./client/blocking-read.ts";
 export {
   type ApiAddress,
   ApiClient,
@@ -21,9 +15,30 @@ export {
   type ClientResponse,
   clientTimeoutMs,
   parseApiAddress,
-} from "./client.ts";
-export { BlockingRead } from "./client-blocking-read.ts";
+} from "./client/client.ts";
+export type { ClientTls } from "./client/client-tls.ts";
+export {
+  type DefinitionFile,
+  definitionDepthMax,
+  type FileDefinition,
+  locatedError,
+  readDefinitions,
+} from "./consul/body/definition-file.ts";
+export { readCheck, readService } from "./consul/body/service-body.ts";
+export { filterCharsMax, filterDepthMax } from "./consul/filter/expression.ts";
+export type { MesosBackend } from "./consul/mesos-backend.ts";
+export { clientAddressHeader } from "./consul/near.ts";
+export { agentStreamsMax } from "./consul/operator/agent-streams.ts";
+export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
+export { type LogEntry, logQueueBytesMax } from "./consul/routes/monitor.ts";
+export { profileSecondsMax } from "./consul/routes/profile.ts";
+export { txnBytesMax } from "./consul/routes/txn.ts";
+export { packSnapshot, snapshotBytesMax, unpackSnapshot } from "./consul/snapshot/archive.ts";
+export { warningsMax } from "./consul/warnings.ts";
 export { createApi } from "./create-api.ts";
+export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
+export { needsMax } from "./heddle/discover.ts";
+export { heartbeatMs, streamsMax } from "./heddle/event-stream.ts";
 export type {
   AuthorityBackend,
   AuthorityStatus,
@@ -38,12 +53,7 @@ export type {
   RecoveryReport,
   Relays,
   TrustBackend,
-} from "./fabric-backend.ts";
-export { fanoutLimits } from "./fanout/limits.ts";
-export { filterCharsMax, filterDepthMax } from "./filter/expression.ts";
-export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
-export { needsMax } from "./heddle/discover.ts";
-export { heartbeatMs, streamsMax } from "./heddle/event-stream.ts";
+} from "./heddle/fabric-backend.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export { nodeOf } from "./heddle/shapes.ts";
@@ -54,7 +64,9 @@ export {
   traceEndShape,
   traceHopShape,
 } from "./heddle/trace.ts";
-export { guardHost } from "./host-guard.ts";
+export { BodyFields, bodyDepthMax } from "./http/body-fields.ts";
+export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
+export { guardHost } from "./http/host-guard.ts";
 export {
   defaultHttpLimits,
   type HttpAddress,
@@ -62,8 +74,14 @@ export {
   HttpServer,
   type HttpServerOptions,
 } from "./http/index.ts";
-export { waitDefaultMs, waitMaxMs } from "./long-polls.ts";
-export type { MesosBackend } from "./mesos-backend.ts";
+export {
+  type ApiHandler,
+  type ApiRequest,
+  type ApiResponse,
+  type ByteStream,
+  isByteStream,
+  isStreamed,
+} from "./http/request.ts";
 export {
   counter,
   durations,
@@ -74,21 +92,3 @@ export {
   type Metric,
 } from "./metrics/metric.ts";
 export { ResponseTimes } from "./metrics/response-times.ts";
-export { clientAddressHeader } from "./near.ts";
-export { agentStreamsMax } from "./operator/agent-streams.ts";
-export {
-  type ApiHandler,
-  type ApiRequest,
-  type ApiResponse,
-  type ByteStream,
-  isByteStream,
-  isStreamed,
-} from "./request.ts";
-export type { AgentTokenBackend } from "./routes/acl/agent-token.ts";
-export { type LogEntry, logQueueBytesMax } from "./routes/monitor.ts";
-export { profileSecondsMax } from "./routes/profile.ts";
-export { txnBytesMax } from "./routes/txn.ts";
-export { packSnapshot, snapshotBytesMax, unpackSnapshot } from "./snapshot/archive.ts";
-export type { CertificateSource, ServingCertificate } from "./tls/certificate-source.ts";
-export type { ClientTls } from "./tls/client-tls.ts";
-export { warningsMax } from "./warnings.ts";

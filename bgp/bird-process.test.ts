@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { systemClock } from "../clock/index.ts";
+import { systemClock } from "../base/clock/index.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { BirdProcess } from "./bird-process.ts";
 

@@ -5,9 +5,9 @@
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, waitAtMost } from "../clock/index.ts";
-import { FabricError, isFabricError } from "../errors/index.ts";
-import { replaceFile } from "../files/index.ts";
+import { type Clock, waitAtMost } from "../base/clock/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { replaceFile } from "../base/files/index.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { type Ip, parseCidr, parseIp, parseIpv4 } from "../addr/index.ts";
+import { type Ip, parseCidr, parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { birdConfiguration, type SpeakerDesired } from "./configuration.ts";
 import { type BgpPeerSpec, definePeer } from "./peer.ts";

@@ -15,8 +15,8 @@
  *
  * Timers are shorter than BIRD's defaults, with which a peer may stay away for minutes after a failure.
  */
-import type { Cidr, Family, Ipv4 } from "../addr/index.ts";
-import { cidrFamily } from "../addr/index.ts";
+import type { Cidr, Family, Ipv4 } from "../base/addr/index.ts";
+import { cidrFamily } from "../base/addr/index.ts";
 import { bgpLimits } from "./limits.ts";
 import type { Peering } from "./peering.ts";
 import { installCondition, type Precedence } from "./precedence.ts";

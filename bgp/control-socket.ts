@@ -6,8 +6,8 @@
  * Source: doc/reply_codes and nest/cli.c of BIRD 2.
  */
 import { connect, type Socket } from "node:net";
-import type { Clock, Timer } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import type { Clock, Timer } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { bgpLimits } from "./limits.ts";
 
 interface Pending {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import { readIgnoredRoutes } from "./ignored-routes.ts";
 import { definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";

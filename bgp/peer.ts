@@ -12,8 +12,8 @@ import {
   isLoopback,
   parseCidr,
   parseIp,
-} from "../addr/index.ts";
-import { FabricError } from "../errors/index.ts";
+} from "../base/addr/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { bgpLimits } from "./limits.ts";
 
 export const peersPrefix = "bgp/peers/";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type Ip, parseIp } from "../addr/index.ts";
+import { type Ip, parseIp } from "../base/addr/index.ts";
 import { definePeer } from "./peer.ts";
 import { type PeeringNode, peeringsOf } from "./peering.ts";
 

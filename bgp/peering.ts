@@ -1,6 +1,6 @@
 /** The sessions that a node has: one per router, and one per other node of a mesh. Pure. */
-import type { Ip } from "../addr/index.ts";
-import { familyOf } from "../addr/index.ts";
+import type { Ip } from "../base/addr/index.ts";
+import { familyOf } from "../base/addr/index.ts";
 import { type BgpPeer, isPeerOf } from "./peer.ts";
 
 export interface Peering {

@@ -17,7 +17,7 @@ import {
   hostCidr,
   type Ip,
   outermostCidrs,
-} from "../addr/index.ts";
+} from "../base/addr/index.ts";
 
 export interface Precedence {
   /** Destinations of the host's own routes in `main`: its links, its default routes, and ranges that it rejects. */

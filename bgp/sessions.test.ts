@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import type { Peering } from "./peering.ts";
 import { readSessions } from "./sessions.ts";
 

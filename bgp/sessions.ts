@@ -1,5 +1,5 @@
 /** The state of BGP sessions, read from BIRD's answer to `show protocols all`. Pure. */
-import type { Family } from "../addr/index.ts";
+import type { Family } from "../base/addr/index.ts";
 import type { Peering } from "./peering.ts";
 
 export interface BgpSession {

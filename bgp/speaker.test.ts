@@ -3,8 +3,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { parseIp, parseIpv4 } from "../addr/index.ts";
-import { systemClock } from "../clock/index.ts";
+import { parseIp, parseIpv4 } from "../base/addr/index.ts";
+import { systemClock } from "../base/clock/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
 import { requireWorld } from "../test/world.ts";
 import type { SpeakerDesired } from "./configuration.ts";

@@ -6,9 +6,9 @@
  * One pass runs at a time and reads the latest desired state. A failed pass is repeated with growing delays, and a
  * successful one after `birdCheckMs`, because the configuration depends on the host's routes.
  */
-import type { Family } from "../addr/index.ts";
-import type { Clock, Timer } from "../clock/index.ts";
-import { FabricError, isFabricError } from "../errors/index.ts";
+import type { Family } from "../base/addr/index.ts";
+import type { Clock, Timer } from "../base/clock/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess } from "./bird-process.ts";
 import {

@@ -1,8 +1,8 @@
 /** Programs that a command runs. One argument alone is a line for the shell; several are a program and its arguments. */
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { constants } from "node:os";
-import { FabricError } from "../errors/index.ts";
-import { systemReason } from "../files/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { systemReason } from "../base/files/index.ts";
 
 export interface ChildOptions {
   readonly stdio: StdioOptions;

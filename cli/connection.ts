@@ -11,9 +11,9 @@ import {
   type ClientTls,
   parseApiAddress,
 } from "../api/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { oneValue, readPem, readValue } from "../base/files/index.ts";
 import { apiSockets } from "../daemon/index.ts";
-import { FabricError } from "../errors/index.ts";
-import { oneValue, readPem, readValue } from "../files/index.ts";
 import type { RemoteOptions } from "./options.ts";
 
 /** Connects to the socket of `heddle server`, else of `heddle up`. For requests that only a server accepts, and only there. */

@@ -1,6 +1,6 @@
 /** Reports a failure: one sentence or JSON object on standard error, and an exit status for scripts. */
-import { type ErrorCode, FabricError, isFabricError } from "../errors/index.ts";
-import { printable, printableJson, printableLines, systemReason } from "../files/index.ts";
+import { type ErrorCode, FabricError, isFabricError } from "../base/errors/index.ts";
+import { printable, printableJson, printableLines, systemReason } from "../base/files/index.ts";
 
 const usage: readonly ErrorCode[] = [
   "CLI_USAGE",

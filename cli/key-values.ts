@@ -1,5 +1,5 @@
 /** Parses options such as `--meta team=shop`. */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 
 /** The separator is `=`, or `:` as in Consul. Later values replace earlier ones. @throws CLI_USAGE */
 export function keyValues(option: string, texts: readonly string[] = []): Readonly<Record<string, string>> {

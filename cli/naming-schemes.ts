@@ -1,6 +1,7 @@
 /** Parses `--naming`. Separate from the other options, since it loads the DNS server. */
+
+import { FabricError } from "../base/errors/index.ts";
 import { knownNamingSchemes, type NamingOptions } from "../dns/index.ts";
-import { FabricError } from "../errors/index.ts";
 
 export interface NamingFlags {
   readonly naming?: readonly string[];

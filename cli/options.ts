@@ -1,9 +1,9 @@
 /** Options as commander returns them, by command family, and functions that parse their values. */
 
-import { type Cidr, parseCidr } from "../addr/index.ts";
+import { type Cidr, parseCidr } from "../base/addr/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { oneValue, readValue } from "../base/files/index.ts";
 import type { LogLevel } from "../daemon/index.ts";
-import { FabricError, isFabricError } from "../errors/index.ts";
-import { oneValue, readValue } from "../files/index.ts";
 import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import { keyValues } from "./key-values.ts";

@@ -1,8 +1,8 @@
 /** Writes a file under a temporary name. The temporary file is removed when the command ends, also after Ctrl-C or SIGHUP. */
 import { rmSync, statSync } from "node:fs";
 import { rename } from "node:fs/promises";
-import { FabricError } from "../errors/index.ts";
-import { systemReason } from "../files/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { systemReason } from "../base/files/index.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 

@@ -4,7 +4,7 @@
  * 3 Heddle cannot be reached, 4 not found.
  */
 import { Command, CommanderError } from "commander";
-import { withoutMark } from "../files/index.ts";
+import { withoutMark } from "../base/files/index.ts";
 import manifest from "../package.json" with { type: "json" };
 import { isRole } from "./config/configured.ts";
 import { findPlaces } from "./config/places.ts";

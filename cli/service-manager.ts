@@ -1,7 +1,7 @@
 /** The two exchanges with systemd: a process reports that it is ready, and `heddle down` stops units. */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 
 const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-server.service"];
 

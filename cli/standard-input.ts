@@ -2,7 +2,7 @@
  * Reads what a command takes from an argument, a file or standard input. Standard input has the same limit and the same
  * encodings as a file, and no more than the limit is read from it.
  */
-import { readBytes, readStream, readText, textOf } from "../files/index.ts";
+import { readBytes, readStream, readText, textOf } from "../base/files/index.ts";
 
 const inputName = "standard input";
 

@@ -1,5 +1,5 @@
 /** Text tables: one line per row, columns as wide as their widest cell, separated by two spaces. */
-import { printable } from "../files/index.ts";
+import { printable } from "../base/files/index.ts";
 
 /** Returns a table with a heading; missing values appear as `-`. */
 export function table(

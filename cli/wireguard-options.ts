@@ -1,7 +1,7 @@
 /** Parses the agent's options for WireGuard. */
-import { cidrContains, isIp, isLinkLocal, isLoopback, parseCidr, parseIp } from "../addr/index.ts";
+import { cidrContains, isIp, isLinkLocal, isLoopback, parseCidr, parseIp } from "../base/addr/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { HostPort, WireguardOptions } from "../daemon/index.ts";
-import { FabricError } from "../errors/index.ts";
 import { duration, wholeNumber } from "./options.ts";
 
 export interface WireguardFlags {

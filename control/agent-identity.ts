@@ -1,6 +1,6 @@
 /** The identity of a node, as its agent reports it, and how other nodes reach its containers. */
 
-import type { Ip, Mac } from "../addr/index.ts";
+import type { Ip, Mac } from "../base/addr/index.ts";
 import type { WireguardIdentity } from "../registry/index.ts";
 
 export interface AgentIdentity {

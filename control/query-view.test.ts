@@ -1,6 +1,6 @@
 /** The view of a prepared query's name, from a server's registry to an agent. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import type { QueryRecord } from "../registry/index.ts";
 import { TestFabric } from "../test/control/fabric.ts";
 import type { QueryViewItem } from "./index.ts";

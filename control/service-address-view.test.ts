@@ -1,6 +1,6 @@
 /** The views of service addresses, from a server's registry to an agent. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { parseCidr, parseIp } from "../addr/index.ts";
+import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { AddressAssigner } from "../registry/index.ts";
 import { service, TestFabric } from "../test/control/fabric.ts";
 import { serviceAddressesView, serviceAddressView } from "./index.ts";

@@ -17,7 +17,7 @@
  * - `reverse/<ip>`: `node/<node>` or `service/<node>/<id>` → ReverseViewItem; a container is listed only under its own
  *   name
  */
-import type { Ip } from "../addr/index.ts";
+import type { Ip } from "../base/addr/index.ts";
 import type { CheckStatus, Coordinate, NodeRecord, ServiceRecord } from "../registry/index.ts";
 
 export interface CheckBrief {
@@ -77,7 +77,7 @@ export interface BalancedServiceItem {
   readonly isSticky: boolean;
 }
 
-/** An instance to which the address leads: see registry/service-address. */
+/** An instance to which the address leads: see registry/service-addresses. */
 export interface BalancedInstanceItem {
   readonly addresses: readonly Ip[];
   readonly ports: readonly (readonly [port: number, reached: number])[];

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type ErrorCode, errorCodes, FabricError } from "../errors/index.ts";
+import { type ErrorCode, errorCodes, FabricError } from "../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode, toHeaders } from "./grpc/status.ts";
 import { decodeError, encodeError, fromServiceError, toWireStatus } from "./wire-error.ts";
 

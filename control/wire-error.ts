@@ -3,7 +3,7 @@
  * metadata, and becomes a FabricError with the same code on the other side. Any other error becomes CONTROL_INTERNAL,
  * and its text appears only in the server's log.
  */
-import { type ErrorCode, errorCodes, FabricError, isFabricError } from "../errors/index.ts";
+import { type ErrorCode, errorCodes, FabricError, isFabricError } from "../base/errors/index.ts";
 import { type CallStatus, errorKey, statusCode } from "./grpc/status.ts";
 
 /** HTTP/2 header blocks are small: beyond this size the message is truncated and details are omitted. */

@@ -2,9 +2,9 @@
  * Entry points that start each process. The modules of a process are loaded only when it starts: a server does not need
  * the kernel, DNS and Docker modules, and a command needs none of them.
  */
-import type { RunningAgent } from "./agent.ts";
+import type { RunningAgent } from "./agent/agent.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
-import type { RunningServer } from "./server.ts";
+import type { RunningServer } from "./server/server.ts";
 import type { RunningUp, UpOptions } from "./up.ts";
 
 /** @throws errors of `startServer` and `startAgent` */
@@ -15,13 +15,13 @@ export async function startUp(options: UpOptions): Promise<RunningUp> {
 /** @throws DAEMON_INSECURE, and errors of components that cannot start */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
   const [{ startServer: start }, { restartUntilStarted: startAgain }] = await Promise.all([
-    import("./server.ts"),
-    import("./servers/restart-until-started.ts"),
+    import("./server/server.ts"),
+    import("./server/restart-until-started.ts"),
   ]);
   return startAgain((onRolledBack) => start(options, onRolledBack), options.log);
 }
 
 /** @throws KERNEL_PERMISSION, STORE_LOCKED, and errors of components that cannot start */
 export async function startAgent(options: AgentOptions): Promise<RunningAgent> {
-  return (await import("./agent.ts")).startAgent(options);
+  return (await import("./agent/agent.ts")).startAgent(options);
 }

@@ -1,10 +1,11 @@
 /** `heddle up`: server and agent in one process. They use the same protocol as over a network, on a Unix socket. */
-import type { Cidr } from "../addr/index.ts";
+
 import type { ComponentStatus } from "../api/index.ts";
-import { type RunningAgent, wireAgent } from "./agent.ts";
+import type { Cidr } from "../base/addr/index.ts";
+import { type RunningAgent, wireAgent } from "./agent/agent.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
 import { startWhole } from "./process/teardown.ts";
-import { openServerCore } from "./server.ts";
+import { openServerCore } from "./server/server.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<

@@ -1,5 +1,5 @@
 /** Counters of the DNS server, for metrics. */
-import { Durations } from "../clock/index.ts";
+import { Durations } from "../base/clock/index.ts";
 import type { ForwarderStats } from "./forward/index.ts";
 import { rcodeName } from "./wire/index.ts";
 

@@ -1,6 +1,6 @@
 /** Logs failed questions: one line per kind of failure and interval, since an unreachable upstream fails every name. */
-import { type Clock, RepeatFilter } from "../clock/index.ts";
-import { isFabricError } from "../errors/index.ts";
+import { type Clock, RepeatFilter } from "../base/clock/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
 import type { LogLevel } from "./options.ts";
 import { type Question, typeName } from "./wire/index.ts";
 

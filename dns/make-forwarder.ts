@@ -1,7 +1,7 @@
 /** Creates the forwarder from the options: default servers, servers of individual zones, and limits. */
 
 import { randomInt } from "node:crypto";
-import { isIp, parseIp } from "../addr/index.ts";
+import { isIp, parseIp } from "../base/addr/index.ts";
 import type { NameServer } from "./client/index.ts";
 import { isOnHost, type StubSource, UpstreamForwarder } from "./forward/index.ts";
 import { domainOf } from "./naming/index.ts";

@@ -1,8 +1,8 @@
 /** Options of the DNS server and their defaults. */
 import { randomBytes } from "node:crypto";
-import { type Cidr, type Ip, isLoopback, parseFqdn } from "../addr/index.ts";
-import { type Clock, systemClock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import { type Cidr, type Ip, isLoopback, parseFqdn } from "../base/addr/index.ts";
+import { type Clock, systemClock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { CatalogReader, ClientLocation, HealthPolicy, SubsetPolicy } from "./catalog/index.ts";
 import type { NameServer } from "./client/index.ts";
 import { LoopWatch } from "./forward/index.ts";

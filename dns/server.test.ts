@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { afterEach, describe, expect, test } from "vitest";
-import { parseCidr, parseIp } from "../addr/index.ts";
+import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import {
   type CatalogReader,

@@ -3,8 +3,8 @@
  * unavailable, the others are released. Shutdown is graceful for TCP.
  */
 import { randomInt } from "node:crypto";
-import type { Ip } from "../addr/index.ts";
-import type { Durations } from "../clock/index.ts";
+import type { Ip } from "../base/addr/index.ts";
+import type { Durations } from "../base/clock/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
 import { type ExplainParts, type ExplainQuestion, type Explanation, explain } from "./explain/index.ts";
 import { FailureLog } from "./failure-log.ts";

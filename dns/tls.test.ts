@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { afterEach, expect, test } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { type DnsServerOptions, dnsServer } from "./index.ts";
 import { FrameReader, frame } from "./listen/index.ts";

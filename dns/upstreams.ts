@@ -7,7 +7,7 @@
  * knows which names belong to a VPN.
  */
 import { readFileSync } from "node:fs";
-import type { Clock } from "../clock/index.ts";
+import type { Clock } from "../base/clock/index.ts";
 import type { NameServer } from "./client/index.ts";
 import { parseResolvConf } from "./forward/index.ts";
 

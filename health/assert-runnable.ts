@@ -1,5 +1,5 @@
 /** Rejects a definition that cannot run, before any part of it starts. */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { type Check, isTimed } from "./check.ts";
 import type { Timing } from "./probes/probe.ts";
 import { probeTypeOf } from "./probes/probe-types.ts";

@@ -3,8 +3,8 @@
  * changed one replaces it and keeps its status. After a refused definition, the previous one continues to run.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { assertRunnable } from "./assert-runnable.ts";
 import {
   type AliasSource,

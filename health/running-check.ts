@@ -6,7 +6,7 @@
  * one second do not run at the same time. After a restart the first run is earlier, since the status is as old as the
  * agent's downtime. Each check has at most one run in progress.
  */
-import type { Clock, Timer } from "../clock/index.ts";
+import type { Clock, Timer } from "../base/clock/index.ts";
 import { type AliasSource, type Check, type CheckStatus, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, probeTimeoutMs, scriptTimeoutMs, timerMaxMs } from "./limits.ts";
 import type { ContainerExec } from "./probes/probe.ts";

@@ -3,7 +3,7 @@
  * which the agent joined. Tests use a `PoolAuthority`. A reply that arrives after its request was abandoned
  * must be dropped, never delivered late.
  */
-import type { Cidr, Ip } from "../addr/index.ts";
+import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { BlockClaim, LeaseOwner, NetworkRecord, StaticClaim } from "./plan/index.ts";
 
 /** The servers' request to all nodes to release empty blocks, when blocks are short or a network is to be deleted. */

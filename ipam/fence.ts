@@ -12,7 +12,7 @@
  * A restarted agent without servers therefore continues until its lease expires. After a reboot no container is
  * left that could use an address, so the node waits for a renewal.
  */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 
 export const reclaimAfterDefaultMs = 24 * 3600 * 1000;
 export const marginDefaultMs = 3600 * 1000;

@@ -6,9 +6,9 @@
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Ip } from "../addr/index.ts";
-import type { Clock } from "../clock/index.ts";
-import { isFabricError } from "../errors/index.ts";
+import type { Ip } from "../base/addr/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
 import { MemoryStore, type Store } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import {

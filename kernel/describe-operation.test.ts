@@ -1,6 +1,6 @@
 /** Operations in ip(8) syntax. */
 import { expect, test } from "vitest";
-import { type Mac, parseCidr, parseIp } from "../addr/index.ts";
+import { type Mac, parseCidr, parseIp } from "../base/addr/index.ts";
 import { describeOperation } from "./describe-operation.ts";
 import type { KernelOperation } from "./operation.ts";
 

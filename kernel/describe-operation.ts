@@ -3,7 +3,7 @@
  * can be pasted into a shell when every link has a name; a link known only by its index is written `if7`.
  */
 
-import { familyOf } from "../addr/index.ts";
+import { familyOf } from "../base/addr/index.ts";
 import { familyOfRoute, viaOtherFamily } from "./entries.ts";
 import type { Rule } from "./kernel.ts";
 import type { KernelOperation, LinkChange, LinkRef, LinkSpec, RouteSpec, VethEnd } from "./operation.ts";

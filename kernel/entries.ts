@@ -3,7 +3,7 @@
  * it. Reads return entries in normal form, without fields that repeat a default. So a desired entry equals the
  * observed one when their normal forms are equal.
  */
-import { type Cidr, cidrFamily, familyOf } from "../addr/index.ts";
+import { type Cidr, cidrFamily, familyOf } from "../base/addr/index.ts";
 import type { Address, FdbEntry, Neighbour, Route, Rule } from "./kernel.ts";
 import type { RouteSpec } from "./operation.ts";
 

@@ -3,7 +3,7 @@
  * between two reads, so a slow reader costs nothing. A burst is yielded `burstMs` after its first change: a veth pair causes about
  * ten notifications, and each yield costs its reader a dump.
  */
-import type { Clock } from "../clock/index.ts";
+import type { Clock } from "../base/clock/index.ts";
 import type { EntryChange, KernelEvent, KernelTopic } from "./kernel.ts";
 
 /** Time to collect changes before they are yielded. */

@@ -6,8 +6,8 @@
  * It has two implementations: netlink (`openKernel`) and the in-memory fake (`MemoryKernel`). One contract
  * suite runs on both.
  */
-import type { Cidr, Family, Ip, Mac } from "../addr/index.ts";
-import type { FabricError } from "../errors/index.ts";
+import type { Cidr, Family, Ip, Mac } from "../base/addr/index.ts";
+import type { FabricError } from "../base/errors/index.ts";
 import type { Flow, FlowFilter } from "./conntrack/index.ts";
 import type { KernelOperation } from "./operation.ts";
 

@@ -3,7 +3,7 @@
  * to delete, so applying a plan twice equals applying it once. Only `link.create` is refused (EEXIST) when the
  * name is in use, because that link may belong to another program.
  */
-import type { Ip, Mac } from "../addr/index.ts";
+import type { Ip, Mac } from "../base/addr/index.ts";
 import type { FdbEntry, Neighbour, NetnsPath, Route, Rule } from "./kernel.ts";
 
 /** An end of a veth pair. */

@@ -4,7 +4,7 @@
  */
 import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
-import { FabricError, isFabricError } from "../errors/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
 
 export type ErrnoName = keyof typeof constants.errno;
 

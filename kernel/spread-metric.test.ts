@@ -1,6 +1,6 @@
 /** Metrics that keep the hash chains of Linux short. */
 import { expect, test } from "vitest";
-import { parseCidr, subnetAt } from "../addr/index.ts";
+import { parseCidr, subnetAt } from "../base/addr/index.ts";
 import { spreadMetric } from "./spread-metric.ts";
 
 test("spreadMetric() spreads 10,000 blocks evenly over its values", () => {

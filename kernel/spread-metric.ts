@@ -7,7 +7,7 @@
  * 4,096 values. The metric depends on the destination alone, so a route with another next hop is still replaced
  * in place.
  */
-import { type Cidr, cidrFamily } from "../addr/index.ts";
+import { type Cidr, cidrFamily } from "../base/addr/index.ts";
 
 const metricCount = 4096;
 

@@ -1,5 +1,5 @@
 /** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON. */
-import type { Cidr, Ip, Mac, Vni } from "../addr/index.ts";
+import type { Cidr, Ip, Mac, Vni } from "../base/addr/index.ts";
 import type { UdpEndpoint } from "../kernel/index.ts";
 import type { AttachedEndpoint } from "./endpoint/index.ts";
 
@@ -114,6 +114,6 @@ export interface NodeDesired {
    * those off.
    */
   readonly sharedPools?: readonly Cidr[];
-  /** Ranges of service addresses, at most one per family (services/). */
+  /** Ranges of service addresses, at most one per family (service-addresses/). */
   readonly serviceRanges?: readonly Cidr[];
 }

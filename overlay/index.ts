@@ -105,7 +105,7 @@ export {
   type ServiceTarget,
   serviceSlots,
   servicesTableName,
-} from "./services/index.ts";
+} from "./service-addresses/index.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export {
   isNarrow,

@@ -4,7 +4,7 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../addr/index.ts";
+import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
 import { requireWorld } from "../test/world.ts";
 import type { FabricNetwork, NetworkPolicy, NodeDesired, RemoteNode } from "./desired.ts";

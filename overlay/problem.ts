@@ -1,5 +1,5 @@
 /** A reason why a node differs from its desired state, as shown in the status. */
-import { type ErrorCode, isFabricError } from "../errors/index.ts";
+import { type ErrorCode, isFabricError } from "../base/errors/index.ts";
 
 export interface Problem {
   /** The subject, for example `node n2`, `endpoint hd0123`, or the operation in ip(8) syntax. */

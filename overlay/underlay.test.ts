@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import { fabricMtu, outerFamily } from "./underlay.ts";
 
 const ip4 = parseIp("192.0.2.1");

@@ -6,7 +6,7 @@
  * IPv4, 70 over IPv6 (RFC 7348 section 5). Every endpoint gets the MTU of the worst path that it may use, so that no
  * path change makes a connection hang on a lost "fragmentation needed".
  */
-import { type Family, familyOf, type Ip } from "../addr/index.ts";
+import { type Family, familyOf, type Ip } from "../base/addr/index.ts";
 import type { Address, Link } from "../kernel/index.ts";
 import type { FabricSelf } from "./desired.ts";
 

@@ -1,7 +1,7 @@
 /** The data path on the real kernel: two hosts on a switch and a third behind a router, all in one sandbox. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../addr/index.ts";
+import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
 import { requireWorld } from "../test/world.ts";
 import type { NodeDesired, RemoteNode } from "./desired.ts";

@@ -5,7 +5,7 @@
  * It does not know the `--policy` of the networks, which a packet must pass as well, nor that an endpoint and its own
  * node always reach each other.
  */
-import { cidrContains, type Ip } from "../addr/index.ts";
+import { cidrContains, type Ip } from "../base/addr/index.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { Labels, NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
 import { hasMembers, peerGroup, selectsNetwork } from "./peer-group.ts";

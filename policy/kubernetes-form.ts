@@ -6,8 +6,14 @@
  * Source: https://kubernetes.io/docs/reference/kubernetes-api/policy-resources/network-policy-v1/
  */
 import * as z from "zod";
-import { type Cidr, cidrContainsCidr, cidrFromIp, cidrPrefix, parseIpWithPrefix } from "../addr/index.ts";
-import { FabricError, isFabricError } from "../errors/index.ts";
+import {
+  type Cidr,
+  cidrContainsCidr,
+  cidrFromIp,
+  cidrPrefix,
+  parseIpWithPrefix,
+} from "../base/addr/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { type LabelSelector, labelSelector } from "./label-selector.ts";
 import {
   allPorts,

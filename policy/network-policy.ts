@@ -9,7 +9,7 @@
  *
  * Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
  */
-import type { Cidr } from "../addr/index.ts";
+import type { Cidr } from "../base/addr/index.ts";
 import type { LabelSelector } from "./label-selector.ts";
 
 export type PolicyProtocol = "tcp" | "udp" | "sctp";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseIp } from "../addr/index.ts";
+import { parseIp } from "../base/addr/index.ts";
 import { allows, decide, type PolicyConnection, type PolicyEnd } from "./allows.ts";
 import { policyOf } from "./kubernetes-form.ts";
 import { nodeLabels, nodesNetwork } from "./network-policy.ts";

@@ -3,8 +3,8 @@
  * documents, lists, and other objects between them. An error names the file and the line.
  */
 import * as yaml from "yaml";
-import { FabricError } from "../errors/index.ts";
-import { checkBounded, parseYaml } from "../files/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { checkBounded, parseYaml } from "../base/files/index.ts";
 import { explainIssue, hiddenCause, offsetOf } from "./explain-mistake.ts";
 import {
   type KubernetesPolicy,

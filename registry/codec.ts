@@ -4,8 +4,8 @@
  * invalid records, and the reader counts them as damaged.
  */
 import * as z from "zod";
-import { type Cidr, type Ip, isIp, type Mac, parseCidr } from "../addr/index.ts";
-import { isNestedDeeper } from "../files/index.ts";
+import { type Cidr, type Ip, isIp, type Mac, parseCidr } from "../base/addr/index.ts";
+import { isNestedDeeper } from "../base/files/index.ts";
 import { defaultAgentLimits } from "./agent/definition.ts";
 import { coordinateDimensions } from "./coordinate/coordinate.ts";
 import type {
@@ -17,7 +17,7 @@ import type {
   ServiceRecord,
   SessionRecord,
 } from "./model.ts";
-import type { AssignedOffset } from "./service-address/address-plan.ts";
+import type { AssignedOffset } from "./service-addresses/address-plan.ts";
 
 const ip = z.custom<Ip>((value) => typeof value === "string" && isIp(value));
 const mac = z.custom<Mac>(

@@ -1,12 +1,12 @@
 /**
  * Background worker that ends expired items such as keys and sessions. It checks each item once at startup, to finish
  * what a stopped server left, and again whenever a topic changes on which its end may depend. Runs on one server per
- * store at a time (daemon/servers/singletons.ts); ending an item twice is harmless.
+ * store at a time (daemon/server/singletons.ts); ending an item twice is harmless.
  *
  * Always holds: at most `endsInFlightMax` ends per worker run at the same time (they share the store's commits), one
  * per item. A failed end is retried after `retryMs`.
  */
-import type { Clock, Timer } from "../clock/index.ts";
+import type { Clock, Timer } from "../base/clock/index.ts";
 import type { RegistryReads } from "./reads.ts";
 
 export const endsInFlightMax = 64;

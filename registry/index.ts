@@ -136,7 +136,7 @@ export {
   type Weights,
   worstStatus,
 } from "./model.ts";
-export { NetworkPolicyWriter } from "./network-policy/network-policy-writer.ts";
+export { NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
 export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
@@ -157,7 +157,7 @@ export {
   balancedService,
   drawServiceRanges,
   withVirtualTag,
-} from "./service-address/index.ts";
+} from "./service-addresses/index.ts";
 export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";

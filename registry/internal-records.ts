@@ -6,7 +6,7 @@
  *   release has no effect.
  * - Writers refuse the reserved names and IDs, so that a client can neither replace a record nor take its place.
  */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { ServiceDefinition } from "./agent/definition.ts";
 import { containerNameKind, type ServiceRecord } from "./model.ts";
 

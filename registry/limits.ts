@@ -25,14 +25,14 @@ import { prefixIndexesMax } from "./kv/kv-index.ts";
 import { kvKeyBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-writer.ts";
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
-import { networkPoliciesMax, networkPolicyBytesMax } from "./network-policy/network-policy-writer.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
+import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
 import { regexStepsMax } from "./regex/pattern-steps.ts";
 import { resourceDepthMax, resourcePathBytesMax, resourcePathsMax } from "./resource/resource-paths.ts";
 import { serverLeaveMaxMs, serverTtlMs } from "./servers/server-presence.ts";
-import { serviceAddressesMax, serviceAddressHoldMs, virtualPortsMax } from "./service-address/index.ts";
+import { serviceAddressesMax, serviceAddressHoldMs, virtualPortsMax } from "./service-addresses/index.ts";
 import {
   sessionChecksMax,
   sessionNameBytesMax,

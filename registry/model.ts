@@ -6,7 +6,7 @@
  * ModifyIndex.
  */
 
-import type { Ip, Mac } from "../addr/index.ts";
+import type { Ip, Mac } from "../base/addr/index.ts";
 import type { Coordinate } from "./coordinate/coordinate.ts";
 import type { WireguardIdentity } from "./wireguard-identity.ts";
 

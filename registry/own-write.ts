@@ -1,5 +1,5 @@
 /** Waits until the registry has applied a write, with a time limit because the write is already durable. */
-import type { Clock } from "../clock/index.ts";
+import type { Clock } from "../base/clock/index.ts";
 import type { RegistryReads } from "./reads.ts";
 
 /** Maximum wait for the registry to catch up with the store before a durable write is confirmed. */

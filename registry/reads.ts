@@ -2,7 +2,7 @@
  * Read interface of the registry. Every read is synchronous, from memory, and sees one complete revision. Names of
  * nodes and services are case-insensitive.
  */
-import type { Cidr, Ip } from "../addr/index.ts";
+import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { KubernetesPolicy } from "../policy/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import type { ChangeCursor, ChangePosition } from "./change/change-log.ts";

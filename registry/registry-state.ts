@@ -40,10 +40,10 @@ import { decodeKv } from "./kv/kv-codec.ts";
 import { KvIndex } from "./kv/kv-index.ts";
 import type { EventEntry } from "./model.ts";
 import type { MarkedTopic, Moved } from "./moved.ts";
-import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./network-policy/network-policy-codec.ts";
+import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./policy/network-policy-codec.ts";
 import { QueryIndex } from "./query/query-index.ts";
 import { ServerState } from "./servers/server-state.ts";
-import { AddressState } from "./service-address/address-state.ts";
+import { AddressState } from "./service-addresses/address-state.ts";
 import { isSessionTopic, SessionState } from "./session/session-state.ts";
 import { topicKey } from "./wait/topic.ts";
 

@@ -3,9 +3,9 @@
  * applied it, so that clients read their own writes.
  */
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
-import { Quota } from "../queue/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { Quota } from "../base/queue/index.ts";
 import type { Store, Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
 import { encodeCheck, encodeService } from "./codec.ts";

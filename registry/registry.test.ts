@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { parseIp, parseMac } from "../addr/index.ts";
-import { systemClock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import { parseIp, parseMac } from "../base/addr/index.ts";
+import { systemClock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { moved } from "../test/fixtures/moved.ts";

@@ -5,9 +5,9 @@
  * Always holds: `index` and the index of each topic never decrease and are at least 1. The index of a topic is at
  * least the revision of the last change to any answer built from it.
  */
-import type { Cidr, Ip } from "../addr/index.ts";
-import type { Clock } from "../clock/index.ts";
-import { FabricError } from "../errors/index.ts";
+import type { Cidr, Ip } from "../base/addr/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { KubernetesPolicy } from "../policy/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../store/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";

@@ -1,5 +1,5 @@
 /** The part of a node's record that other nodes need for WireGuard. */
-import type { Ip } from "../addr/index.ts";
+import type { Ip } from "../base/addr/index.ts";
 
 export interface WireguardIdentity {
   /** Base64, as wg(8) prints it. */

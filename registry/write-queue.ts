@@ -1,6 +1,6 @@
 /** Writes of the registry: one after another for each key, with a limit. */
-import { FabricError } from "../errors/index.ts";
-import { KeyedQueue } from "../queue/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { KeyedQueue } from "../base/queue/index.ts";
 
 export const writesQueuedMax = 20_000;
 

@@ -1,6 +1,6 @@
 /** The whole way from the HTTP API to files, without a load balancer. */
 import { expect, it, onTestFinished } from "vitest";
-import { systemClock } from "../clock/index.ts";
+import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { startApi, until } from "../test/fixtures/api.ts";
 import type { Render } from "./author.ts";

@@ -4,8 +4,8 @@
  *
  * Always holds: one rendering at a time, and files change only after a complete one.
  */
-import type { Clock } from "../clock/index.ts";
-import { FabricError, isFabricError } from "../errors/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { type Agenda, begin, dueMs, finish, note, type Occasion, type Quiet, startAgenda } from "./agenda.ts";
 import type { Failure, Files, Outcome } from "./evaluate/evaluate.ts";
 import type { FabricData, LastInstances } from "./evaluate/reads.ts";

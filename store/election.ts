@@ -5,8 +5,8 @@
  * Always holds: an elected server starts its work after the key was created, and stops it before its lease can have
  * ended by its own clock. Later writes are fenced off by the store (`fenced-store.ts`).
  */
-import type { Clock } from "../clock/index.ts";
-import { isFabricError } from "../errors/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
 import { fencedStore } from "./fenced-store.ts";
 import type { Lease, Store } from "./store.ts";
 

@@ -2,8 +2,8 @@
  * How to reach an external engine: the addresses in a specification, and the files with credentials. Secrets come from
  * files, never from the command line, which every user of the host can read.
  */
-import { FabricError } from "../errors/index.ts";
-import { readPem, readValue } from "../files/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { readPem, readValue } from "../base/files/index.ts";
 
 export interface EngineAccess {
   /** Prefix of this fabric's keys; several fabrics can share an engine under different prefixes. Default: `heddle/`. */

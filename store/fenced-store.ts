@@ -3,7 +3,7 @@
  * one that the holder created. A holder that was suspended while its lease ended therefore changes nothing.
  * Source: fencing tokens, M. Kleppmann, "How to do distributed locking"; etcd's concurrency recipes.
  */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import { isReadOnly } from "./core/state.ts";
 import type { Store, Txn, TxnResult } from "./store.ts";
 

@@ -3,7 +3,7 @@
  * engine is chosen: most processes are agents or embed their store, and would otherwise load unused code at every
  * start.
  */
-import { FabricError } from "../errors/index.ts";
+import { FabricError } from "../base/errors/index.ts";
 import type { StoreOptions } from "./core/options.ts";
 import { defaultStorePrefix, type EngineAccess, parseEndpoints, readProof } from "./engine-access.ts";
 import { MemoryStore } from "./memory/memory-store.ts";

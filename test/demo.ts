@@ -4,7 +4,7 @@
  * succeeded.
  */
 import { parseArgs } from "node:util";
-import { installFor, requireFor } from "../setup/packages.ts";
+import { installFor, requireFor } from "../packaging/setup/packages.ts";
 import { playDemo } from "./demo/play.ts";
 import { insideWorld, runInWorld } from "./world.ts";
 

@@ -3,7 +3,7 @@
  * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the tests of `test/long` instead.
  */
 import { spawnSync } from "node:child_process";
-import { installFor } from "../setup/packages.ts";
+import { installFor } from "../packaging/setup/packages.ts";
 import { containerDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";

@@ -11,8 +11,8 @@ import {
   type Rights,
   type TokenRights,
 } from "../../registry/index.ts";
-import { Query } from "../query.ts";
-import { type ApiRequest, changed } from "../request.ts";
+import { Query } from "../http/query.ts";
+import { type ApiRequest, changed } from "../http/request.ts";
 
 /** Present on servers with ACLs enabled; without it, every client may do everything. */
 export interface ServerAcl {

@@ -2,7 +2,7 @@
  * View of the registry for reading with one token. Lists omit entries that the token may not read, and record that
  * they did. A request for a single entry by name is denied, where Consul denies it.
  */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type {
   ChangeSubject,
   CheckEntry,

@@ -2,7 +2,7 @@
  * The rights that a transaction needs. They depend on the entries that it would replace, so the writer has them checked
  * before each attempt, against the state from which it plans that attempt.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
   canonicalNodeName,
   catalogNodeName,

@@ -6,7 +6,7 @@ import {
   type RegistryReads,
   type Rights,
 } from "../../registry/index.ts";
-import { linkHeaders } from "../across-datacenters.ts";
+import { linkHeaders } from "../consul/across-datacenters.ts";
 import { type ContentReads, GuardedReads } from "./guarded-reads.ts";
 
 export interface QueryTarget {

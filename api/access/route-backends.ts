@@ -1,8 +1,8 @@
 /** The parts of a server that routes receive: neither the registry nor its writer, in type and at run time. */
 import type { QueryEntry, RegistryReads } from "../../registry/index.ts";
 import type { ServerBackends } from "../api-options.ts";
-import { usageOf } from "../operator/usage.ts";
-import type { Call } from "../route.ts";
+import { usageOf } from "../consul/operator/usage.ts";
+import type { Call } from "../http/route.ts";
 import { type QueryTarget, queryTarget } from "./query-target.ts";
 
 export interface RouteBackends extends Omit<ServerBackends, "registry" | "writer" | "datacenters"> {

@@ -1,6 +1,6 @@
 /** Agent routes other than lists: health by status code, blocking by hash, maintenance, and process information. */
 import { describe, expect, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import type { RegistryWriter } from "../../registry/index.ts";
 import { agentBackend, nodeRecord, startApi } from "../../test/fixtures/api.ts";
 import { createApi } from "../create-api.ts";

@@ -4,12 +4,12 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { Rights } from "../../registry/index.ts";
 import type { AgentView } from "../access/guarded-agent.ts";
-import { waitDefaultMs, waitMaxMs } from "../long-polls.ts";
-import type { Call } from "../route.ts";
-import type { Warnings } from "../warnings.ts";
+import { waitDefaultMs, waitMaxMs } from "../blocking/long-polls.ts";
+import type { Warnings } from "../consul/warnings.ts";
+import type { Call } from "../http/route.ts";
 
 export interface AgentWaitContext {
   /** Returns the agent's view for the request's token. */

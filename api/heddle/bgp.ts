@@ -1,8 +1,8 @@
 /** `/v1/heddle/bgp/peers`: the BGP peers of the fabric's nodes. Passwords are accepted, but never returned. */
 import * as z from "zod";
 import type { BgpPeer, BgpPeerSpec } from "../../bgp/index.ts";
-import { empty } from "../request.ts";
-import { json } from "../route.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 

@@ -1,8 +1,8 @@
 /** `/v1/heddle/discover`: finds instances by the resources that they provide (registry/resource/resource-paths.ts). */
 import * as z from "zod";
 import { isResourcePath, providesMeta } from "../../registry/index.ts";
-import { blockingRead, type ReadContext } from "../blocking.ts";
-import { json } from "../route.ts";
+import { blockingRead, type ReadContext } from "../blocking/blocking.ts";
+import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { flag, readParameters } from "./parameters.ts";
 import { instanceOf, instanceShape, models } from "./shapes.ts";

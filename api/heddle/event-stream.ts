@@ -11,16 +11,16 @@
  * behind the log receives the event `compacted`, and the stream ends. A stream without `?stale` also ends when the server
  * loses its store, because its heartbeats would say that nothing has changed.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
-import { listBody } from "../fanout/list-body.ts";
-import type { Answer, SharedAnswers } from "../fanout/shared-answers.ts";
-import { turn } from "../fanout/turns.ts";
-import { waitSignal } from "../read-mode.ts";
-import { type ByteStream, isByteStream, pathOf } from "../request.ts";
-import type { Call } from "../route.ts";
+import { listBody } from "../blocking/list-body.ts";
+import { waitSignal } from "../blocking/read-mode.ts";
+import type { Answer, SharedAnswers } from "../blocking/shared-answers.ts";
+import { turn } from "../blocking/turns.ts";
+import { type ByteStream, isByteStream, pathOf } from "../http/request.ts";
+import type { Call } from "../http/route.ts";
 
 export const streamsMax = 4096;
 export const heartbeatMs = 15_000;

@@ -1,10 +1,10 @@
 /** `/v1/heddle/explain`: explains the answer of this node's DNS to a question. */
 import * as z from "zod";
-import { isIp, parseIp } from "../../addr/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { typeNumber } from "../../dns/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import type { LocalBackend } from "../fabric-backend.ts";
-import { json } from "../route.ts";
+import { json } from "../http/route.ts";
+import type { LocalBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 
 const ednsDefaultBytes = 1232;

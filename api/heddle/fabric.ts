@@ -1,10 +1,10 @@
 /** `/v1/heddle/networks`, `ipam`, `nodes`, and the state of the process on this node. */
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { backendNames } from "../../overlay/index.ts";
-import type { FabricBackend, LocalBackend } from "../fabric-backend.ts";
-import { empty } from "../request.ts";
-import { json } from "../route.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
+import type { FabricBackend, LocalBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { flag } from "./parameters.ts";
 import { models, nodeShape } from "./shapes.ts";

@@ -2,19 +2,19 @@
  * The table of Heddle's own operations. A new file with operations is one line: in `onServer`, or in `onEveryProcess`
  * if each process answers for itself. The OpenAPI document follows from this table.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { RouteBackends } from "../access/route-backends.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
-import type { ReadContext } from "../blocking.ts";
-import type { LocalBackend } from "../fabric-backend.ts";
-import { SharedAnswers } from "../fanout/shared-answers.ts";
+import type { ReadContext } from "../blocking/blocking.ts";
+import { SharedAnswers } from "../blocking/shared-answers.ts";
 import { bgpOperations } from "./bgp.ts";
 import { discoverOperation } from "./discover.ts";
 import { StreamCount } from "./event-stream.ts";
 import { explainOperation } from "./explain.ts";
 import { fabricOperations, localOperations } from "./fabric.ts";
+import type { LocalBackend } from "./fabric-backend.ts";
+import { exportOperations, linkOperations } from "./federation.ts";
 import { kvOperations } from "./kv.ts";
-import { exportOperations, linkOperations } from "./links.ts";
 import type { Operation } from "./operation.ts";
 import { policyOperations } from "./policy.ts";
 import { recoveryOperations } from "./recovery.ts";

@@ -1,6 +1,6 @@
 /** `/v1/heddle/kv/…` and key history: features beyond Consul's key routes, for the same keys. */
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type HistoryRule,
   historyAgeDefaultMs,
@@ -8,9 +8,9 @@ import {
   type KvVersion,
   kvAt,
 } from "../../registry/index.ts";
-import { blockingRead, marked, type ReadContext } from "../blocking.ts";
-import { type ApiResponse, empty } from "../request.ts";
-import { json } from "../route.ts";
+import { blockingRead, marked, type ReadContext } from "../blocking/blocking.ts";
+import { type ApiResponse, empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { duration, readParameters, uint64, whole } from "./parameters.ts";
 import { kvOf, kvShape, models } from "./shapes.ts";

@@ -1,11 +1,11 @@
 /** Compares the OpenAPI document with the routes in both directions, and responses with their schemas. */
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
 import { heddleOperations, routesOf } from "../create-api.ts";
-import type { FabricBackend, LocalBackend } from "../fabric-backend.ts";
+import type { FabricBackend, LocalBackend } from "./fabric-backend.ts";
 import { nodeOf } from "./shapes.ts";
 import type { Trace } from "./trace.ts";
 

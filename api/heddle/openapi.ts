@@ -3,7 +3,7 @@
  * schema with a transformation, the document shows the format that is sent.
  */
 import * as z from "zod";
-import { json } from "../route.ts";
+import { json } from "../http/route.ts";
 import { type Answer, type Operation, operation } from "./operation.ts";
 import { errorShape, models } from "./shapes.ts";
 

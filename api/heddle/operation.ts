@@ -4,10 +4,10 @@
  * because ignoring one would return a wrong answer.
  */
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
-import { checkBounded } from "../../files/index.ts";
-import type { ApiResponse } from "../request.ts";
-import type { Call, Route, RouteHandler } from "../route.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { checkBounded } from "../../base/files/index.ts";
+import type { ApiResponse } from "../http/request.ts";
+import type { Call, Route, RouteHandler } from "../http/route.ts";
 
 export interface Answer {
   readonly description: string;

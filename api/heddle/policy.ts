@@ -1,8 +1,8 @@
 /** `/v1/heddle/policies`: network policies, in the form of Kubernetes' NetworkPolicy. */
 import * as z from "zod";
 import { type KubernetesPolicy, policyShape } from "../../policy/index.ts";
-import { empty } from "../request.ts";
-import { json } from "../route.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 

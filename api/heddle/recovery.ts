@@ -1,8 +1,8 @@
 /** `/v1/heddle/recovery`: recovers the address plan from the nodes after the loss of the store. */
 import * as z from "zod";
-import type { RecoveryBackend } from "../fabric-backend.ts";
-import { empty } from "../request.ts";
-import { json } from "../route.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
+import type { RecoveryBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 

@@ -4,8 +4,8 @@
  */
 import * as z from "zod";
 import { wireguardLimits } from "../../overlay/index.ts";
-import type { TrustBackend } from "../fabric-backend.ts";
-import { json } from "../route.ts";
+import { json } from "../http/route.ts";
+import type { TrustBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 import { known } from "./trust.ts";

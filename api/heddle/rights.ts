@@ -4,8 +4,8 @@
  */
 import * as z from "zod";
 import type { ServerAcl } from "../access/access.ts";
-import { blockingRead, type ReadContext } from "../blocking.ts";
-import { json } from "../route.ts";
+import { blockingRead, type ReadContext } from "../blocking/blocking.ts";
+import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { readParameters } from "./parameters.ts";
 import { models } from "./shapes.ts";

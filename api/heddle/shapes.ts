@@ -8,7 +8,7 @@ import {
   type ServiceInstance,
   worstStatus,
 } from "../../registry/index.ts";
-import type { FabricNode } from "../fabric-backend.ts";
+import type { FabricNode } from "./fabric-backend.ts";
 
 /** Schemas that appear by name in the document. */
 export const models = z.registry<{ id: string; description?: string }>();

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { startApi } from "../../test/fixtures/api.ts";
-import type { LocalBackend } from "../fabric-backend.ts";
+import type { LocalBackend } from "./fabric-backend.ts";
 
 test.each([
   ['operator = "read"', false],

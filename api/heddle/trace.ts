@@ -3,10 +3,10 @@
  * schemas also check the hops that other nodes report.
  */
 import * as z from "zod";
-import { isIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import type { LocalBackend } from "../fabric-backend.ts";
-import { json } from "../route.ts";
+import { isIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { json } from "../http/route.ts";
+import type { LocalBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 

@@ -3,11 +3,11 @@
  * fabric. Only the local socket of a server's host serves them; elsewhere the same routes return an explanation.
  */
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
-import type { TrustBackend } from "../fabric-backend.ts";
-import { empty } from "../request.ts";
-import { json } from "../route.ts";
-import { packSnapshot } from "../snapshot/archive.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { packSnapshot } from "../consul/snapshot/archive.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
+import type { TrustBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 

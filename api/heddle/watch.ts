@@ -2,10 +2,10 @@
 import * as z from "zod";
 import { changePath } from "../../registry/index.ts";
 import type { ContentReads } from "../access/guarded-reads.ts";
-import { contactHeaders } from "../blocking.ts";
-import { isStale } from "../read-mode.ts";
-import { type ApiResponse, empty } from "../request.ts";
-import type { Call } from "../route.ts";
+import { contactHeaders } from "../blocking/blocking.ts";
+import { isStale } from "../blocking/read-mode.ts";
+import { type ApiResponse, empty } from "../http/request.ts";
+import type { Call } from "../http/route.ts";
 import { type EventSource, type Followed, openEventStream } from "./event-stream.ts";
 import { type Operation, operation } from "./operation.ts";
 import { readParameters } from "./parameters.ts";

@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import { describe, expect, test } from "vitest";
 import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
-import type { ApiHandler, ApiResponse } from "../request.ts";
+import type { ApiHandler, ApiResponse } from "./request.ts";
 
 const host = "Host: x\r\n";
 const last = `${host}Connection: close\r\n`;

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
-import { ApiClient, parseApiAddress } from "../client.ts";
-import type { ApiHandler } from "../request.ts";
+import { ApiClient, parseApiAddress } from "../client/client.ts";
 import { HttpServer } from "./index.ts";
+import type { ApiHandler } from "./request.ts";
 
 const echo: ApiHandler = async ({ method, target, body }) => ({
   status: 200,

@@ -6,8 +6,10 @@
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { mayWait, type ResponseTimes } from "../metrics/response-times.ts";
+import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
+import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
 import {
   type ApiHandler,
   type ApiResponse,
@@ -15,10 +17,8 @@ import {
   isByteStream,
   isUpload,
   plainText,
-} from "../request.ts";
-import { createTlsFront, type TlsFront, type TlsFrontOptions } from "../tls/tls-front.ts";
-import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
-import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
+} from "./request.ts";
+import { createTlsFront, type TlsFront, type TlsFrontOptions } from "./tls-front.ts";
 import { abandon, writeResponse } from "./write-response.ts";
 
 export type HttpAddress =

@@ -3,8 +3,8 @@
  * on demand, because it costs more than the rest of a request.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { FabricError } from "../../errors/index.ts";
-import type { ApiRequest, ByteStream } from "../request.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { ApiRequest, ByteStream } from "./request.ts";
 
 export const noBody = new Uint8Array(0);
 

@@ -5,9 +5,9 @@
  * if the source of a stream fails, because the client would otherwise mistake the partial answer for a complete one.
  */
 import type { ServerResponse } from "node:http";
-import { fanoutLimits } from "../fanout/limits.ts";
-import { turn } from "../fanout/turns.ts";
-import { type ApiResponse, type ByteStream, isByteStream, pathOf } from "../request.ts";
+import { fanoutLimits } from "../blocking/limits.ts";
+import { turn } from "../blocking/turns.ts";
+import { type ApiResponse, type ByteStream, isByteStream, pathOf } from "./request.ts";
 
 export interface ResponseOptions {
   readonly stallMs: number;

@@ -2,7 +2,7 @@
  * Metrics in the JSON form that Consul's clients read. Consul counts for ten seconds and starts again; here, counters and
  * samples are totals since the start of the process.
  */
-import type { Durations } from "../../clock/index.ts";
+import type { Durations } from "../../base/clock/index.ts";
 import type { Labels, Metric } from "./metric.ts";
 
 export interface Moment {

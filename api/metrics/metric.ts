@@ -1,5 +1,5 @@
 /** Measured values as data, which prometheus.ts and consul-form.ts print. */
-import type { Durations } from "../../clock/index.ts";
+import type { Durations } from "../../base/clock/index.ts";
 
 /** Values may be any text, but there must be few of them: each adds a time series. */
 export type Labels = Readonly<Record<string, string>>;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { Durations, systemClock } from "../../clock/index.ts";
+import { Durations, systemClock } from "../../base/clock/index.ts";
 import { startHttp } from "../../test/fixtures/raw-http.ts";
 import { createApi } from "../create-api.ts";
-import type { ApiHandler } from "../request.ts";
+import type { ApiHandler } from "../http/request.ts";
 import { counter, durations, gauge, type Metric } from "./metric.ts";
 import { ResponseTimes } from "./response-times.ts";
 

@@ -4,7 +4,7 @@
  * and the process is measured from then on.
  */
 import { AggregatorRegistry, collectDefaultMetrics, Registry } from "prom-client";
-import { type Durations, durationBoundsMs } from "../../clock/index.ts";
+import { type Durations, durationBoundsMs } from "../../base/clock/index.ts";
 import type { Labels, Metric } from "./metric.ts";
 
 /** A metric as `getMetricsAsJSON` of prom-client returns it. */

@@ -1,5 +1,5 @@
 /** Durations of HTTP requests by method and status. */
-import { Durations } from "../../clock/index.ts";
+import { Durations } from "../../base/clock/index.ts";
 import { durations, type Metric } from "./metric.ts";
 
 /** Whether the request is a blocking query. Its duration says nothing about the server. */

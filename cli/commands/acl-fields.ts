@@ -1,7 +1,7 @@
 /** The fields that ACL tokens, roles and policies share: as options, in requests and in the output. */
 import type { ApiClient } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { printable } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { isUuid } from "../../registry/index.ts";
 import type { RemoteOptions } from "../options.ts";
 

@@ -1,5 +1,5 @@
 /** `heddle acl role create | update | ls | show | rm`. */
-import { printable } from "../../files/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,7 +1,7 @@
 /** `heddle acl bootstrap`, `heddle acl token create | update | ls | show | rm`. */
 import type { ApiClient } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { oneValue, printable } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { oneValue, printable } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import { duration, type RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,8 +1,8 @@
 /** `heddle bgp peer add | ls | rm`, and `heddle bgp status`, which shows the sessions of this node. */
 import type { BgpPeerShape } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { readValue } from "../../base/files/index.ts";
 import type { BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { readValue } from "../../files/index.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,5 +1,5 @@
 /** `heddle ca show | status | rotate | reset`: the certificate authority of the fabric. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

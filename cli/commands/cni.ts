@@ -1,7 +1,7 @@
 /** `heddle cni install | uninstall`: the plugin's files on this host, with warnings if runtimes will not use them. */
 import { join, resolve } from "node:path";
+import { isFabricError } from "../../base/errors/index.ts";
 import { cniSocket } from "../../daemon/index.ts";
-import { isFabricError } from "../../errors/index.ts";
 import { type InstallAction, installCni, listsBefore, uninstallCni } from "../../plugins/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";

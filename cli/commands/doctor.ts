@@ -1,6 +1,7 @@
 /** `heddle doctor [--fix]`: lists problems on this host, each with a command that fixes it. Exit status 1 if there are any. */
+
+import { FabricError } from "../../base/errors/index.ts";
 import { type Examination, examineHost, type HostUses, runningProcesses } from "../../daemon/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
 

@@ -8,6 +8,7 @@
  */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   assertMayRollBack,
   planPurge,
@@ -16,7 +17,6 @@ import {
   rollBack,
   runningProcesses,
 } from "../../daemon/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import type { RollbackTarget } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
 import type { ProcessFlags } from "../options.ts";

@@ -1,6 +1,6 @@
 /** `heddle ipam show`: use of the pools, the blocks of each node, and the addresses on this node. */
 import type { ApiClient } from "../../api/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { PoolUse } from "../../ipam/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";

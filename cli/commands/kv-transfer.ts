@@ -4,8 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { type ApiClient, assertDone } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
-import { importBytesMax, printable, printableJson, withoutMark } from "../../files/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { importBytesMax, printable, printableJson, withoutMark } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

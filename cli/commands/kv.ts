@@ -2,8 +2,8 @@
  * `heddle kv get | put | ls | rm`. Values are bytes. `get` writes them unchanged, but removes control sequences on a
  * terminal. `put` accepts `@FILE` and `-`, as Consul does.
  */
-import { FabricError } from "../../errors/index.ts";
-import { printable, printableLines } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable, printableLines } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";

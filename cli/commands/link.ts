@@ -1,6 +1,7 @@
 /** `heddle link add | ls | rm | revoke`. */
+
+import { printable } from "../../base/files/index.ts";
 import type { AdmittedDatacenter, LinkStatus } from "../../control/index.ts";
-import { printable } from "../../files/index.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, valueOrFile } from "../options.ts";
 import { print } from "../print.ts";

@@ -2,7 +2,7 @@
  * `heddle lock`: runs a command while a session of this process holds `PREFIX/.lock`. It exits with the status of the
  * command. If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL after some seconds.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
 import { KeyLock } from "../lock/key-lock.ts";

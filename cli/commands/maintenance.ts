@@ -1,6 +1,6 @@
 /** `heddle service maintenance`, `heddle node maintenance`: a critical check that takes an instance or a node out of service. */
-import { FabricError } from "../../errors/index.ts";
-import { printable } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { nodeMaintenanceCheck, serviceMaintenancePrefix } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";

@@ -1,7 +1,7 @@
 /** `heddle network create | update | ls | rm`. */
 
+import { FabricError } from "../../base/errors/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import type { NetworkSpec } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";

@@ -1,6 +1,7 @@
 /** `heddle node ls [--history]`: the nodes, each with its version and the path to it from the node that is asked. */
+
+import { isFabricError } from "../../base/errors/index.ts";
 import type { NodePath } from "../../daemon/index.ts";
-import { isFabricError } from "../../errors/index.ts";
 import type { PathChoice } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";

@@ -1,6 +1,6 @@
 /** `heddle node relays`: shows or restricts the relays, through a server's socket. */
 import type { Relays } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

@@ -1,5 +1,5 @@
 /** `heddle policy apply | ls | rm`. */
-import { printable } from "../../files/index.ts";
+import { printable } from "../../base/files/index.ts";
 import {
   assertNetworksExist,
   defaultPolicyNetwork,

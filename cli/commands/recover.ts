@@ -1,7 +1,7 @@
 /** `heddle recover begin | status | finish | cancel`: rebuilds the address plan of a store from the reports of the nodes. */
 import { join } from "node:path";
 import type { RecoveryReport } from "../../api/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { gatheringMark, Recovery } from "../../ipam/index.ts";
 import { openStore } from "../../store/index.ts";
 import { connectServer } from "../connection.ts";

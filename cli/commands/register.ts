@@ -1,8 +1,8 @@
 /** `heddle service register | deregister`: changes the registrations of this node's agent by definition files or flags. */
 import { existsSync } from "node:fs";
 import { type FileDefinition, readDefinitions } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { printable, readText } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable, readText } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import { keyValues } from "../key-values.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";

@@ -4,10 +4,10 @@
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { systemClock as clock } from "../../clock/index.ts";
+import { systemClock as clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { losslessBytes, losslessText, printableLines, readBytes, readText } from "../../base/files/index.ts";
 import { type LogLevel, openLog } from "../../daemon/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { losslessBytes, losslessText, printableLines, readBytes, readText } from "../../files/index.ts";
 import {
   authorTypes,
   evaluate,

@@ -2,9 +2,9 @@
  * Runs a process: prints its addresses once, reloads settings on SIGHUP, and stops on SIGTERM or SIGINT. SIGHUP never stops
  * it, because containers and DNS still need the process after a terminal is closed.
  */
-import type { Cidr } from "../../addr/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
-import { printable } from "../../files/index.ts";
 import type { Reread } from "../config/configured.ts";
 import type { ProcessFlags } from "../options.ts";
 import { notifyReady } from "../service-manager.ts";

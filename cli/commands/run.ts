@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type AgentOptions,
   cniSocket,
@@ -16,7 +17,6 @@ import {
   startUp,
 } from "../../daemon/index.ts";
 import { type NameServer, parseForwardZone, parseNameServer } from "../../dns/index.ts";
-import { FabricError } from "../../errors/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
 import { invocation } from "../invocation.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";

@@ -2,10 +2,10 @@
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { systemReason } from "../../base/files/index.ts";
 import { restoreWhole, wholeBackup } from "../../daemon/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
-import { systemReason } from "../../files/index.ts";
 import { Registry } from "../../registry/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { connect, connectServer } from "../connection.ts";

@@ -3,8 +3,8 @@
  * component failed, and with `--ready` also while the node cannot run containers.
  */
 import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { descriptorShortageIn } from "../../daemon/index.ts";
-import { isFabricError } from "../../errors/index.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";
 import type { RemoteOptions } from "../options.ts";

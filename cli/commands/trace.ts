@@ -1,7 +1,8 @@
 /** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its cure. Exit status 1 if there is one. */
-import { isIp } from "../../addr/index.ts";
+
 import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { isIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";

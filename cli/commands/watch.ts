@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { BlockingRead } from "../../api/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { printableJsonText } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printableJsonText } from "../../base/files/index.ts";
 import { startChild } from "../child.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";

@@ -4,8 +4,8 @@
  * skipped.
  */
 import { type Command, InvalidArgumentError, type Option } from "commander";
-import { FabricError, isFabricError } from "../../errors/index.ts";
-import { readText } from "../../files/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { readText } from "../../base/files/index.ts";
 import { isRole } from "./configured.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigEntry, configError, parseConfig } from "./parse-config.ts";

@@ -5,8 +5,8 @@
  * Source: YAML 1.2.2, chapter 10.1 (failsafe schema).
  */
 import * as yaml from "yaml";
-import { FabricError } from "../../errors/index.ts";
-import { parseYaml } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { parseYaml } from "../../base/files/index.ts";
 
 export interface ConfigEntry {
   /** A flag without its hyphens. */

@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { configPath } from "./configured.ts";
 
 const places = { runDir: "run-dir", dataDir: "data-dir" } as const;

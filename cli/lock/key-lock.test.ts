@@ -1,6 +1,6 @@
 /** Locks of `heddle lock` over a real API. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { KeyLock } from "./key-lock.ts";
 

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ApiClient, BlockingRead } from "../../api/index.ts";
-import { systemClock as clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { systemClock as clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { lockLimits } from "./limits.ts";
 import { mutex } from "./mutex.ts";
 import { type Contender, type LockProtocol, parseEntries } from "./protocol.ts";

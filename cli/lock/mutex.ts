@@ -3,7 +3,7 @@
  *
  * Source: consul/api, lock.go.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type Contender,
   isSemaphore,

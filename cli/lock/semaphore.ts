@@ -5,7 +5,7 @@
  *
  * Source: consul/api, semaphore.go.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type Contender,
   isSemaphore,

@@ -3,7 +3,7 @@
  * servers the other agent may be connected to another one, which is then asked over a connection of its own.
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { statusCode } from "../grpc/status.ts";
 import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";

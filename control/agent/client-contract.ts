@@ -1,6 +1,6 @@
 /** Options and events of the agent's control client. */
-import type { Clock } from "../../clock/index.ts";
-import type { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { Release } from "../../registry/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";

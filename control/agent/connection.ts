@@ -4,8 +4,8 @@
  * exactly once.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
 import type { StreamedRequest, StreamedResponse } from "../http-exchange.ts";

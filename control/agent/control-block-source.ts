@@ -3,7 +3,7 @@
  * node's current lease.
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type BlockClaim,
   type BlockSource,

@@ -5,8 +5,8 @@
  * A welcome starts or continues the node lease. `onJoined` is awaited before anything else may use the connection,
  * because the allocator must give up an old node lease first.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";

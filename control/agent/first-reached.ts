@@ -12,7 +12,7 @@
  *
  * Source: RFC 8305 section 5 (Happy Eyeballs).
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 
 export interface Reachable {

@@ -3,7 +3,7 @@
  * caller aborts its signal or stops iterating, or when the connection is lost.
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
   type ByteStream,
   dataOf,

@@ -5,8 +5,8 @@
  * On a new connection, and every `antiEntropyMs`, both sides compare a digest; all registrations are sent only if it
  * differs. After a refusal everything is sent again, with increasing delays.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CheckRecord, ServiceRecord } from "../../registry/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { RegistrationSet, Registrations, RegistrationsAck } from "../proto/gen/fabric_pb.ts";

@@ -3,7 +3,7 @@
  * and right after it welcomes a node. The first heartbeat without such a report means that the store is reachable
  * again.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 
 export class StoreContact {
   readonly #clock: Clock;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { unavailable } from "./unavailable.ts";
 
 test.each([

@@ -1,5 +1,5 @@
 /** Errors for callers while no server is connected. */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 
 /** Left out of a quoted reason, because the quoting error ends with the same cure. */
 const automaticRetry = /; the agent (?:retries|reconnects) automatically/g;

@@ -5,8 +5,8 @@
  * `ageMs` is the maximum age of the content: the time since the last contact with the server while the view was in
  * sync, or since the cache was written. A view continues to answer without a server; its reader decides by the age.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { ViewUpdate } from "../proto/gen/fabric_pb.ts";
 import type { ViewCache } from "./view-cache.ts";
 import { type Retention, ViewMirror } from "./view-mirror.ts";

@@ -3,7 +3,7 @@
  * one, so memory is bounded by the number of keys. An empty view that is not in the cache is not written: clients that
  * query names that do not exist must not wear out the disk.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { CachedView, ViewCache } from "./view-cache.ts";
 import type { ViewDelta } from "./view-mirror.ts";
 

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, it } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { controlClientLimits } from "../limits.ts";
 import { ViewUpdateSchema } from "../proto/gen/fabric_pb.ts";

@@ -2,8 +2,8 @@
  * The views to which the agent is subscribed. Handles of the same view share one mirror, and the last to close ends the
  * subscription. Views outlive connections: on a new connection each one requests the changes that it missed.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { Subscribe, Unsubscribe, ViewUpdate } from "../proto/gen/fabric_pb.ts";
 import { fabricRetention } from "../release/retention.ts";

@@ -1,6 +1,6 @@
 /** The parts of a server that links use. */
-import type { Cidr } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { RegistryReads } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { CertificateIssuer } from "../trust/index.ts";

@@ -8,8 +8,8 @@
  * No data of another datacenter is stored. A record that cannot be read counts as absent.
  */
 import * as z from "zod";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { RevisionWaiters, type Store, type StoreItem } from "../../store/index.ts";
 import { decode, get, put } from "../trust/keys.ts";
 

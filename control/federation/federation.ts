@@ -13,7 +13,7 @@ import { linkTopics } from "./federation-views.ts";
 import type { Importer } from "./importer/importer.ts";
 import type { Link } from "./importer/link.ts";
 import { linkLimits } from "./limits.ts";
-import { LinkBook } from "./link-book.ts";
+import { LinkBook } from "./link-store.ts";
 
 export class Federation implements Datacenters {
   readonly exporter: Exporter;

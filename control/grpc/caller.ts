@@ -3,7 +3,7 @@
  * in one place, before any handler runs, for calls and streams alike. Callers without a certificate use the local
  * socket, which only its owner may open, or plain text, which the operator has allowed.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { PeerIdentity } from "../trust/index.ts";
 
 export interface Certified {

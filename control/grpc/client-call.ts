@@ -5,7 +5,7 @@
  * Source: gRPC over HTTP/2.
  */
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { fromServiceError } from "../wire-error.ts";
 import { type MessageReader, MessageStream, type Method } from "./message-stream.ts";
 import { type CallStatus, fromHeaders, statusCode } from "./status.ts";

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { type MethodDefinition, Server as ReferenceServer, ServerCredentials } from "@grpc/grpc-js";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Deadlines, systemClock } from "../../clock/index.ts";
+import { Deadlines, systemClock } from "../../base/clock/index.ts";
 import { controlService } from "../control-service.ts";
 import { ClaimBlockRequestSchema } from "../proto/gen/fabric_pb.ts";
 import { ConnectTimeouts } from "./connect-timeouts.ts";

@@ -16,7 +16,7 @@ import {
   type ServerHttp2Stream,
 } from "node:http2";
 import type { Socket } from "node:net";
-import type { Clock, Deadlines, Due } from "../../clock/index.ts";
+import type { Clock, Deadlines, Due } from "../../base/clock/index.ts";
 import type { Caller, Certified } from "./caller.ts";
 import { cancellationsPerSecond, sessionMemoryMiB } from "./limits.ts";
 import { type ServedMethod, ServerCall } from "./server-call.ts";

@@ -11,7 +11,7 @@
  * Source: gRPC over HTTP/2.
  */
 import type { Http2Stream } from "node:http2";
-import type { FabricError } from "../../errors/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
 import { encodeFrame, FrameReader } from "./frames.ts";
 
 /** Path and codecs of a method, under the names that grpc-js uses. */

@@ -7,7 +7,7 @@
  * Source: gRPC over HTTP/2.
  */
 import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream } from "node:http2";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { toWireStatus } from "../wire-error.ts";
 import { assertItself, type Caller } from "./caller.ts";
 import { MessageStream, type Method } from "./message-stream.ts";

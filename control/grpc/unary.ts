@@ -1,5 +1,5 @@
 /** Wraps an async function as the handler of a unary gRPC call: its value is the reply, and its error keeps all fields. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Caller } from "./caller.ts";
 import type { ServerCall } from "./server-call.ts";
 

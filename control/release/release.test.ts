@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it } from "vitest";
-import { parseIp, parseMac } from "../../addr/index.ts";
+import { parseIp, parseMac } from "../../base/addr/index.ts";
 import {
   type NodeRecord,
   networkPoliciesPrefix,

@@ -1,5 +1,5 @@
 /** Finds the nodes and servers that lack a feature, and words the refusal. Pure; one pass over the nodes per feature. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { NodeRecord, Release, ServerRecord } from "../../registry/index.ts";
 import { type Capability, capabilitiesInUse, type FabricUse, featureOf } from "./capabilities.ts";
 import { offers, releaseOfNode, releaseOfServer, unknownVersion } from "./peer-release.ts";

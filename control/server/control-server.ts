@@ -2,8 +2,8 @@
  * The server side of the control protocol. It holds sessions and computed views, but no authoritative state: if it is
  * killed, its agents continue at another server.
  */
-import { type Clock, Deadlines } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Clock, Deadlines } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";

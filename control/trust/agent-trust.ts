@@ -7,8 +7,8 @@
  * admitted the node. Host names and addresses are not checked, so servers may move.
  */
 import { X509Certificate } from "node:crypto";
-import { type Clock, type Timer, waitAtMost } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { createKeyPair, createRequest, type KeyPair } from "./authority.ts";
 import {
   askForAuthorities,

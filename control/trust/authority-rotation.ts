@@ -1,5 +1,5 @@
 /** Advances a rotation of the authority and removes nodes that may not return. One server does this for all. */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { type RotationStep, stepOf } from "./authority-state.ts";
 import type { CertificateIssuer } from "./certificate-issuer.ts";
 

@@ -6,8 +6,8 @@
  * reset it.
  */
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
 import { type AuthorityState, believedOf, moved, nextStep, stepOf } from "./authority-state.ts";

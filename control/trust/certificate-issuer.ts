@@ -6,7 +6,7 @@
  * generation, the authority that signs). Two nodes therefore cannot share the last use of a token, no certificate from
  * before a revocation stays valid, and a rotation knows every certificate. The first two do not depend on any clock.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { canonicalNodeName, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
 import type { Compare, Operation, Store, StoreItem } from "../../store/index.ts";
 import { requestedKey } from "./authority.ts";

@@ -1,5 +1,5 @@
 /** Writes of trust records compare revisions, and are repeated when another writer was faster. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export const triesMax = 16;
 

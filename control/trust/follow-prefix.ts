@@ -2,7 +2,7 @@
  * Follows the entries below a prefix of the store: the current ones, then every change, through lost connections and
  * compacted history.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 
 const retryMs = 500;

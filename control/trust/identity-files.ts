@@ -6,9 +6,9 @@ import { X509Certificate } from "node:crypto";
 import { open, readFile, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory } from "../../files/index.ts";
-import { KeyedQueue } from "../../queue/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory } from "../../base/files/index.ts";
+import { KeyedQueue } from "../../base/queue/index.ts";
 import { identityOf } from "./peer-identity.ts";
 
 /** Path of the directory. */

@@ -4,7 +4,7 @@
  * connection. The store has only the secret's SHA-256: 256 random bits need no slow hash.
  */
 import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export interface JoinToken {
   readonly id: string;

@@ -1,7 +1,7 @@
 /** Join tokens in the store. A token's text is shown once and never stored: the store has only a hash of its secret. */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { KeyedQueue } from "../../queue/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { KeyedQueue } from "../../base/queue/index.ts";
 import type { Store } from "../../store/index.ts";
 import { createToken, hashSecret, printToken } from "./join-token.ts";
 import { decode, put, tokensPrefix } from "./keys.ts";

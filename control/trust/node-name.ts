@@ -3,7 +3,7 @@
  * the catalog also finds a node in another case and by its id. New certificates therefore have lower-case names only,
  * as agents have always sent them. Older certificates stay valid unless their name leads to another node.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { canonicalNodeName, type RegistryReads } from "../../registry/index.ts";
 
 /** @throws CONTROL_TOKEN_REFUSED */

@@ -1,5 +1,5 @@
 /** Errors for nodes that are refused, each with the action to take. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { ReturnRefusal } from "./issued.ts";
 
 export function revoked(node: string): FabricError {

@@ -2,7 +2,7 @@
  * The generations of revoked nodes, watched in the store. They are checked for each connection, and a revocation is
  * reported immediately. Only nodes that were revoked at least once have an entry.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { followPrefix } from "./follow-prefix.ts";
 import { decode, generationsPrefix } from "./keys.ts";

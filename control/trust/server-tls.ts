@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { type checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { NodeCertificate } from "./identity-files.ts";
 import { identityOf } from "./peer-identity.ts";
 

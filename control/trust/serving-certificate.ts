@@ -6,7 +6,7 @@
  * The certificate is requested again immediately when it lacks a current address of the host. Each one has a new key.
  */
 import { X509Certificate } from "node:crypto";
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { createKeyPair } from "./authority.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";

@@ -2,7 +2,7 @@
  * The names and addresses in an HTTPS certificate: the names that Consul clients expect, and the node's addresses. The
  * authority takes them from the catalog's record of the requesting node, never from its request.
  */
-import { type Ip, isHostLabel } from "../../addr/index.ts";
+import { type Ip, isHostLabel } from "../../base/addr/index.ts";
 
 /** Subject alternative names; the first one is also the subject. */
 export interface ServingNames {

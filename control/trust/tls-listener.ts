@@ -15,8 +15,8 @@ import {
   type Server as TcpServer,
 } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { createKeyPair } from "./authority.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";

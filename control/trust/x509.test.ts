@@ -10,7 +10,7 @@ import {
 import * as library from "@peculiar/x509";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { Authority, createAuthority, createBridge, createKeyPair, requestedKey } from "./authority.ts";
 import { createSigningRequest, readSigningRequest, signAuthority } from "./x509.ts";
 

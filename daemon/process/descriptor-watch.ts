@@ -7,8 +7,9 @@
  */
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import { runningProcesses } from "./pid-file.ts";
@@ -77,12 +78,6 @@ export function descriptorShortageIn(runDir: string): FabricError | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Reads the soft limit from the text of proc_pid_limits(5). */
-export function openFilesLimit(limits: string): number | undefined {
-  const [, limit] = /^Max open files\s+(\d+)/m.exec(limits) ?? [];
-  return limit === undefined ? undefined : Number(limit);
 }
 
 function noDescriptors(pid: number, errno: "EMFILE" | "ENFILE"): FabricError {

@@ -1,6 +1,6 @@
 /** Parses the `HOST:PORT` of an option: `127.0.0.1:8500`, `[::1]:8500`, `:8500` (all addresses). */
-import { type Ip, isLoopback, parseIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Ip, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export interface HostPort {
   readonly ip: Ip;

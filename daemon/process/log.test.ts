@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { loggedFields, openLog, readableLine } from "./log.ts";
 
 const time = new Date(2026, 0, 2, 3, 4, 5).getTime();

@@ -8,8 +8,8 @@ import { isatty } from "node:tty";
 import { styleText } from "node:util";
 import { type DestinationStream, destination, pino } from "pino";
 import type { LogEntry } from "../../api/index.ts";
-import { isFabricError } from "../../errors/index.ts";
-import { printable, printableJsonText } from "../../files/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
+import { printable, printableJsonText } from "../../base/files/index.ts";
 
 export interface Log {
   debug(fields: object, message: string): void;

@@ -1,9 +1,9 @@
 /** Parsed options of the processes, created by the command line and by tests. */
 
-import type { Cidr } from "../../addr/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
+import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
-import type { WireguardOptions } from "../wireguard/node-wireguard.ts";
 import type { HostPort } from "./host-port.ts";
 import type { LiveSetting } from "./live-setting.ts";
 import type { Log } from "./log.ts";
@@ -102,3 +102,11 @@ export const netavarkSocket = "netavark.sock";
 export const dockerSocket = "docker.sock";
 /** API sockets for local tools: that of the agent, and that of a server without an agent. */
 export const apiSockets = { agent: "api.sock", server: "server.sock" } as const;
+
+export interface WireguardOptions {
+  readonly port: number;
+  readonly publicAddress?: UdpEndpoint;
+  readonly isRelay: boolean;
+  readonly allowsWireguardGo: boolean;
+  readonly keyLifetimeMs: number;
+}

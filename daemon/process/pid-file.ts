@@ -4,8 +4,8 @@
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory } from "../../base/files/index.ts";
 
 export const roles = ["up", "agent", "server"] as const;
 export type Role = (typeof roles)[number];

@@ -3,8 +3,8 @@
  * line per interval. An error without a code is a defect and is always logged.
  */
 import type { ApiRequest } from "../../api/index.ts";
-import { type Clock, RepeatFilter } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { type Clock, RepeatFilter } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Log } from "./log.ts";
 
 export function requestFailureLog(

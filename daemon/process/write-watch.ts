@@ -5,8 +5,8 @@
  * writes nothing. A healthy store gets no trial writes.
  */
 import type { ComponentStatus } from "../../api/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { type FabricError, isFabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";

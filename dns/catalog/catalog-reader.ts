@@ -11,9 +11,9 @@
  *   and before or soon after the writer gets its confirmation. A service's answer contains the address and state of its
  *   instances' nodes: when a node changes, announce its services, too.
  */
-import { familyOf, type Ip, isIp, parseIp } from "../../addr/index.ts";
+import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { Coordinate } from "../../registry/index.ts";
-import type { LinkedCatalog } from "./linked-catalog.ts";
+import type { LinkedCatalog } from "./federated-catalog.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
 

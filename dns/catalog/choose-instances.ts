@@ -6,7 +6,7 @@
  * partition between agents and servers. The answer then names every instance that is not in maintenance, so that all of
  * them share the load instead of the few that seem healthy. Disabled by default, as in Consul.
  */
-import { type Ip, isLoopback } from "../../addr/index.ts";
+import { type Ip, isLoopback } from "../../base/addr/index.ts";
 import { instanceKey, type ServiceInstance } from "./catalog-reader.ts";
 import { serviceSetting } from "./service-settings.ts";
 import { stableSubset } from "./stable-subset.ts";

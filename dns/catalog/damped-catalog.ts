@@ -6,8 +6,8 @@
  * Bounded: a service is dropped when the reader releases it and no instance is suppressed or has a penalty. Above
  * `servicesMax`, the service unchanged for longest is dropped.
  */
-import type { Ip } from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import {
   type CatalogChange,
   type CatalogReader,

@@ -28,7 +28,7 @@ export {
   type Verdict,
 } from "./choose-instances.ts";
 export { DampedCatalog } from "./damped-catalog.ts";
+export { failbackDue, type LinkedCatalog, type Remote, remoteChange } from "./federated-catalog.ts";
 export { type DampingPolicy, dampingDefaults } from "./flap-damping.ts";
-export { failbackDue, type LinkedCatalog, type Remote, remoteChange } from "./linked-catalog.ts";
 export { type ClientLocation, nearestFirst } from "./proximity.ts";
 export { textHash } from "./stable-subset.ts";

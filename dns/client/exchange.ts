@@ -8,8 +8,8 @@
  */
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { FrameReader, frame } from "../listen/index.ts";
 import {
   decodeMessage,

@@ -1,7 +1,7 @@
 /** A small DNS client, for the command line and for checking our own server from outside. */
 import { randomInt } from "node:crypto";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   classIn,
   emptyMessage,

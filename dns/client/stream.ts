@@ -5,9 +5,9 @@
  */
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { Clock, Timer } from "../../clock/index.ts";
-import type { FabricError } from "../../errors/index.ts";
-import { tlsTrust } from "../../files/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
+import { tlsTrust } from "../../base/files/index.ts";
 import { FrameReader, frame } from "../listen/index.ts";
 import { encodeMessage, type Message, messageBytesMax } from "../wire/index.ts";
 import { type NameServer, queryFailed, readReply } from "./exchange.ts";

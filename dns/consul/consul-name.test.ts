@@ -1,6 +1,6 @@
 /** Consul's names and their meaning, as a table. */
 import { describe, expect, test } from "vitest";
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { type ConsulName, parseConsulName } from "./consul-name.ts";
 
 const service = (

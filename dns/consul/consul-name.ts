@@ -19,7 +19,7 @@
  * between the domain and these, such as `service.consul`, exist without records, since an NXDOMAIN for them would deny
  * everything below (RFC 8020).
  */
-import { type Ip, ipFromBytes } from "../../addr/index.ts";
+import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
 
 export type ConsulName =
   | { readonly kind: "apex" }

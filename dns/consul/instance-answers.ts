@@ -3,7 +3,7 @@
  * prepared query has already chosen. An answer that depends on the client, because of its subset or its proximity, is
  * never cached.
  */
-import { type Cidr, hostCidr } from "../../addr/index.ts";
+import { type Cidr, hostCidr } from "../../base/addr/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,

@@ -1,7 +1,7 @@
 /** Names that select one of several ports. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { Resolver, type ServiceInstance } from "../resolver/index.ts";

@@ -1,6 +1,6 @@
 /** Names of prepared queries and of service addresses, and the order of answers by proximity. */
 import { describe, expect, test } from "vitest";
-import { type Cidr, parseCidr, parseIp } from "../../addr/index.ts";
+import { type Cidr, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { type ClientLocation, changeKey, type ServiceInstance } from "../catalog/index.ts";

@@ -1,7 +1,7 @@
 /** Explanations match the answer and give its reason. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { type DnsServerOptions, dnsServer, type ServiceInstance } from "../index.ts";
 import { typeNumber } from "../wire/index.ts";

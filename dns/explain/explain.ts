@@ -4,7 +4,7 @@
  * size limit, as for TCP, and then truncated for the client's transport. Rate limits and cookies depend on earlier
  * queries and are left out.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { type CatalogReader, type Choice, isNamed, placeOf, type ServiceInstance } from "../catalog/index.ts";
 import { Resolver, type ResolverOptions } from "../resolver/index.ts";
 import {

@@ -1,5 +1,5 @@
 /** The explanation of an answer. All of it can be serialised as JSON. */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type { FailingCheck, InstanceStatus, Verdict } from "../catalog/index.ts";
 import type { Lookup } from "./observed-catalog.ts";
 

@@ -1,5 +1,5 @@
 /** A catalog that records each lookup with its duration and the age of the data. */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { type CatalogReader, changeKey, type MaybePromise, remoteChange } from "../catalog/index.ts";
 
 export interface Lookup {

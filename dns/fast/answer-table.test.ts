@@ -1,7 +1,7 @@
 /** The table compared with a Map. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ipv6, parseIp } from "../../addr/index.ts";
+import { type Ipv6, parseIp } from "../../base/addr/index.ts";
 import { ClientView } from "../serve/index.ts";
 import {
   decodeMessage,

@@ -1,7 +1,7 @@
 /** The fast path compared with the general path, byte by byte. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../addr/index.ts";
+import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { Resolver, type ServiceInstance } from "../resolver/index.ts";

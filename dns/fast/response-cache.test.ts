@@ -1,6 +1,6 @@
 /** Which responses are cached and for how long, and that followers and threads have the same ones. */
 import { describe, expect, test } from "vitest";
-import { type Ipv4, parseIp } from "../../addr/index.ts";
+import { type Ipv4, parseIp } from "../../base/addr/index.ts";
 import type { CatalogChange } from "../catalog/index.ts";
 import { negative, type Resolution } from "../naming/index.ts";
 import { ClientView } from "../serve/index.ts";

@@ -6,7 +6,7 @@
 import { createSocket } from "node:dgram";
 import { constants } from "node:os";
 import { errno, load } from "koffi";
-import { familyOf, type Ip, ipFromBytes, ipToBytes, parseIp } from "../../addr/index.ts";
+import { familyOf, type Ip, ipFromBytes, ipToBytes, parseIp } from "../../base/addr/index.ts";
 import type { Endpoint } from "../listen/index.ts";
 
 const afInet = 2;

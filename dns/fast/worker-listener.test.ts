@@ -1,6 +1,6 @@
 import type { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { dnsServer, queryDns } from "../index.ts";
 import { rcodes } from "../wire/index.ts";

@@ -9,7 +9,7 @@
  */
 import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { errno, load } from "koffi";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { ClientView, CookieJar, type ExemptRange, RateAdmission } from "../serve/index.ts";
 import { AnswerTable } from "./answer-table.ts";
 import { Batch, batchMax } from "./batch.ts";

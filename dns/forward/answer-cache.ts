@@ -5,7 +5,7 @@
  * by bytes; the least recently used entries are evicted first.
  */
 import { LRUCache } from "lru-cache";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import {
   type DnsRecord,
   encodeMessage,

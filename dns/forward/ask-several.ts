@@ -2,7 +2,7 @@
  * Sends one question to several name servers. The next server is asked when one fails, or in parallel when one takes
  * much longer than usual (hedging). The first good answer is used. The caller limits the number of hedges.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Message, Question } from "../wire/index.ts";
 import { isAnswer, type QueryBits, type Upstream } from "./upstream.ts";
 

@@ -1,6 +1,6 @@
 /** Forwarding to simulated upstream servers on loopback, which may be slow, faulty or send forged replies. */
 import { afterEach, describe, expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";

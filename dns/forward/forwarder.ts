@@ -17,8 +17,8 @@
  * "Stub Zones").
  */
 import { LRUCache } from "lru-cache";
-import { type Ip, isLoopback } from "../../addr/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { type Ip, isLoopback } from "../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { ExtendedError, Forwarded, Forwarder } from "../serve/index.ts";
 import {
   extendedErrorOption,

@@ -10,9 +10,9 @@
 
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { isLoopback, parseIp } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { isLoopback, parseIp } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { NameServer } from "../client/index.ts";
 import {
   classIn,

@@ -2,8 +2,8 @@
  * Parses name servers as operators write them: `192.0.2.1`, `192.0.2.1:5353`, `[2001:db8::1]:53`; over TLS
  * `tls://192.0.2.1#dns.example` (port 853); for one zone `corp.example=10.0.0.1,10.0.0.2`.
  */
-import { isIp, parseFqdn } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { isIp, parseFqdn } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { NameServer } from "../client/index.ts";
 
 const dnsPort = 53;

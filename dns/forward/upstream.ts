@@ -10,7 +10,7 @@
  * - A server that does not reply is suspended, twice as long each time. Then a probe checks whether it is back, so that
  *   no client has to wait for it. A server that forwards questions back to us is not suspended: it waits for us.
  */
-import type { Timer } from "../../clock/index.ts";
+import type { Timer } from "../../base/clock/index.ts";
 import { exchangeUdp, type NameServer, StreamClient } from "../client/index.ts";
 import {
   classIn,

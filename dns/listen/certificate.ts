@@ -3,9 +3,9 @@
  * is used without a restart. An invalid pair is reported, and the previous one stays in use.
  */
 import { createSecureContext, type SecureContext } from "node:tls";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { readPem } from "../../files/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { readPem } from "../../base/files/index.ts";
 
 export interface CertificateFiles {
   /** PEM: the server's certificate, followed by the intermediate ones. */

@@ -1,6 +1,6 @@
 /** Where a listener listens, and the error if it cannot: the cause, and what the operator can do. */
-import type { Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export interface Endpoint {
   readonly address: Ip;

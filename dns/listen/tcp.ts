@@ -7,8 +7,8 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
-import { familyOf, type Ip, parseZonedIp } from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Certificate } from "./certificate.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 import { FrameReader, frame } from "./frames.ts";

@@ -4,7 +4,7 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { once } from "node:events";
-import { familyOf, type Ip, parseZonedIp } from "../../addr/index.ts";
+import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 
 export interface UdpHandlers {

@@ -3,7 +3,7 @@
  * service, and a list of all tasks with their records. Names end in a dot, and a missing name returns one record with
  * empty fields, as clients of Mesos-DNS expect.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type HealthPolicy, placeOf, type ServiceInstance, usableInstances } from "../catalog/index.ts";
 import {
   type FabricServer,

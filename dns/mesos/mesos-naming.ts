@@ -2,7 +2,7 @@
  * Mesos-DNS's naming scheme over the catalog. Two differences: only instances that answers may name count as tasks,
  * while Mesos-DNS names every running task, and TTLs are those of the catalog instead of 60 s.
  */
-import { type Ip, isIp, parseIp } from "../../addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import { changeKey, placeOf, type ServiceInstance } from "../catalog/index.ts";
 import {
   addressAnswers,

@@ -1,7 +1,7 @@
 /** Mesos-DNS's names and HTTP API, as described in its documentation. */
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { Resolver, type ServiceInstance } from "../resolver/index.ts";

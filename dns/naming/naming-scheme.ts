@@ -2,7 +2,7 @@
  * A naming scheme: what the names below its domain mean, and how they are answered. The resolver passes it the questions
  * below its domain. A scheme is pure except for the reads that it awaits.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { CatalogReader, ChosenInstances, InstanceSelector, ServiceInstance } from "../catalog/index.ts";
 import type { DnsRecord, Question } from "../wire/index.ts";
 import type { Resolution } from "./resolution.ts";

@@ -1,5 +1,5 @@
 /** The records that answers of every naming scheme consist of. */
-import { familyOf, type Ip, type Ipv4, type Ipv6 } from "../../addr/index.ts";
+import { familyOf, type Ip, type Ipv4, type Ipv6 } from "../../base/addr/index.ts";
 import { classIn, type DnsRecord, type Question, type Rdata, typeNumbers } from "../wire/index.ts";
 
 const textBytesMax = 255;

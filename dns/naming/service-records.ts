@@ -6,7 +6,7 @@
  * registered them; one that DNS cannot represent is left out, so that the other records are still returned. Instances
  * with only a host name are answered with one CNAME, and only if no instance has an address.
  */
-import { ipToBytes } from "../../addr/index.ts";
+import { ipToBytes } from "../../base/addr/index.ts";
 import { placeOf, type ServiceInstance } from "../catalog/index.ts";
 import { type DnsRecord, isPlainName, typeNumbers } from "../wire/index.ts";
 import { addressDigits, addressRecord, addressRecords, isAddressType, record } from "./records.ts";

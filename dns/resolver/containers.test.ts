@@ -1,6 +1,6 @@
 /** Names of containers: full names work everywhere, short names only within the same network. */
 import { describe, expect, test } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { rcodes, typeNumber } from "../wire/index.ts";

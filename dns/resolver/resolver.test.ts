@@ -1,7 +1,7 @@
 /** Rules for the contents of answers. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { type DnsRecord, rcodes, typeNumber, typeNumbers } from "../wire/index.ts";

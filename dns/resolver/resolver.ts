@@ -3,8 +3,8 @@
  * the same question, catalog and random numbers give the same answer. It answers names in our domains and reverse names
  * of addresses in the catalog. For other names it returns undefined, and the forwarder decides.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { anyInstance, type ChoicePolicy, chooseInstances } from "../catalog/index.ts";
 import { ConsulNaming, type ConsulOptions } from "../consul/index.ts";
 import {

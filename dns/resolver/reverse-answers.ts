@@ -12,7 +12,7 @@ import {
   type Ip,
   ipFromBytes,
   reverseName,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import { type CatalogReader, changeKey, type ReverseTarget } from "../catalog/index.ts";
 import { answer, type NamingScheme, negative, type Resolution, record } from "../naming/index.ts";
 import { type DnsRecord, isPlainName, type Question, rcodes, typeNumbers } from "../wire/index.ts";

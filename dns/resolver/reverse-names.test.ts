@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ipFromBytes, parseCidr, reverseName } from "../../addr/index.ts";
+import { ipFromBytes, parseCidr, reverseName } from "../../base/addr/index.ts";
 import { parseReverseName, reverseZone } from "./reverse-answers.ts";
 
 describe("reverse names", () => {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { cidrFirst, cidrFromIp, ipFromBytes, ipToBytes } from "../../addr/index.ts";
+import { cidrFirst, cidrFromIp, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import { clientSubnetOption } from "../wire/index.ts";
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 

@@ -3,7 +3,7 @@
  * network the answer is valid. Family, source prefix and address are returned unchanged. The scope equals the source
  * prefix if the answer is specific to that network, and 0 if it is valid for everyone.
  */
-import { type Cidr, cidrFromIp, ipFromBytes } from "../../addr/index.ts";
+import { type Cidr, cidrFromIp, ipFromBytes } from "../../base/addr/index.ts";
 import { clientSubnetOption, type Edns, type EdnsOption } from "../wire/index.ts";
 
 export interface ClientSubnet {

@@ -1,6 +1,6 @@
 /** Cookies compared with the examples of RFC 9018, and the rules for accepting them. */
 import { describe, expect, test } from "vitest";
-import { type Ip, ipToBytes, parseIp } from "../../addr/index.ts";
+import { type Ip, ipToBytes, parseIp } from "../../base/addr/index.ts";
 import { ClientView, CookieJar } from "./cookie.ts";
 import { sipHash } from "./siphash.ts";
 

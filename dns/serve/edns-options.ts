@@ -2,7 +2,7 @@
  * EDNS options of a reply that depend on the query: the cookie (RFC 7873), the idle timeout over TCP and TLS (RFC
  * 7828), and padding over TLS (RFC 7830, RFC 8467).
  */
-import { type Ip, ipToBytes } from "../../addr/index.ts";
+import { type Ip, ipToBytes } from "../../base/addr/index.ts";
 import {
   cookieOption,
   type EdnsOption,

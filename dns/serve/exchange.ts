@@ -6,9 +6,9 @@
  * Every query that can be parsed gets a reply within `replyTimeoutMs`, whatever fails internally. The only exception is
  * the rate limit for UDP.
  */
-import { type Ip, isLoopback } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { type Ip, isLoopback } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Resolution } from "../naming/index.ts";
 import type { Resolver } from "../resolver/index.ts";
 import {

@@ -1,7 +1,7 @@
 /** Rate limits of replies, by client and kind. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { clientView } from "./edns-options.ts";
 import { exemptRanges, RateAdmission } from "./rate-admission.ts";

@@ -3,8 +3,8 @@
  * forged, always get one. For others the rate limit applies.
  */
 
-import { type Cidr, cidrFirst, cidrPrefix, ipToBytes, parseCidr } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import { type Cidr, cidrFirst, cidrPrefix, ipToBytes, parseCidr } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { ClientView } from "./cookie.ts";
 import { RateLimiter, type RateLimitOptions, type Verdict } from "./rate-limit.ts";
 

@@ -3,8 +3,8 @@
  * invalid value is ignored and does not affect other records. People type these values, so unambiguous slips are accepted:
  * numbers in quotes, trailing commas, comments, a byte-order mark, spaces around the host.
  */
-import { type Ip, isIp, parseIp } from "../../addr/index.ts";
-import { parseHcl } from "../../files/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import { parseHcl } from "../../base/files/index.ts";
 import { isPlainName } from "../wire/index.ts";
 
 export interface SkyRecord {

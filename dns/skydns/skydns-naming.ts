@@ -6,8 +6,8 @@
  *
  * Sources: SkyDNS's README, CoreDNS's etcd plugin.
  */
-import { FabricError } from "../../errors/index.ts";
-import { printable } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable } from "../../base/files/index.ts";
 import { changeKey } from "../catalog/index.ts";
 import {
   addressAnswers,

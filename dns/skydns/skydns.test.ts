@@ -1,7 +1,7 @@
 /** SkyDNS's names and records, as described in its README and in CoreDNS's etcd plugin. */
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Ip, parseIp, reverseName } from "../../addr/index.ts";
+import { type Ip, parseIp, reverseName } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { Resolver } from "../resolver/index.ts";

@@ -1,8 +1,8 @@
 /** Stub zones: the records that define one, and servers on loopback that forward to each other. */
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { exchangeUdp } from "../client/index.ts";
 import { type DnsServerOptions, dnsServer } from "../index.ts";

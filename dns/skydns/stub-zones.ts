@@ -8,7 +8,7 @@
  * The last known zones are kept while the catalog cannot be read. A question waits for them only until the first read
  * has succeeded or failed.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { type CatalogChange, type CatalogReader, changeKey } from "../catalog/index.ts";
 import type { NameServer } from "../client/index.ts";
 import { isPlainName } from "../wire/index.ts";

@@ -7,8 +7,8 @@ import dnsPacket from "dns-packet";
 import dns2 from "dns2";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ip, ipFromBytes } from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import {
   type DnsRecord,
   decodeMessage,

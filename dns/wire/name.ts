@@ -4,7 +4,7 @@
  * as `\.` and `\\` (RFC 1035 section 5.1). Every name on the wire therefore has exactly one text, and
  * `nameFromLabels(nameLabels(n)) = n`.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export const labelBytesMax = 63;
 /** Maximum length on the wire, including all length bytes (RFC 1035 section 2.3.4). */

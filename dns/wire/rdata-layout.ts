@@ -6,7 +6,7 @@
  * Sources: RFC 1035 (A NS CNAME SOA PTR HINFO MX TXT), 1183 (RP AFSDB), 2230 (KX), 2782 (SRV), 3403 (NAPTR), 3596
  * (AAAA), 4034 (DS), 6672 (DNAME), 8659 (CAA).
  */
-import type { Ipv4, Ipv6 } from "../../addr/index.ts";
+import type { Ipv4, Ipv6 } from "../../base/addr/index.ts";
 import { typeNumbers } from "./numbers.ts";
 
 /** Field kinds on the wire, and their types in memory. */

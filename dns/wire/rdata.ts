@@ -1,5 +1,5 @@
 /** Reads and writes record data according to the table in rdata-layout.ts. */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { type FieldKind, knownTypes, type Layout, layouts, type Rdata } from "./rdata-layout.ts";
 import type { Reader } from "./reader.ts";
 import type { Writer } from "./writer.ts";

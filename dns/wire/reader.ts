@@ -3,8 +3,8 @@
  * before the name that contains it and before the previous pointer, so every chain ends. A name has at most 255 bytes,
  * so it costs at most 255 bytes of work and 127 jumps.
  */
-import { type Ipv4, type Ipv6, ipFromBytes } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Ipv4, type Ipv6, ipFromBytes } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { escapeLabel, nameBytesMax } from "./name.ts";
 
 export class Reader {

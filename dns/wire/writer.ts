@@ -3,8 +3,8 @@
  * would otherwise change the case of a name. `rewind` removes whole records, including their compression targets;
  * truncation uses it.
  */
-import { type Ip, ipToBytes } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Ip, ipToBytes } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { messageBytesMax } from "./message.ts";
 import { nameFromLabels, nameLabels } from "./name.ts";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type TlsOptions } from "node:tls";
 import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { testAuthority } from "../../test/fixtures/certificates.ts";
 import { requireWorld } from "../../test/world.ts";
 import { healthLimits } from "../limits.ts";

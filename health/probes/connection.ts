@@ -14,8 +14,8 @@ import type { LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import type { Timer } from "../../clock/index.ts";
-import { tlsTrust } from "../../files/index.ts";
+import type { Timer } from "../../base/clock/index.ts";
+import { tlsTrust } from "../../base/files/index.ts";
 import type { ProbeContext } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
 

@@ -8,7 +8,7 @@
  */
 import { type IncomingMessage, request as requestHttp, STATUS_CODES } from "node:http";
 import { request as requestHttps } from "node:https";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import { clipText } from "./output.ts";
 import {

@@ -4,7 +4,7 @@
  */
 import { type ClientHttp2Session, connect } from "node:http2";
 import { isIPv6, type Socket } from "node:net";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import type { ProbeContext, ProbeResult } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";

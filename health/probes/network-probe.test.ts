@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { healthLimits } from "../limits.ts";
 import { encodeRequest } from "./grpc-probe.ts";
 import type { ContainerExec, ProbeResult } from "./probe.ts";

@@ -2,8 +2,8 @@
  * A type of check that runs at an interval: its fields, its JSON form, its validation and its run, in one object. To
  * add a type, write `NAME-probe.ts` and list it in `probe-types.ts`.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CheckStatus } from "../check.ts";
 import type { HealthLimits } from "../limits.ts";
 

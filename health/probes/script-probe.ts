@@ -4,7 +4,7 @@
  * exits, even if a child keeps its output open.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import type { Timer } from "../../clock/index.ts";
+import type { Timer } from "../../base/clock/index.ts";
 import { OutputTail } from "./output.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 

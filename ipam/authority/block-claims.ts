@@ -8,9 +8,9 @@
  * - `reserved` contains every static address inside the block.
  */
 
-import { addressCount, type Cidr, type Ip, subnetCount } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import {
   type BlockClaim,

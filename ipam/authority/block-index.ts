@@ -8,7 +8,7 @@
  * block.
  */
 import { createHash } from "node:crypto";
-import { type Cidr, cidrContainsCidr, cidrPrefix, subnetCount } from "../../addr/index.ts";
+import { type Cidr, cidrContainsCidr, cidrPrefix, subnetCount } from "../../base/addr/index.ts";
 import { type BlockClaim, blocksFrom, type NetworkRecord, type PoolRecord } from "../plan/index.ts";
 
 /** The holder of a block. Without a node, all of the block's addresses are static ones, so no node could use it. */

@@ -2,8 +2,8 @@
  * Creates networks in groups: requests that arrive during one transaction share the next. Every creation rewrites one
  * record, so of concurrent transactions all but one would be repeated. Nodes also get one change per group.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { inParts, type Store } from "../../store/index.ts";
 import { defineNetwork, encodeRecord, type NetworkRecord, type NetworkSpec } from "../plan/index.ts";
 import { createNetworks, networksMax } from "./network-plan.ts";

@@ -10,7 +10,7 @@
  * are smaller. The new epoch also exceeds an existing record's epoch, and those that nodes reported to a new
  * store (recovery/).
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import {
   decide,

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { PoolAuthority } from "../index.ts";

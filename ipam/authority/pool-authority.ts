@@ -5,8 +5,8 @@
  * reclaims addresses.
  */
 
-import type { Clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { BlockSource, EmptyBlocksRequest } from "../block-source.ts";
 import { reclaimAfterDefaultMs } from "../fence.ts";

@@ -3,7 +3,7 @@
  * blocks.
  */
 
-import { addressCount, type Cidr, type Ip, subnetCount } from "../../addr/index.ts";
+import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
 import type { Store } from "../../store/index.ts";
 import {
   type BlockClaim,

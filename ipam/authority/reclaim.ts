@@ -11,7 +11,7 @@
  * count again, and a jump of the wall clock never reclaims an address early.
  */
 
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { Store, Txn } from "../../store/index.ts";
 import {
   type BlockClaim,

@@ -6,7 +6,7 @@
  * own. A block claim requires an unchanged hold record and reserves the addresses in it.
  */
 
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type { Operation, Store } from "../../store/index.ts";
 import {
   type BlockClaim,

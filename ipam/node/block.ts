@@ -15,7 +15,7 @@ import {
   familyOf,
   type Ip,
   ipToBigInt,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { BlockClaim } from "../plan/index.ts";
 
 /**

@@ -7,7 +7,7 @@
  * - After a failed commit, the state is read again from the journal before any other step, because it is
  *   unknown which changes reached the disk.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { JournalChange, LeaseJournal } from "./lease-journal.ts";
 import { type NodeState, restoreState, type StepContext } from "./node-state.ts";
 import { type NodeEffect, type NodeInput, step } from "./node-step.ts";

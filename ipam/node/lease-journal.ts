@@ -3,7 +3,7 @@
  * in quarantine. Apart from times, the allocator's state consists of these records only, so a restart is a
  * replay.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Operation, Store } from "../../store/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
 import type { AddressLease, BlockClaim, LeaseOwner, StaticClaim } from "../plan/index.ts";

@@ -3,8 +3,15 @@
  * step, or nothing changes and the effects state what to claim first. So an allocation is never partial.
  */
 
-import { type Cidr, cidrContainsCidr, cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import {
+  type Cidr,
+  cidrContainsCidr,
+  cidrFamily,
+  type Family,
+  familyOf,
+  type Ip,
+} from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { fencedError, fenceStatus } from "../fence.ts";
 import {
   type AddressLease,

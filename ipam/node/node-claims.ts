@@ -7,8 +7,8 @@
  * - A release is requested only after the journal says `releasing`, and the record stays until a server has
  *   confirmed it.
  */
-import type { Cidr } from "../../addr/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import { blockCidrs } from "./block.ts";
 import type { CommitQueue } from "./commit-queue.ts";

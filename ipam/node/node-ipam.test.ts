@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { cidrContains, type Ip, parseCidr, parseIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { cidrContains, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {

@@ -10,9 +10,9 @@
  * died in between.
  */
 
-import type { Ip } from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import type { BootClock } from "../boot-clock.ts";
 import {

@@ -5,7 +5,7 @@
  * Cost: a step copies each map that it changes once, about 30 µs with 1,000 leases. An fsync takes
  * milliseconds.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import { type BootInstant, elapsedSince } from "../boot-clock.ts";
 import type { KnownNodeLease } from "../fence.ts";
 import type { AddressLease, LeaseOwner, StaticClaim } from "../plan/index.ts";

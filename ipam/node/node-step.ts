@@ -3,8 +3,8 @@
  * caller first writes `changes` to its journal, then adopts the new state and performs the effects. If the
  * journal fails, it does neither.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
 import {
   type AddressLease,

@@ -1,5 +1,5 @@
 /** Use of a node's share of each pool. */
-import { type Cidr, cidrContains } from "../../addr/index.ts";
+import { type Cidr, cidrContains } from "../../base/addr/index.ts";
 import type { NetworkRecord, PoolStatus } from "../plan/index.ts";
 import { blockCidrs, countCells } from "./block.ts";
 import type { NodeState } from "./node-state.ts";

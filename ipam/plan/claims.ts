@@ -8,7 +8,7 @@
  * - `serial` increases with every claim under the same key, so that a delayed release request cannot affect a
  *   later claim.
  */
-import type { Cidr, Family, Ip } from "../../addr/index.ts";
+import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
 
 /** A container interface: CNI's CNI_CONTAINERID and CNI_IFNAME, or Docker's sandbox or endpoint id. */
 export interface LeaseOwner {

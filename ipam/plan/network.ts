@@ -22,8 +22,8 @@ import {
   type Ip,
   parseCidr,
   parseIp,
-} from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+} from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Labels } from "../../policy/index.ts";
 import { changeLabels } from "./network-labels.ts";
 

@@ -3,7 +3,7 @@
  * transaction verifies that none has changed. The authority makes every decision this way: read, decide, write
  * if nothing has changed, otherwise retry, at most `attemptsMax` times.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Operation, RangeResult, Store, StoreItem, Txn } from "../../store/index.ts";
 import { decodeRecord } from "./records.ts";
 

@@ -1,7 +1,7 @@
 /** Checks that a new fabric uses no range that is already in use. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBytes, parseCidr } from "../../addr/index.ts";
+import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBytes, parseCidr } from "../../base/addr/index.ts";
 import { drawPool, isDefaultRoute, type UsedRange } from "./pool-draw.ts";
 
 const first = () => 0;

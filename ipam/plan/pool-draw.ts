@@ -11,7 +11,7 @@
  *   3. 100.64.0.0/10 (RFC 6598), for hosts whose VPN routes all private ranges. It is last because carriers, Tailscale
  *      and some clouds number their own services from it.
  */
-import { type Cidr, cidrFromIp, cidrOverlaps, cidrPrefix, ipFromBytes } from "../../addr/index.ts";
+import { type Cidr, cidrFromIp, cidrOverlaps, cidrPrefix, ipFromBytes } from "../../base/addr/index.ts";
 
 /** A range that a host uses without Heddle. */
 export interface UsedRange {

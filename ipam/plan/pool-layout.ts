@@ -24,7 +24,7 @@ import {
   ipToBigInt,
   subnetAt,
   subnetCount,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { PoolRecord } from "./network.ts";
 
 function edgesOf(pool: PoolRecord): readonly Ip[] {

@@ -2,8 +2,8 @@
  * Keys and encoding of the address plan in the store: JSON as UTF-8, under keys whose parts contain no slash.
  * Views and the overlay read `networks`, `blocks` and `statics` directly.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { StoreItem } from "../../store/index.ts";
 
 export const ipamKeys = {

@@ -1,6 +1,6 @@
 /** Errors that both sides of the address plan return, with the same wording. */
-import type { Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export function networkNotFound(action: string, name: string): FabricError {
   return new FabricError(

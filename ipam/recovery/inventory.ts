@@ -4,7 +4,7 @@
  * reveal it, whatever the size of the fabric.
  */
 
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
 
 /** Maximum number of other nodes in an inventory. */

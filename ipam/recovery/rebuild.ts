@@ -20,7 +20,7 @@ import {
   compareIp,
   hostCidr,
   type Ip,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
 import type { NodeInventory } from "./inventory.ts";
 

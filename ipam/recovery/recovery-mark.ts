@@ -3,7 +3,7 @@
  * lease, or accepts or reclaims a claim: every such transaction compares the mark. Afterwards it keeps the
  * offset that puts epochs and serials of this store above those from the previous store.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { ipamKeys, readTogether, type Snapshot } from "../plan/index.ts";
 

@@ -6,8 +6,8 @@
  * Until the last transaction of `finish`, no node can join and no claim succeeds. An interrupted `finish` is
  * repeated from the start, with the same result.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem, Write } from "../../store/index.ts";
 import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
 import { decodeRecord, encodeRecord, ipamKeys, readAll, readTogether, transaction } from "../plan/index.ts";

@@ -1,5 +1,5 @@
 /** Flows and filters of conntrack in netlink, from linux/netfilter/nfnetlink_conntrack.h. */
-import { type Ip, ipFromBytes, ipToBytes } from "../../addr/index.ts";
+import { type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import { addressFamily } from "../netlink/constants.ts";
 import { Attributes, readAttributes, readPort, readU8 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";

@@ -1,5 +1,5 @@
 /** A flow as conntrack tracks it, and the filters that narrow a search for flows. */
-import type { Family, Ip } from "../../addr/index.ts";
+import type { Family, Ip } from "../../base/addr/index.ts";
 
 export type FlowProtocol = "tcp" | "udp" | "sctp";
 

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { familyOf, type Ip, parseIp } from "../../addr/index.ts";
+import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
 import { filteredFlowsMin } from "./index.ts";

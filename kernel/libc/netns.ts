@@ -8,7 +8,7 @@
  * container.
  */
 import { closeSync, constants, fstatSync, openSync, writeSync } from "node:fs";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { refusal } from "../refusal.ts";
 import { enterNetworkNamespace } from "./libc.ts";
 

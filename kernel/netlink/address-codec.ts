@@ -1,5 +1,5 @@
 /** Encodes and decodes addresses (RTM_NEWADDR, `struct ifaddrmsg`; linux/if_addr.h). */
-import { type Family, familyOf, type Ip, ipFromBytes, ipToBytes } from "../../addr/index.ts";
+import { type Family, familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import type { Address } from "../kernel.ts";
 import { addressFamily, ifa, noDuplicateDetection } from "./constants.ts";
 import { badMessage, readAttributes } from "./message-reader.ts";

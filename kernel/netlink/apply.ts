@@ -4,7 +4,7 @@
  * links are grouped (see link-group.ts).
  */
 import { setImmediate } from "node:timers/promises";
-import { type FabricError, isFabricError } from "../../errors/index.ts";
+import { type FabricError, isFabricError } from "../../base/errors/index.ts";
 import { describeOperation } from "../describe-operation.ts";
 import type { KernelOperation, LinkRef } from "../operation.ts";
 import { refusal, refusedErrno } from "../refusal.ts";

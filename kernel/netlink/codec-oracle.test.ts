@@ -2,7 +2,14 @@
 import { createRequire } from "node:module";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { cidrFromIp, type Ip, ipFromBytes, ipToBytes, macFromBytes, macToBytes } from "../../addr/index.ts";
+import {
+  cidrFromIp,
+  type Ip,
+  ipFromBytes,
+  ipToBytes,
+  macFromBytes,
+  macToBytes,
+} from "../../base/addr/index.ts";
 import { writeAddress } from "./address-codec.ts";
 import { writeLinkChange, writeLinkSpec } from "./link-codec.ts";
 import { MessageWriter } from "./message-writer.ts";

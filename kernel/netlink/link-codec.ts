@@ -11,7 +11,7 @@ import {
   type Mac,
   macFromBytes,
   macToBytes,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { Link, LinkDetail, LinkSettingName, LinkSettings } from "../kernel.ts";
 import type { LinkChange, LinkSpec, VethEnd } from "../operation.ts";
 import { ifla, iflaVxlan, linkFlagUp, linkSettings, portFlag, skipStatistics } from "./constants.ts";

@@ -1,8 +1,8 @@
 /** Tests the reader of netlink messages with malformed bytes. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { readAddress } from "./address-codec.ts";
 import { readLink, writeLinkSpec } from "./link-codec.ts";
 import { readAttributes, readMessages, readVerdict } from "./message-reader.ts";

@@ -3,7 +3,7 @@
  * used, and each step advances. Inconsistent input is KERNEL_BAD_MESSAGE, so it can neither hang the reader nor
  * make it read beyond its buffer.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { ackMessageAttribute, flag, messageType } from "./constants.ts";
 
 const headerLength = 16;

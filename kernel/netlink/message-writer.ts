@@ -3,7 +3,7 @@
  * That is little-endian on every machine on which Node 24 runs Linux, except s390x; `openKernel` checks it. The
  * buffer grows up to `bufferMaxBytes`; batches are sent long before that.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 const headerLength = 16;
 const startBytes = 64 * 1024;

@@ -3,7 +3,7 @@
  * linux/neighbour.h). An FDB entry has family AF_BRIDGE: `self` with NDA_DST on a VXLAN device, `master` on a
  * port of a bridge. A lasting entry there is `static` (NUD_NOARP), because `permanent` marks the bridge's own.
  */
-import { familyOf, ipFromBytes, ipToBytes, macToBytes } from "../../addr/index.ts";
+import { familyOf, ipFromBytes, ipToBytes, macToBytes } from "../../base/addr/index.ts";
 import type { FdbEntry, Neighbour } from "../kernel.ts";
 import { familyNumber } from "./address-codec.ts";
 import { addressFamily, nda, neighbourFlag, neighbourState } from "./constants.ts";

@@ -4,8 +4,8 @@ import { closeSync, mkdtempSync, readdirSync, readlinkSync, writeFileSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { cidrNth, hostCidr, type Ip, parseCidr, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { cidrNth, hostCidr, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../index.ts";
 import { openNetns, withinNetns } from "../libc/index.ts";

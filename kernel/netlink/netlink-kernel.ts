@@ -4,9 +4,9 @@
  * yields to the event loop between batches.
  */
 import { closeSync } from "node:fs";
-import { cidrFamily, type Family, type Ip } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
-import type { FabricError } from "../../errors/index.ts";
+import { cidrFamily, type Family, type Ip } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
 import { deleteFlows, type Flow, type FlowFilter, netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {

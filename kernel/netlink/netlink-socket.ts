@@ -6,7 +6,7 @@
  * number. The receive buffer (`receiveBufferBytes`) holds the errors of a whole batch (`batchMax` errors of at
  * most 1.3 KiB each including overhead), so no reply is lost.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { bindSocket, closeDescriptor, openSocket, receive, send, setSocketOption } from "../libc/index.ts";
 import { refusal } from "../refusal.ts";
 import { addressFamily, flag, messageType } from "./constants.ts";

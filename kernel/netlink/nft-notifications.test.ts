@@ -5,8 +5,8 @@
 import { execFileSync } from "node:child_process";
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import { systemClock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";

@@ -1,5 +1,5 @@
 /** Small questions to nftables over NETLINK_NETFILTER, which need no nft process (linux/netfilter/nf_tables.h). */
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { refusedErrno } from "../refusal.ts";
 import { nftables } from "./constants.ts";
 import { readAttributes } from "./message-reader.ts";

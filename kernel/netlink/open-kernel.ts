@@ -1,7 +1,7 @@
 /** Opens the netlink kernel after checking that the process has the required capabilities (capabilities(7)). */
 import { readFileSync } from "node:fs";
 import { endianness } from "node:os";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Kernel, NetnsPath } from "../kernel.ts";
 import { NetlinkKernel, type NetlinkKernelOptions } from "./netlink-kernel.ts";
 

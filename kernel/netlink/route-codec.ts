@@ -13,7 +13,7 @@ import {
   type Ip,
   ipFromBytes,
   ipToBytes,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import { defaultMetric, defaultScope, normalRoute, viaOtherFamily } from "../entries.ts";
 import type { Route, RoutePath, RouteQuery, RouteType } from "../kernel.ts";
 import type { RouteSpec } from "../operation.ts";

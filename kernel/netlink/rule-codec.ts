@@ -7,7 +7,7 @@ import {
   type Family,
   ipFromBytes,
   ipToBytes,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { Rule } from "../kernel.ts";
 import { familyNumber } from "./address-codec.ts";
 import { actionToTable, addressFamily, fra } from "./constants.ts";

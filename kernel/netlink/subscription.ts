@@ -8,8 +8,8 @@
  * changes.
  */
 import { Socket } from "node:net";
-import { systemClock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { closeDescriptor, openSocket, replaceDescriptor } from "../libc/index.ts";
 import { addressFamily } from "./constants.ts";
 import { type NetlinkMessage, readMessages } from "./message-reader.ts";

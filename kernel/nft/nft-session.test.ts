@@ -1,6 +1,6 @@
 /** Against the real nft. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
 import { requireWorld } from "../../test/world.ts";

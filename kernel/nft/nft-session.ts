@@ -9,7 +9,7 @@
  */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { type NftOptions, nftTimeoutMs } from "./nft.ts";
 
 type Child = ChildProcessByStdio<Writable, null, Readable>;

@@ -6,7 +6,7 @@
  */
 import { spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { openMemoryFile } from "../libc/index.ts";
 import type { RecentRuns } from "./recent-runs.ts";
 

@@ -4,7 +4,7 @@
  * other programs. A notification is queued before the process ends, and read within one or two turns of the
  * event loop. After `echoMs` another process may have the id.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 
 export const echoMs = 1000;
 

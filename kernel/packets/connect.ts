@@ -1,6 +1,6 @@
 /** Opens one TCP connection from any network namespace and closes it again, without sending data. */
 import { Socket } from "node:net";
-import { familyOf } from "../../addr/index.ts";
+import { familyOf } from "../../base/addr/index.ts";
 import { openSocket, withinNetns, withNetns } from "../libc/index.ts";
 import type { ProbeOptions, ProbeResult } from "./echo.ts";
 import { addressFamily } from "./socket-address.ts";

@@ -6,7 +6,7 @@
  * The socket is read every few milliseconds for a bounded time, because Node cannot wait for a raw socket.
  */
 import { randomBytes } from "node:crypto";
-import { type Family, familyOf, type Ip } from "../../addr/index.ts";
+import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { NetnsPath } from "../kernel.ts";
 import {
   closeDescriptor,

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { type Kernel, type OutgoingPacket, openKernel } from "../index.ts";
 

@@ -5,7 +5,7 @@
  * received packet has crossed that link.
  */
 import { createSocket, type Socket } from "node:dgram";
-import { type Family, familyOf, type Ip, parseIp } from "../../addr/index.ts";
+import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import type { OutgoingPacket, PacketPort, PacketPortOptions } from "../kernel.ts";
 import { bindSocket, closeDescriptor, openSocket, sendTo, setSocketOption } from "../libc/index.ts";
 import { refusal } from "../refusal.ts";

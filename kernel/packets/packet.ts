@@ -3,7 +3,7 @@
  * in the IPv4 header's length, identification and checksum (raw(7)). The UDP checksum is computed here, because
  * IPv6 requires it.
  */
-import { familyOf, ipToBytes } from "../../addr/index.ts";
+import { familyOf, ipToBytes } from "../../base/addr/index.ts";
 import type { OutgoingPacket } from "../kernel.ts";
 
 const udpProtocol = 17;

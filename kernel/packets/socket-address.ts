@@ -1,5 +1,5 @@
 /** Addresses in the form that the C library wants: `struct sockaddr_in` and `sockaddr_in6`. */
-import { familyOf, type Ip, ipToBytes } from "../../addr/index.ts";
+import { familyOf, type Ip, ipToBytes } from "../../base/addr/index.ts";
 
 export const addressFamily = { 4: 2, 6: 10 } as const;
 

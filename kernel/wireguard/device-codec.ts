@@ -12,7 +12,7 @@ import {
   cidrPrefix,
   ipFromBytes,
   ipToBytes,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import { type Attributes, badMessage, readAttributes, readU8 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
 import { addressFamily, socketAddress } from "../packets/socket-address.ts";

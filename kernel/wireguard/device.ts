@@ -1,5 +1,5 @@
 /** The contract of a WireGuard device, in the kernel or in `wireguard-go`. Keys are base64, as wg(8) prints them. */
-import { type Cidr, familyOf, type Ip } from "../../addr/index.ts";
+import { type Cidr, familyOf, type Ip } from "../../base/addr/index.ts";
 
 export interface UdpEndpoint {
   readonly ip: Ip;

@@ -2,7 +2,7 @@
  * The kernel's WireGuard. Each call opens a socket and looks up the number of the generic netlink family, which changes
  * when the module is reloaded.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { flag, ifla, messageType } from "../netlink/constants.ts";
 import { writeLinkHeader } from "../netlink/link-codec.ts";
 import { badMessage, readAttributes } from "../netlink/message-reader.ts";

@@ -8,8 +8,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { parseCidr, parseZonedIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { parseCidr, parseZonedIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { answerTimeoutMs } from "../netlink/netlink-socket.ts";
 import { refusal } from "../refusal.ts";
 import {

@@ -4,7 +4,14 @@
  * so a fallback changes one route per block and breaks no connection: the host's own packets have the fabric address
  * as their source in both cases.
  */
-import { type Cidr, cidrContainsCidr, cidrFamily, cidrFirst, familyOf, type Ip } from "../../addr/index.ts";
+import {
+  type Cidr,
+  cidrContainsCidr,
+  cidrFamily,
+  cidrFirst,
+  familyOf,
+  type Ip,
+} from "../../base/addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
 import { type TableEntry, vxlanDevice } from "../entry/index.ts";
 import { type DirectCandidate, pathKey } from "../path/index.ts";

@@ -4,7 +4,7 @@
  * backend no longer returns disappears from the node, so it needs no code for removal.
  */
 import { createHash } from "node:crypto";
-import { type Cidr, type Ip, privateMac } from "../../addr/index.ts";
+import { type Cidr, type Ip, privateMac } from "../../base/addr/index.ts";
 import { type LinkSpec, type RoutePath, spreadMetric } from "../../kernel/index.ts";
 import type { FabricNetwork, FabricSelf, RemoteNode } from "../desired.ts";
 import type { BridgeLink, Segment } from "../endpoint/index.ts";

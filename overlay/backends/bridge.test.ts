@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";

@@ -24,7 +24,7 @@ import {
   privateMac,
   type Vni,
   vniMax,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { FabricNetwork, RemoteNode } from "../desired.ts";
 import {
   containerMac,

@@ -5,7 +5,7 @@
  * other neighbour. An IPv4 block may use an IPv6 next hop (RTA_VIA, as in RFC 8950); an IPv6 block needs
  * an IPv6 underlay address of the other node.
  */
-import { type Cidr, cidrFamily } from "../../addr/index.ts";
+import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
 import { firstOf } from "../underlay.ts";
 import { type Backend, type BackendContext, blockRoute, type CarryResult, unable } from "./backend.ts";

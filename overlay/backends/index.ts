@@ -3,7 +3,7 @@
  * the command line, the HTTP API, the Docker driver and the plan read it. Released names stay, because networks are
  * stored with them.
  */
-import type { Cidr } from "../../addr/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import type { FabricNetwork, FabricSelf } from "../desired.ts";
 import type { Segment } from "../endpoint/index.ts";
 import { auto } from "./auto.ts";

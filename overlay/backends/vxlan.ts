@@ -10,7 +10,14 @@
  * blocks of nodes without IPv4 underlay, use the link-local address of its VTEP's MAC.
  */
 
-import { type Cidr, cidrFamily, familyBits, familyOf, type Ip, linkLocalFromMac } from "../../addr/index.ts";
+import {
+  type Cidr,
+  cidrFamily,
+  familyBits,
+  familyOf,
+  type Ip,
+  linkLocalFromMac,
+} from "../../base/addr/index.ts";
 import type { FabricSelf, RemoteNode } from "../desired.ts";
 import {
   deviceAlias,

@@ -1,5 +1,5 @@
 /** The route to a block through WireGuard. It has no next hop, because the device finds the peer by the destination. */
-import { type Cidr, cidrFamily } from "../../addr/index.ts";
+import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import type { RemoteNode } from "../desired.ts";
 import { firstOf, mtuMin } from "../underlay.ts";
 import { type BackendContext, blockRoute, type CarryResult, unable } from "./backend.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { parseIp, parseMac } from "../../addr/index.ts";
+import { parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 import { refusal } from "../../kernel/refusal.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";

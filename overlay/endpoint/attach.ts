@@ -9,8 +9,8 @@
  * - A link of that name without Heddle's mark is never changed.
  * - The host end has its settings before it comes up.
  */
-import { type Family, familyOf } from "../../addr/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { type Family, familyOf } from "../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { type Kernel, type KernelOperation, type Link, refusedErrno } from "../../kernel/index.ts";
 import { endpointAlias, entryOperation, gatewayOf, isDevice, isHostEnd } from "../entry/index.ts";
 import { containerEntries, hasIpv6, hostEntries } from "./entries.ts";

@@ -3,7 +3,7 @@
  * of a chain may change the interface's MAC and MTU (tuning) and move its routes to another table (sbr). That
  * is not drift: see CHECK in SPEC.md of CNI 1.1.0.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Kernel, Link, RouteQuery } from "../../kernel/index.ts";
 import { entryText, isHostEnd, mainTable, type TableEntry } from "../entry/index.ts";
 import { kernelEntries } from "../observed/index.ts";

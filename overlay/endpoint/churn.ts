@@ -5,7 +5,7 @@
  * endpoints. So while endpoints come and go, listeners wait in proportion to their number. Dumps then take the same
  * share of a core on a full node as on an empty one. A foreign change during that time is noticed that much later.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 
 export const churnLimits = {
   /** Time after an attachment or detachment in which its notifications arrive; carrier and DAD take a second each. */

@@ -11,8 +11,8 @@
  * Both steps succeed when the namespace, the link or the routes are gone, and never change a link without
  * Heddle's mark.
  */
-import { hostCidr } from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { hostCidr } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
 import { isHostEnd, mainTable, peerInterfaceName, routeProtocol } from "../entry/index.ts";
 import type { DetachTarget } from "./spec.ts";

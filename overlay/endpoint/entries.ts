@@ -18,7 +18,7 @@ import {
   hostCidr,
   type Ip,
   type Mac,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import {
   gateway6,
   gatewayOf,

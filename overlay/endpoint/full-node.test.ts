@@ -1,6 +1,6 @@
 /** Attaching an endpoint lists no table that grows with the endpoints of the node. */
 import { expect, it, onTestFinished, vi } from "vitest";
-import { parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { applyAll } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";

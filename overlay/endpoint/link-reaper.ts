@@ -4,8 +4,8 @@
  * namespace, and the kernel the pair with it. The reconciler finds a link that could not be deleted, because no
  * endpoint claims it.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 
 export interface LinkReaperLimits {

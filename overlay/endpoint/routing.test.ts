@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { hostInterfaceName } from "../entry/index.ts";

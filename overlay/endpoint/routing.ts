@@ -19,7 +19,7 @@ import {
   hostCidr,
   type Ip,
   parseCidr,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { Address, Kernel, Link, Route, Rule } from "../../kernel/index.ts";
 import { gatewayOf, mainTable, metricOf, type RouteEntry, scopeUniverse } from "../entry/index.ts";
 

@@ -7,7 +7,7 @@
  * container announces it (`arp_notify`, `ndisc_notify`), so long cache times are safe. Source:
  * Documentation/networking/ip-sysctl.rst of the kernel.
  */
-import type { Family } from "../../addr/index.ts";
+import type { Family } from "../../base/addr/index.ts";
 import type { KernelOperation, LinkSettingName } from "../../kernel/index.ts";
 import { hasIpv6 } from "./entries.ts";
 import type { EndpointSpec } from "./spec.ts";

@@ -1,5 +1,5 @@
 /** An endpoint: one interface of one container, as plain data that survives in a journal. */
-import type { Cidr, Ip, Mac } from "../../addr/index.ts";
+import type { Cidr, Ip, Mac } from "../../base/addr/index.ts";
 import type { LinkSpec, NetnsPath } from "../../kernel/index.ts";
 import type { ContainerRouting, DefaultRoute } from "./routing.ts";
 

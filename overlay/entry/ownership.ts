@@ -20,7 +20,7 @@ import {
   parseIpv4,
   parseIpv6,
   privateMac,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import type { Link } from "../../kernel/index.ts";
 
 /** rtm_protocol of every route of Heddle. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { entryText, isSameEntry, type TableEntry } from "./table-entry.ts";
 
 const link = fc.constantFrom("a", "b");

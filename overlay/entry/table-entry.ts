@@ -4,7 +4,7 @@
  * `entryText` contains everything relevant, in the syntax of ip(8) and bridge(8): entries with equal text need no
  * change.
  */
-import { cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
+import { cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import {
   describeOperation,
   type FdbEntry,

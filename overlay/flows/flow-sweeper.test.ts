@@ -1,7 +1,7 @@
 /** When sweeps run, and who waits for them. stale-flow.test.ts has the verdicts. */
 import { expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Flow, FlowFilter } from "../../kernel/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { NodeDesired } from "../desired.ts";

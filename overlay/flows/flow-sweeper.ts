@@ -16,12 +16,12 @@ import {
   familyOf,
   hostCidr,
   type Ip,
-} from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+} from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { FlowFilter, Kernel } from "../../kernel/index.ts";
 import type { NodeDesired, PublishedPort } from "../desired.ts";
 import { type Problem, problemOf } from "../problem.ts";
-import type { BalancerChange, ServiceAddress } from "../services/index.ts";
+import type { BalancerChange, ServiceAddress } from "../service-addresses/index.ts";
 import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translations } from "./stale-flow.ts";
 
 export const flowLimits = {

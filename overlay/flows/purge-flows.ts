@@ -1,5 +1,5 @@
 /** The flows that a purge removes. Without this, conntrack would go on translating packets to containers that are gone. */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { hasAddress, isWithin } from "./stale-flow.ts";

@@ -9,10 +9,10 @@
  * Every other flow is kept. Other programs, such as `portmap` and kube-proxy, also translate to containers, so an unknown
  * translation is no reason to delete a flow.
  */
-import { type Cidr, cidrContains, familyOf, type Ip, isLoopback } from "../../addr/index.ts";
+import { type Cidr, cidrContains, familyOf, type Ip, isLoopback } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
-import type { ServiceAddress } from "../services/index.ts";
+import type { ServiceAddress } from "../service-addresses/index.ts";
 
 /** What the kernel's rules do with a new flow. */
 export interface Translations {

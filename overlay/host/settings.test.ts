@@ -1,7 +1,7 @@
 /** Checks on the real kernel that hosts with common configurations lose nothing by joining the fabric. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
-import { ipToBytes, parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { ipToBytes, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { closeDescriptor, openSocket, sendTo, setSocketOption, withNetns } from "../../kernel/libc/index.ts";
 import { withinNetns } from "../../kernel/libc/netns.ts";

@@ -14,8 +14,8 @@
  *
  * Source: networking/ip-sysctl.rst in the kernel's documentation.
  */
-import { cidrFamily } from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { cidrFamily } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation, Link, LinkSettingName } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseCidr } from "../../addr/index.ts";
+import { parseCidr } from "../../base/addr/index.ts";
 import { canonicalTable } from "./canonical.ts";
 import { nodeTable } from "./ruleset.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { applyAll, type KernelOperation } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";

@@ -1,5 +1,5 @@
 /** What the rules of source-table.ts need to know about the host's own links and routes. Pure. */
-import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp, hostCidr } from "../../addr/index.ts";
+import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp, hostCidr } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostMetricMax, isOurs } from "../entry/index.ts";
 import type { TablesObserved } from "../observed/index.ts";

@@ -3,10 +3,10 @@
  * a proxy process. Two cases need the host's address as source: localhost, and a container that calls its own
  * published port. Without it, that container would reply to itself directly, past the host's NAT.
  */
-import { type Family, familyOf, type Ip } from "../../addr/index.ts";
+import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { gatewayDnsRules } from "./policy.ts";
+import { gatewayDnsRules } from "./isolation.ts";
 import { accept, chain, field, match, type NftObject, rule } from "./syntax.ts";
 
 /** Hook priority by name in nft(8): dstnat. */

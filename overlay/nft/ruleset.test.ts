@@ -4,7 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
-import { type Cidr, cidrFromIp, cidrOverlaps, ipFromBigInt, parseCidr, parseIp } from "../../addr/index.ts";
+import {
+  type Cidr,
+  cidrFromIp,
+  cidrOverlaps,
+  ipFromBigInt,
+  parseCidr,
+  parseIp,
+} from "../../base/addr/index.ts";
 import { requireWorld } from "../../test/world.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";

@@ -5,7 +5,7 @@
  *
  * - `antispoof` and `sources…` drop packets that come the wrong way: see source-table.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
- * - `isolation` separates networks: see policy.ts.
+ * - `isolation` separates networks: see isolation.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
  * - Encrypted networks fail closed: see wireguard.ts.
  *
@@ -17,7 +17,7 @@
 import type { NodeDesired } from "../desired.ts";
 import { nftFamily, nftTableName } from "../entry/index.ts";
 import { invalidPacketObjects } from "./invalid-packets.ts";
-import { policyObjects } from "./policy.ts";
+import { policyObjects } from "./isolation.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import { redirectChain, segmentSources } from "./segment.ts";
 import { sourceChains } from "./source-rules.ts";

@@ -2,7 +2,7 @@
  * Rules for layer-2 networks. With br_netfilter, the IP hooks also see the frames that a bridge switches, as packets that
  * enter and leave by that bridge. No rule for routed packets may change or drop them.
  */
-import { cidrFamily } from "../../addr/index.ts";
+import { cidrFamily } from "../../base/addr/index.ts";
 import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gatewayRanges, nftTableName } from "../entry/index.ts";

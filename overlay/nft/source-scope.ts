@@ -4,7 +4,7 @@
  * The sets contain pools, ports and links, but no blocks: the rules ask the routing table for those. So a node that joins
  * changes no set, unless it brings a new port or is the first one on a link.
  */
-import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import { backendOf, encryptedPools } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired } from "../desired.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { sourceChains } from "./source-rules.ts";

@@ -1,5 +1,5 @@
 /** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
-import { cidrContains, cidrFamily } from "../../addr/index.ts";
+import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { probePorts } from "../path/index.ts";

@@ -7,7 +7,7 @@ import {
   type Family,
   familyBits,
   outermostCidrs,
-} from "../../addr/index.ts";
+} from "../../base/addr/index.ts";
 import { nftFamily, nftTableName } from "../entry/index.ts";
 
 export type NftObject = Readonly<Record<string, unknown>>;

@@ -4,7 +4,7 @@
  * cached while other programs' routes and addresses stay the same.
  */
 
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Address, Kernel, Link, Route, RoutePath, Rule } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {

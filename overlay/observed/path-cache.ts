@@ -4,7 +4,7 @@
  * change, or addresses or routes that are not Heddle's. It has one entry per underlay address of the desired
  * remotes.
  */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type { Kernel, RoutePath } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { lookUpPaths } from "./path-lookup.ts";

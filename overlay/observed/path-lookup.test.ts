@@ -1,6 +1,6 @@
 /** Against Linux: the paths equal those of one look-up per address. */
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { type Ip, ipAdd, parseIp } from "../../addr/index.ts";
+import { type Ip, ipAdd, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import { type BigNode, openBigNode } from "../../test/bench/big-node.ts";
 import { run } from "../../test/lab/command.ts";

@@ -11,8 +11,8 @@ import {
   familyOf,
   type Ip,
   ipToBigInt,
-} from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+} from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, RoutePath } from "../../kernel/index.ts";
 
 type PathSource = Pick<Kernel, "routeTo" | "routes" | "rules">;

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { type Ip, ipAdd, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { type Ip, ipAdd, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import type { Kernel, Link, OutgoingPacket } from "../../kernel/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { FabricSelf } from "../desired.ts";

@@ -15,8 +15,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { type Family, familyOf, type Ip } from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
+import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Kernel, Link } from "../../kernel/index.ts";
 import type { FabricSelf } from "../desired.ts";
 import { vxlanDevice } from "../entry/index.ts";

@@ -1,5 +1,5 @@
 /** Messages between probers: JSON, at most 1 KiB. Other packets are ignored. */
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import type { ProbePacket } from "./path-state.ts";
 
 export type ProbeMessage = {

@@ -1,6 +1,6 @@
 /** The sockets of a prober: one per link and own address on it. A recreated link gets a new socket. */
-import type { Ip } from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, Link, PacketPort } from "../../kernel/index.ts";
 
 export interface ProbeProtocol<Message> {

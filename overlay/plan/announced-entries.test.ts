@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { segmentOf } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { announcedEntries } from "./announced-entries.ts";

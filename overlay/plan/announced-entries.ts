@@ -5,7 +5,7 @@
  * - An unreachable route refuses packets to the unused addresses of a block. A default route or a learned aggregate would
  *   return them to the router, which would send them here again until their TTL ends.
  */
-import { type Cidr, cidrContainsCidr } from "../../addr/index.ts";
+import { type Cidr, cidrContainsCidr } from "../../base/addr/index.ts";
 import { bridgeOf, type Device } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {

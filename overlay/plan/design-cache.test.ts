@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import type { TablesObserved } from "../observed/observed.ts";

@@ -3,7 +3,7 @@
  * - the entries of its endpoints
  * - the rules that keep traffic of each pool inside the fabric (pool-entries.ts)
  * - the gateway address on loopback for the DNS listener
- * - a route to the service addresses (services/service-routes.ts)
+ * - a route to the service addresses (overlay/service-addresses/service-routes.ts)
  * - the path to each remote block (remote-entries.ts)
  * - the blocks that are announced to BGP peers (announced-entries.ts)
  *
@@ -25,7 +25,7 @@ import {
 import { gatewayEntry } from "../host/index.ts";
 import { kernelHasIpv6, type TablesObserved } from "../observed/index.ts";
 import type { Problem } from "../problem.ts";
-import { serviceRoutes } from "../services/index.ts";
+import { serviceRoutes } from "../service-addresses/index.ts";
 import { underlayLinks } from "../underlay.ts";
 import { announcedEntries } from "./announced-entries.ts";
 import { loopbackRoutes } from "./loopback-routes.ts";

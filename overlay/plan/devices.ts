@@ -6,7 +6,7 @@
  * Everything else is changed in place. So a node whose underlay address changes keeps its entries, and containers lose
  * no packet. A link of another program with the same name is left alone, and the node does without the device.
  */
-import { familyOf } from "../../addr/index.ts";
+import { familyOf } from "../../base/addr/index.ts";
 import type { KernelOperation, Link } from "../../kernel/index.ts";
 import type { Device, DeviceLink } from "../backends/index.ts";
 import { deviceSettings, putSetting } from "../endpoint/index.ts";

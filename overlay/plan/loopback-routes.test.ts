@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import type { AttachedEndpoint } from "../endpoint/index.ts";
 import { entryText } from "../entry/table-entry.ts";

@@ -7,7 +7,7 @@
  * It admits nothing else: every interface but loopback drops packets to or from ::1 before NAT sees them (RFC
  * 4291 section 2.5.3).
  */
-import { familyOf, hostCidr, parseIpv6 } from "../../addr/index.ts";
+import { familyOf, hostCidr, parseIpv6 } from "../../base/addr/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import type { AttachedEndpoint } from "../endpoint/index.ts";
 import { hostPrefix, mainTable, routeProtocol, type TableEntry } from "../entry/index.ts";

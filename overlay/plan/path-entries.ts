@@ -3,7 +3,7 @@
  * neighbour and the FDB entry of the tunnel. Each is given as desired and as Linux has it. Pure.
  */
 
-import { cidrContains, cidrPrefix, type Ip } from "../../addr/index.ts";
+import { cidrContains, cidrPrefix, type Ip } from "../../base/addr/index.ts";
 import {
   type EntryTable,
   entryKey,

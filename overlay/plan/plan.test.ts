@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { describeOperation, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";

@@ -13,7 +13,7 @@
  * main table has no unreachable route, except for announced blocks (announced-entries.ts): another plugin may have
  * created a bridge with addresses of a block. Cost: 2 rules and 1 route per pool.
  */
-import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, cidrPrefix } from "../../base/addr/index.ts";
 import {
   mainTable,
   poolRulePriority,

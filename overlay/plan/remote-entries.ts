@@ -5,7 +5,7 @@
  * Independent of order: remotes are processed by name.
  */
 
-import { cidrContains, cidrFamily } from "../../addr/index.ts";
+import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
 import {
   type BackendContext,
   backendOf,

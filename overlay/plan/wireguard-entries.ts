@@ -6,7 +6,7 @@
  *   network without encryption. So a rule sends these packets to a table that has every remote block on WireGuard. A
  *   static address of this node can lie in such a block, and has a rule before that one.
  */
-import { type Cidr, cidrFamily, cidrFirst, hostCidr } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, cidrFirst, hostCidr } from "../../base/addr/index.ts";
 import { type BackendContext, carryByWireguard, encryptedPools, vxlanHop } from "../backends/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {

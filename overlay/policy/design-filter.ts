@@ -4,7 +4,7 @@
  * the first time, because compiled policies are kept.
  */
 import { hash } from "node:crypto";
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import {
   isGroupMember,
   type Labels,

@@ -5,7 +5,7 @@
  * A transaction is not atomic for a packet that is inside a base chain during the commit: it continues with the previous
  * rules, but finds the new elements. A chain of the same transaction is empty for it, and a deleted map has no elements.
  */
-import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { type Direction, type DirectionTable, directions, type FilterTable, open } from "./filter-table.ts";
 import {

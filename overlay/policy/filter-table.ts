@@ -11,7 +11,7 @@
  *
  * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
  */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 
 export const policyTableName = "heddle_policy";
 

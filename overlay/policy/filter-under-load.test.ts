@@ -1,7 +1,7 @@
 /** Floods a node with admitted and refused packets while its filter changes, so that packets meet each commit halfway. */
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";

@@ -3,7 +3,7 @@
  * peers of a rule that are selected by labels are one selection.
  */
 import { hash } from "node:crypto";
-import { type Cidr, cidrFamily, cidrPrefix } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, cidrPrefix } from "../../base/addr/index.ts";
 import {
   allPorts,
   hasMembers,

@@ -5,8 +5,8 @@
 import { spawnSync } from "node:child_process";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { type Ip, ipToBytes, parseCidr, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { type Ip, ipToBytes, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import {
   bindSocket,

@@ -5,9 +5,9 @@
  *
  * Nothing here removes the table when the agent ends, so that the policies outlive a crash and a restart.
  */
-import type { Ip } from "../../addr/index.ts";
-import type { Clock, Timer } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";

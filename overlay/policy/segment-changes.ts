@@ -12,7 +12,7 @@
  * While a table is replaced, its maps lose their elements before its rules and plain sets do. So each map has a rule
  * beside it that closes a restricted port when the lookup fails.
  */
-import { type Cidr, cidrFamily, familyOf } from "../../addr/index.ts";
+import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { tunnelLinks } from "../nft/index.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";

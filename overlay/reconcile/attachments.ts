@@ -9,8 +9,8 @@
  * So the caller may update its desired state later. A stale one can neither delete a new container's link nor
  * restore a withdrawn route. Calls for one host interface name run one after the other.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, refusedErrno } from "../../kernel/index.ts";
 import {
   type AttachedEndpoint,

@@ -1,5 +1,5 @@
 /** The FDB entry by which frames of a layer-2 segment find another node, as desired and as Linux has it. Pure. */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { isFloodMac } from "../../kernel/index.ts";
 import { entryText } from "../entry/index.ts";
 import type { EntryPath } from "../plan/index.ts";

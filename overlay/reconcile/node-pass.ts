@@ -9,7 +9,7 @@
  * Between planning and applying, nothing is awaited except saving original settings, and only when there are
  * new ones. So a plan is never applied to endpoints that have changed since.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import {
   describeOperation,
   type EntryChange,
@@ -32,7 +32,7 @@ import type { DirectCandidate, PathProber } from "../path/index.ts";
 import { DesignCache, orphanLinks, planDesign } from "../plan/index.ts";
 import { policyTableName, segmentFamily } from "../policy/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
-import { servicesTableName } from "../services/index.ts";
+import { servicesTableName } from "../service-addresses/index.ts";
 import type { Attachments } from "./attachments.ts";
 import { OwnTable, tableTopic } from "./own-table.ts";
 import { brokenEntries, isUndoneByRepair, type LastPass } from "./quick-repair.ts";

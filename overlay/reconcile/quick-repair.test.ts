@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { EntryChange, Link, Route } from "../../kernel/index.ts";
 import { mainTable } from "../entry/ownership.ts";
 import { entryKey, type TableEntry } from "../entry/table-entry.ts";

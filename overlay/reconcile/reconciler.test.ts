@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
-import { type Cidr, hostCidr, parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { type Cidr, hostCidr, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";

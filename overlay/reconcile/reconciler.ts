@@ -6,7 +6,7 @@
  * desired state would remove every container from the node. Errors never stop the reconciler: they remain in
  * `status.problems` until a pass succeeds.
  */
-import { type Clock, systemClock, type Timer } from "../../clock/index.ts";
+import { type Clock, systemClock, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, KernelEvent, KernelTopic } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {

@@ -15,7 +15,7 @@ import { planPurge } from "../host/index.ts";
 import { deleteTable } from "../nft/index.ts";
 import { observe, PathCache, type TablesObserved } from "../observed/index.ts";
 import { policyTableName, segmentFamily } from "../policy/index.ts";
-import { servicesTableName } from "../services/index.ts";
+import { servicesTableName } from "../service-addresses/index.ts";
 
 /** The releases to which a node can return. */
 export type RollbackTarget = "0.1.0" | "0.2.0";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { type EndpointFacts, EndpointSearch } from "./endpoint-search.ts";
 
 const inside = { ip: parseIp("10.0.0.2"), port: 51_873 };

@@ -1,6 +1,6 @@
 /** Reads the paths that the previous agent process chose from the kernel, so that a restart changes none of them. */
-import { type Cidr, cidrContains, cidrFirst } from "../../addr/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { type Cidr, cidrContains, cidrFirst } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, Link, WireguardPeer } from "../../kernel/index.ts";
 import { mainTable, routeProtocol } from "../entry/index.ts";
 import { probeRange } from "./link.ts";

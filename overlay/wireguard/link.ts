@@ -1,6 +1,6 @@
 /** Name, addresses and packet size of a node's WireGuard link. */
 import { createHash } from "node:crypto";
-import { parseCidr } from "../../addr/index.ts";
+import { parseCidr } from "../../base/addr/index.ts";
 import { mtuMin } from "../underlay.ts";
 
 export const wireguardPrefix = "heddlewg";

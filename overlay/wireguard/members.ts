@@ -1,6 +1,6 @@
 /** The members of the WireGuard mesh. Pure: all nodes derive the same probe addresses from the same records. */
 import { createHash } from "node:crypto";
-import { type Cidr, cidrNth, cidrPrefix, type Ip } from "../../addr/index.ts";
+import { type Cidr, cidrNth, cidrPrefix, type Ip } from "../../base/addr/index.ts";
 import { isPublic, type WireguardIdentity } from "../../registry/index.ts";
 import { probeRange } from "./link.ts";
 

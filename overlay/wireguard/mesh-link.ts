@@ -2,7 +2,7 @@
  * Keeps the node's WireGuard link up, with its key and port. The kernel's WireGuard is always tried first. The plan
  * (plan/) owns the link's routes and settings, and deletes the link when the node no longer needs it.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
   applyAll,
   type Kernel,

@@ -1,5 +1,5 @@
 /** Probes of the mesh: JSON, padded with spaces where the size of the packet matters. Other packets are ignored. */
-import { isIp, parseIp } from "../../addr/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import { probeBytesMin } from "./mtu-search.ts";
 

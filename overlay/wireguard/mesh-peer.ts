@@ -1,6 +1,6 @@
 /** One other member of the mesh: the answers of the current turn, and the searches for its path, endpoint and MTU. */
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { printEndpoint, type UdpEndpoint, type WireguardPeer } from "../../kernel/index.ts";
 import type { RemoteTunnel } from "../desired.ts";
 import { type PathWithHistory, recordPath } from "../path/index.ts";

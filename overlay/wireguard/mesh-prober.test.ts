@@ -1,7 +1,7 @@
 /** Probers of several nodes, connected in memory. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { newPath } from "./inherited-paths.ts";
 import { membersOf } from "./members.ts";

@@ -7,8 +7,8 @@
  *
  * Cost per member and turn: 2 pings, 3 by a relay, and one more per relay while the path is silent.
  */
-import { type Cidr, hostCidr, type Ip } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import { type Cidr, hostCidr, type Ip } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { WireguardPeer } from "../../kernel/index.ts";
 import type { InheritedPaths } from "./inherited-paths.ts";
 import { wireguardLimits } from "./limits.ts";

@@ -4,7 +4,7 @@
  * change of members or hops. The device keeps working while no agent runs.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Kernel, Link, WireguardDevice } from "../../kernel/index.ts";
 import type { FabricSelf, RemoteTunnel, SelfTunnel } from "../desired.ts";
 import { UnderlayMtu } from "../endpoint/index.ts";

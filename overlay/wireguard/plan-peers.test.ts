@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCidr, parseIp } from "../../addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { planPeers } from "./plan-peers.ts";
 
 const [one, two] = [parseCidr("10.0.1.0/24"), parseCidr("10.0.2.0/24")];

@@ -4,7 +4,7 @@
  * Adding a prefix to a peer takes it from its previous peer in one step, without losing a packet. Replacing a peer's list
  * empties it for a moment, so that happens only when a prefix has left the fabric. Peers are removed last.
  */
-import type { Cidr } from "../../addr/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import type { UdpEndpoint, WireguardPeer, WireguardPeerChange } from "../../kernel/index.ts";
 import { wireguardLimits } from "./limits.ts";
 

@@ -4,8 +4,15 @@
  * are ignored. Source: SPEC.md sections 1 and 3.
  */
 import * as z from "zod";
-import { type Ip, type Mac, macToBytes, parseIp, parseIpWithPrefix, parseMac } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import {
+  type Ip,
+  type Mac,
+  macToBytes,
+  parseIp,
+  parseIpWithPrefix,
+  parseMac,
+} from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CniEnvironment } from "./environment.ts";
 import { portMappings } from "./port-mappings.ts";
 import { misspelt } from "./spelling.ts";

@@ -4,7 +4,7 @@
  * for its own bridge, which no container in the fabric can then get. This reservation is a normal endpoint, and
  * permanent.
  */
-import { familyOf, type Ip } from "../../addr/index.ts";
+import { familyOf, type Ip } from "../../base/addr/index.ts";
 import type {
   EndpointAddress,
   EndpointRef,

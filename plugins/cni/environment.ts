@@ -2,7 +2,7 @@
  * The parameters of a call: the CNI_ variables, checked by the rules of SPEC.md section 2 ("Parameters"). They
  * include CNI_ARGS with `IP=` and `MAC=`, the old way to request an address or MAC.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export const cniCommands = ["ADD", "DEL", "CHECK", "STATUS", "GC", "VERSION"] as const;
 

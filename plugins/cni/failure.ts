@@ -1,5 +1,5 @@
 /** Maps errors of the fabric to the error numbers of the CNI protocol. */
-import { type ErrorCode, FabricError } from "../../errors/index.ts";
+import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
 import { type CniAnswer, type CniErrorNumber, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import type { CniVersion } from "./version.ts";
 

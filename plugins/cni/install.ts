@@ -8,8 +8,8 @@
  */
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory, replaceFile } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { pluginType } from "./config.ts";
 import { firstFileName, furtherFileName, mainFileName, ownFileNames } from "./list-names.ts";
 import { listNameOf, listText, type Owner, ownerOfList, ownListIn } from "./network-list.ts";

@@ -5,7 +5,7 @@
  * Source: https://www.cni.dev/docs/conventions/
  */
 import * as z from "zod";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CniConfig } from "./config.ts";
 import type { CniEnvironment } from "./environment.ts";
 

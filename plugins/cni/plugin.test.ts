@@ -1,8 +1,8 @@
 /** The protocol from a runtime's view: requests in, status and JSON out, on top of the in-memory node. */
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { parseCidr } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseCidr } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { type EndpointRig, endpointRig, rigNetns, traces } from "../../test/lab/endpoint-rig.ts";
 import type { CniAnswer } from "./answer.ts";
 import { CniPlugin, type CniPluginOptions } from "./plugin.ts";

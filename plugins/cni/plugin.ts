@@ -4,9 +4,9 @@
  *
  * Source: https://github.com/containernetworking/cni/blob/spec-v1.1.0/SPEC.md
  */
-import { cidrFamily } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { cidrFamily } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
   type AddressSource,
   type AttachRequest,

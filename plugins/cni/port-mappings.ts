@@ -5,7 +5,7 @@
  * `portmap`.
  */
 import * as z from "zod";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import type { PortRequest } from "../endpoint/index.ts";
 
 const port = z.int().min(0).max(65_535);

@@ -2,7 +2,7 @@
  * The format in which the plugin binary sends a call: each CNI_ variable terminated by NUL, one more NUL, then
  * the configuration from standard input.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export interface CniRequest {
   readonly variables: ReadonlyMap<string, string>;

@@ -3,8 +3,8 @@
  * SPEC.md section 5 of 0.4.0, 1.0.0 and 1.1.0.
  */
 import * as z from "zod";
-import { type Cidr, cidrFamily, cidrPrefix, type Family, familyOf, type Ip } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Cidr, cidrFamily, cidrPrefix, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, type ContainerRouting, mainTable, prefixOf } from "../../overlay/index.ts";
 import type { CniConfig } from "./config.ts";
 import { type CniVersion, isAtLeast } from "./version.ts";

@@ -7,9 +7,9 @@
 import { rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory } from "../../files/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory } from "../../base/files/index.ts";
 import { clearSocket } from "../unix-socket/index.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import { requestBytesMax } from "./shim/index.ts";

@@ -5,7 +5,7 @@
  * change and loses an earlier one.
  */
 import { existsSync } from "node:fs";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type AttachedEndpoint,
   containerMac,

@@ -2,8 +2,8 @@
  * Limits the wait for a result. After the deadline the caller gets an error, and the operation continues in the
  * background.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 /** @throws ENDPOINT_DEADLINE after `deadlineMs`, right after calling `onExpire` */
 export function withinDeadline<T>(

@@ -8,7 +8,7 @@
  * `detaching` is not stored. After a crash such an entry is `attached` again if it still has its leases;
  * otherwise their absence identifies it.
  */
-import type { Cidr, Ip, Mac } from "../../addr/index.ts";
+import type { Cidr, Ip, Mac } from "../../base/addr/index.ts";
 import type { AttachedEndpoint, DefaultRoute, PublishedPort } from "../../overlay/index.ts";
 
 /** Identifies an interface; unique on a node. */

@@ -1,6 +1,6 @@
 /** The endpoints of this node on disk, one store entry each, with all of them in memory. */
 import { randomBytes } from "node:crypto";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { type Endpoint, type EndpointRef, showEndpoint } from "./endpoint.ts";
 

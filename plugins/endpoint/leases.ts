@@ -1,5 +1,5 @@
 /** Checks whether endpoints still hold the leases of their addresses. */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type { Endpoint, EndpointRef } from "./endpoint.ts";
 import type { AddressSource } from "./ports.ts";
 

@@ -1,6 +1,6 @@
 /** MAC addresses of host ends, derived from the interface: a repeated attach gets the same one. */
 import { createHash } from "node:crypto";
-import { type Mac, privateMac } from "../../addr/index.ts";
+import { type Mac, privateMac } from "../../base/addr/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 
 export function hostMac({ containerId, ifname }: EndpointRef): Mac {

@@ -3,9 +3,9 @@
  * operation that has not started by then never runs. A started one continues in the background, because a partial
  * endpoint would be worse, and the next operation of its key waits for it.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { KeyedQueue } from "../../queue/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { KeyedQueue } from "../../base/queue/index.ts";
 import { withinDeadline } from "./deadline.ts";
 
 export interface OperationLimits {

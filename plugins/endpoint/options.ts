@@ -1,6 +1,6 @@
 /** Options and limits of the endpoint service. */
-import type { Cidr } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { AttachedEndpoint, PublishedPort, Segment } from "../../overlay/index.ts";
 import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";

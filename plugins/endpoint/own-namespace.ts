@@ -3,7 +3,7 @@
  * route would disconnect the host.
  */
 import { statSync } from "node:fs";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type AttachRequest, showEndpoint } from "./endpoint.ts";
 
 /** @throws ENDPOINT_HOST_NETWORK */

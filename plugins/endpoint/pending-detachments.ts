@@ -2,7 +2,7 @@
  * Retries the disk changes of detachments whose interface is already gone, until the disk accepts them. The
  * list is not stored: after a restart the agent finds the same endpoints by their missing interfaces.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 
 /** Delay between two attempts. */

@@ -1,5 +1,5 @@
 /** The parts of `ipam` and `overlay` that endpoints use. */
-import type { Cidr, Ip } from "../../addr/index.ts";
+import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 

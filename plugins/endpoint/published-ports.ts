@@ -5,8 +5,8 @@
  * container is refused, unless that container's namespace is gone, because its runtime has not reported its end
  * yet.
  */
-import { familyOf, type Ip, parseIp } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
 import { type AttachRequest, type Endpoint, type ReadyEndpoint, showEndpoint } from "./endpoint.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { parseIp, parseMac } from "../../addr/index.ts";
+import { parseIp, parseMac } from "../../base/addr/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import {

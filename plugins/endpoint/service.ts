@@ -5,7 +5,7 @@
  * kernel entry, and a crash at any point leaves a journal entry that says what to complete. Here, the operations of a
  * container run one after another.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { AttachedEndpoint, PublishedPort } from "../../overlay/index.ts";
 import { Attacher } from "./attacher.ts";
 import { Detacher } from "./detacher.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { Background } from "../../test/lab/command.ts";
 import { CniServer } from "../cni/index.ts";
 import { installNetavark, type NetavarkInstallOptions, uninstallNetavark } from "./install.ts";

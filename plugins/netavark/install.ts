@@ -4,8 +4,8 @@
  */
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory, replaceFile } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { buildShim, failureTexts, type InstallAction, isShim } from "../cni/index.ts";
 import { errorAnswer, infoOf } from "./plugin.ts";
 

@@ -3,7 +3,7 @@
  * that Heddle does not use are ignored.
  */
 import * as z from "zod";
-import { type Ip, parseIp, parseMac } from "../../addr/index.ts";
+import { type Ip, parseIp, parseMac } from "../../base/addr/index.ts";
 
 const parsed = <T>(what: string, parse: (text: string) => T) =>
   z.string().transform((text, context): T => {

@@ -7,8 +7,8 @@
  * provides both.
  */
 import type * as z from "zod";
-import { familyOf } from "../../addr/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { familyOf } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/index.ts";
 import type {

@@ -1,7 +1,7 @@
 /** Removes an unused unix socket: one without a listener was left by a terminated agent. */
 import { lstatSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { type ErrorCode, FabricError } from "../../errors/index.ts";
+import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
 
 /** @throws `code` when another process listens there or the path is not a socket */
 export async function clearSocket(path: string, code: ErrorCode): Promise<void> {

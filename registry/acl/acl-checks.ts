@@ -1,5 +1,5 @@
 /** Limits of ACL records, and the checks that each record passes before it is written. Pure. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { AclKind, AclRecords, Grants } from "./acl-model.ts";
 import type { AclReads } from "./acl-state.ts";
 import { parseRules } from "./parse-rules.ts";

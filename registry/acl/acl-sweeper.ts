@@ -4,7 +4,7 @@
  *
  * Cost: one pass over the tokens per `aclSweepMs` while any of them has an expiry, else one after a change.
  */
-import type { Timer } from "../../clock/index.ts";
+import type { Timer } from "../../base/clock/index.ts";
 import { type ExpiryWorkerOptions, endsInFlightMax } from "../expiry-worker.ts";
 import type { AclWriter } from "./acl-writer.ts";
 import { isValidToken } from "./token-rights.ts";

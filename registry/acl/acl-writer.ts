@@ -1,7 +1,7 @@
 /** Writes ACL records. Tokens have methods of their own, because several of their fields are fixed at creation. */
 
 import { randomUUID } from "node:crypto";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { isUuid } from "../uuid.ts";
 import { invalid } from "./acl-checks.ts";
 import { bootstrapKey } from "./acl-codec.ts";

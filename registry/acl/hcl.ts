@@ -2,8 +2,8 @@
  * Reads the text of ACL rules: `name "label" { … }` and `name = "value"`, in HCL or JSON. Both notations produce the
  * same list of entries.
  */
-import { FabricError } from "../../errors/index.ts";
-import { type HclBody, type HclValue, isHclBody, parseHcl, withoutMark } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { type HclBody, type HclValue, isHclBody, parseHcl, withoutMark } from "../../base/files/index.ts";
 
 /** `value` is text or the content of braces. */
 export interface Entry {

@@ -7,8 +7,8 @@
  *
  * Cost: one look-up, plus one per distinct prefix length among the rules of the resource.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
 

@@ -3,7 +3,7 @@
  * registration replaces the entry with its id, whatever name the request gives. Rights and trust therefore apply to the
  * results of these functions, never to the text of a request. Keys need no such step: they are compared byte by byte.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type CheckRecord,
   nodeMaintenanceCheck,

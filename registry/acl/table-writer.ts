@@ -4,9 +4,9 @@
  *
  * Always holds: a write resolves when this process's registry has applied it, so that it takes effect at once.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { Quota } from "../../queue/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { Quota } from "../../base/queue/index.ts";
 import type { Compare, Store, Write } from "../../store/index.ts";
 import { applied } from "../own-write.ts";
 import type { RegistryReads } from "../reads.ts";

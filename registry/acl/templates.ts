@@ -3,7 +3,7 @@
  * short forms of the first two.
  */
 import { hash } from "node:crypto";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Grants, PolicyEntry, TemplateUse } from "./acl-model.ts";
 
 export interface PolicyTemplate {

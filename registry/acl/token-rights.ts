@@ -5,8 +5,8 @@
  * Always holds: unreadable rules deny access. If a policy's rules do not parse, all tokens with that policy lose
  * every right. A token ends at its expiry and with its auth method, whether or not its record is deleted yet.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   anonymousSecret,
   anonymousTokenId,

@@ -1,5 +1,5 @@
 /** Errors of the agent for invalid or unknown registrations. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export function full(what: string, limit: string, max: number): FabricError {
   return new FabricError(

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { nodeRecord } from "../../test/fixtures/api.ts";
 import { gated } from "../../test/fixtures/gated-store.ts";

@@ -12,9 +12,9 @@
  */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { familyOf, isIp, parseIp } from "../../addr/index.ts";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { familyOf, isIp, parseIp } from "../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { mainPort } from "../catalog/plan-ports.ts";
 import {

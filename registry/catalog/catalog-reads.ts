@@ -2,7 +2,7 @@
  * Query results computed from the catalog's state. The liveness of a fabric node appears as its `serfHealth` check.
  * That check is created on reading, so that the heartbeats of ten thousand nodes cause no catalog writes.
  */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import {
   type CheckEntry,
   type CheckStatus,

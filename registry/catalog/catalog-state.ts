@@ -5,7 +5,7 @@
  * Changes of different kinds may arrive in any order, such as a check before its service or a service before its
  * node. All are accepted. Reads omit entries whose node is still missing, and its arrival marks the same topics.
  */
-import { type Ip, isIp, parseIp } from "../../addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../base/addr/index.ts";
 import type { CoordinateTopic } from "../coordinate/coordinate-state.ts";
 import { checkKey, liveKey, nodeKey, serviceKey } from "../keys.ts";
 import {

@@ -5,8 +5,8 @@
  * Entries that already match the registry in memory are not written again. The registry may briefly lag behind other
  * servers; the next full sync, which reads from the store, corrects that.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type Compare, inParts, type Store, type StoreItem, type Write } from "../../store/index.ts";
 import { decodeNode, encodeNode } from "../codec.ts";
 import { liveKey, nodeChecksPrefix, nodeCoordinatesPrefix, nodeKey, nodeServicesPrefix } from "../keys.ts";

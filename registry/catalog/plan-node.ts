@@ -1,6 +1,6 @@
 /** Converts a client's description of a node outside the fabric to its record, with defaults and limits. Pure. */
 import { createHash } from "node:crypto";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { type AgentLimits, defaultAgentLimits } from "../agent/definition.ts";
 import type { NodeRecord } from "../model.ts";
 import { assertMeta, assertText, assertTextMap } from "./plan-registration.ts";

@@ -6,7 +6,7 @@
  * If no port is marked as default, the first one is. A port beside the list is accepted if it repeats the default, as
  * responses do, so that clients can send a response back.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { AgentLimits, ServiceDefinition } from "../agent/definition.ts";
 import type { NamedPort, ServiceRecord } from "../model.ts";
 

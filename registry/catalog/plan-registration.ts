@@ -2,8 +2,8 @@
  * Converts a definition to the registered records, with Consul's defaults and ids, and the limits. Pure: all
  * validation happens here, before anything is written.
  */
-import { FabricError } from "../../errors/index.ts";
-import { isNestedDeeper } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { isNestedDeeper } from "../../base/files/index.ts";
 import type { AgentLimits, CheckDefinition, CheckProbe, ServiceDefinition } from "../agent/definition.ts";
 import { formatGoDuration } from "../go-duration.ts";
 import { reservedUse } from "../internal-records.ts";

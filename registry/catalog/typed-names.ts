@@ -6,7 +6,7 @@
  *
  * Source: RFC 1035 section 2.3.1, RFC 1123 section 2.1 (a host name does not end in a number).
  */
-import { isIp } from "../../addr/index.ts";
+import { isIp } from "../../base/addr/index.ts";
 
 const quoted = /^(["'])(.*)\1$/s;
 

@@ -7,7 +7,7 @@
  * or fails with REGISTRY_COMPACTED. A cursor that has read everything sleeps until a change concerns it; sleeping
  * does not count as lag. Cost: each change looks up the prefixes of sleeping cursors, once per distinct length.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";
 import type { Change, ChangeBatch } from "./change.ts";
 

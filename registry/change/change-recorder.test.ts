@@ -4,7 +4,7 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { catalogWrite, nodeNames, serviceNames } from "../../test/fixtures/random-catalog.ts";
 import { kvKey, liveKey, nodeKey } from "../keys.ts";

@@ -1,5 +1,5 @@
 /** Writes the coordinates of a node, if they have changed. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CatalogWriter } from "../catalog/catalog-writer.ts";
 import { encodeCoordinate } from "../codec.ts";
 import { coordinateKey } from "../keys.ts";

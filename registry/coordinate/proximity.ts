@@ -2,7 +2,7 @@
  * Sorts by proximity to a node. Items without coordinates come last, and equal items keep their order. If the
  * reference node has no coordinates, the order is unchanged (Consul, "Network coordinates").
  */
-import { isIp, parseIp } from "../../addr/index.ts";
+import { isIp, parseIp } from "../../base/addr/index.ts";
 import type { CoordinateEntry } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { distanceSeconds } from "./coordinate.ts";

@@ -1,10 +1,10 @@
 /**
  * Background worker that keeps the key history within its limits. It deletes versions that are too old, too many or
- * without a rule. Runs on one server per store at a time (daemon/servers/singletons.ts); deleting twice is harmless.
+ * without a rule. Runs on one server per store at a time (daemon/server/singletons.ts); deleting twice is harmless.
  * A version is deleted when its successor is older than the rule's age, so that every revision within that age can be
  * answered.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { historyCutKey, historyKey } from "../keys.ts";

@@ -7,8 +7,8 @@
  * transaction depends on the known state of the key, and is built again if that state was outdated.
  */
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Operation, Store, Txn, TxnResult, Write } from "../../store/index.ts";
 import { historyCutKey, historyKey, kvKey, kvPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";

@@ -1,5 +1,5 @@
 /** Creates and deletes history rules, and returns the value of a key at a revision. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { historyRuleKey } from "../keys.ts";
 import { kvKeyBytesMax } from "../kv/kv-writer.ts";

@@ -2,7 +2,7 @@
  * The lease for one write with a TTL. If the key already has the same TTL, its lease is renewed; otherwise a new one
  * is granted. Each lease belongs to a single key, so that keys expire individually.
  */
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Compare, Store, Write } from "../../store/index.ts";
 import { kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";

@@ -6,7 +6,7 @@
  * A lock is written on condition that the key and the session are unchanged. A refusal is returned only by a registry
  * that has caught up with the store.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Store } from "../../store/index.ts";
 import { kvKey, sessionKey } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";

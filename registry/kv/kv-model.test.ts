@@ -1,7 +1,7 @@
 /** Compares the key/value store with a reference implementation of a few lines, on random histories. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";

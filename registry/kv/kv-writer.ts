@@ -5,7 +5,7 @@
  * Every write is one transaction that is conditional on the registry's in-memory state, which is almost always
  * current. If it is not, the response contains the current state, and the next attempt uses that.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem, Write } from "../../store/index.ts";
 import { kvKey, kvTtlKey } from "../keys.ts";
 import type { KvRecord } from "../model.ts";

@@ -5,8 +5,8 @@
  * The transaction that releases the keys also writes a record of them, under a lease that outlasts the delay. A server
  * that starts later begins the delay again, and ends it with that lease at the latest. No wall clocks are compared.
  */
-import type { Clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreEvent, StoreItem, Write } from "../../store/index.ts";
 
 export const lockDelayMaxMs = 60_000;

@@ -1,7 +1,7 @@
 /** Compares locks, sessions and transactions with reference implementations of a few lines, on random histories. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { planNode } from "../catalog/plan-node.ts";
 import type { SessionBehavior } from "../model.ts";

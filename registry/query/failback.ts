@@ -5,7 +5,7 @@
  *
  * Failures are seen only by `choose`. Callers that cache a choice must therefore choose again after `onDue`.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 
 export const failbackLimits = {
   failbackMs: 5000,

@@ -2,7 +2,7 @@
  * Prepared queries by id, name and prefix. A name is looked up first as an id, then as the name of a query without
  * template, then among the templates, where the longest prefix wins. Names are case-insensitive.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { EntryList } from "../catalog/entry-list.ts";
 import type { QueryEntry } from "../model.ts";
 import { canonicalUuid } from "../uuid.ts";

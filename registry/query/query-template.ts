@@ -5,7 +5,7 @@
  *
  * Cost: one pass over the query's texts per execution. `queryNameBytesMax` limits the length of names.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { QueryEntry, QueryRecord } from "../model.ts";
 import { LinearRegex } from "../regex/linear-regex.ts";
 

@@ -2,7 +2,7 @@
  * Creates, changes and deletes prepared queries. Names are unique. Each name has its own key, which is written only
  * if absent, so that two servers cannot assign it twice.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Store, Write } from "../../store/index.ts";
 import { encodeQuery } from "../codec.ts";
 import { queryKey, queryNameKey, sessionKey } from "../keys.ts";

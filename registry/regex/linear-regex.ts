@@ -7,7 +7,7 @@
 import { createRequire } from "node:module";
 import { extname } from "node:path";
 import type { RE2JS } from "re2js";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { regexStepsMax, stepsOf } from "./pattern-steps.ts";
 
 /** Synchronous, because names are resolved and responses filtered in one step. */

@@ -1,8 +1,8 @@
 /** Compares discovery with a check of every instance, and verifies that topics change with every answer. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { service } from "../../test/control/fabric.ts";
 import { defaultAgentLimits } from "../agent/definition.ts";

@@ -4,7 +4,7 @@
  * them. A need is met by an equal path or one below it: `/cluster/1/rack/7` meets the need `/cluster/1`, but not
  * `/cluster/10`.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export const providesMeta = "heddle-provides";
 export const resourcePathsMax = 32;

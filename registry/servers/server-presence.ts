@@ -3,8 +3,8 @@
  * disappears when the server dies or loses the store. An embedded store has one server, which replaces the record of
  * its predecessor and writes nothing more.
  */
-import { type Clock, waitAtMost } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { serverKey, serversPrefix } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";

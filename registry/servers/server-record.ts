@@ -1,6 +1,6 @@
 /** The record that each running server keeps in the store, under `servers/<id>`. */
 import * as z from "zod";
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import { decode, nodeSchema } from "../codec.ts";
 import type { Indexes } from "../model.ts";
 

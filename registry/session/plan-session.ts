@@ -2,7 +2,7 @@
  * Converts a client's request to a session record, and decides whether a session is valid. Pure. Error messages
  * follow Consul's wording, because clients compare their beginnings.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { formatGoDuration } from "../go-duration.ts";
 import type { SessionBehavior, SessionRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";

@@ -1,6 +1,6 @@
 /** Forces each event that can occur between the steps of a session's end. */
 import { expect, onTestFinished, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { gated } from "../../test/fixtures/gated-store.ts";
 import { moved } from "../../test/fixtures/moved.ts";

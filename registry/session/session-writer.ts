@@ -8,7 +8,7 @@
  * deletes the session. If a server dies in between, the mark remains, and another server continues
  * (expire-sessions.ts).
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Store, StoreItem, Write } from "../../store/index.ts";
 import { writesPerTxnMax } from "../catalog/catalog-writer.ts";
 import { decodeSession, encodeSession } from "../codec.ts";

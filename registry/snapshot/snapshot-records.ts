@@ -40,7 +40,7 @@ import {
 } from "../keys.ts";
 import { decodeKv, encodeKv } from "../kv/kv-codec.ts";
 import type { QueryRecord } from "../model.ts";
-import { decodeNetworkPolicy, encodeNetworkPolicy } from "../network-policy/network-policy-codec.ts";
+import { decodeNetworkPolicy, encodeNetworkPolicy } from "../policy/network-policy-codec.ts";
 import type { RegistryReads } from "../reads.ts";
 
 export interface SnapshotRecord {

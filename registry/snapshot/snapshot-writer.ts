@@ -5,7 +5,7 @@
  * A node of the fabric belongs to its agent. Neither the node nor the entries below it change, even if the snapshot
  * contains an external node with the same name.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Store } from "../../store/index.ts";
 import { decodeNode, decodeQuery } from "../codec.ts";
 import { parseKey } from "../keys.ts";

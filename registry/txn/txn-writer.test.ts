@@ -1,6 +1,6 @@
 /** Transactions with a concurrent change between planning and commit. */
 import { expect, onTestFinished, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { gated } from "../../test/fixtures/gated-store.ts";
 import { Registry } from "../registry.ts";

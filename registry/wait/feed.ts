@@ -6,8 +6,8 @@
  * "applied up to revision R" is well defined. The pages of a load have different revisions. The watch starts after
  * the first page, and changes that a later page already contains are recognised by their revision.
  */
-import type { Clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../../store/index.ts";
 import { aclPrefixes } from "../acl/acl-codec.ts";
 import {

@@ -8,8 +8,8 @@
  * Cost: concurrent callers share one request. An idle server sends a shared store one request per `storeProbeMs`, and an
  * embedded store none.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
 import type { StoreContact } from "../reads.ts";
 

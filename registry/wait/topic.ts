@@ -2,7 +2,7 @@
  * Topics that readers can wait for. A topic changes only if an answer built from it may have changed. A write to one
  * service therefore never wakes readers of another (the index churn of hashicorp/consul#3712).
  */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type { CheckStatus } from "../model.ts";
 
 export type Topic =

@@ -1,7 +1,7 @@
 /** A topic changes whenever an answer built from it changes: random histories, every topic, every step. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { catalogWrite, ips, nodeNames, serviceNames } from "../../test/fixtures/random-catalog.ts";
 import { planNode } from "../catalog/plan-node.ts";

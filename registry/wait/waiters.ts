@@ -2,7 +2,7 @@
  * Readers that wait for a topic to change. Their number is limited. A waiter is an object that its owner needs
  * anyway, so each of ten thousand long polls costs one entry of a set, without a promise or signal.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { PrefixTable } from "./prefix-table.ts";
 import { type Topic, topicKey } from "./topic.ts";
 import { UnusedPrefixes } from "./unused-prefixes.ts";

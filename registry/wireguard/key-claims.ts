@@ -8,8 +8,8 @@
  * Earlier releases write no entries, so the catalog in memory is searched too. Cost: two or three reads for a new key,
  * and one pass over the nodes per `catalogAgeMaxMs`.
  */
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, StoreItem, Write } from "../../store/index.ts";
 import { decodeNode } from "../codec.ts";
 import { nodeKey } from "../keys.ts";

@@ -1,7 +1,7 @@
 /** WireGuard keys and relays in the catalog, with two servers on one store. */
 import { describe, expect, it, onTestFinished } from "vitest";
-import { parseIp, parseMac } from "../../addr/index.ts";
-import { systemClock as clock } from "../../clock/index.ts";
+import { parseIp, parseMac } from "../../base/addr/index.ts";
+import { systemClock as clock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { encodeNode } from "../codec.ts";
 import { nodeKey } from "../keys.ts";

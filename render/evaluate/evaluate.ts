@@ -1,7 +1,7 @@
 /** Runs a module's function once and classifies its result. Never throws. */
 import { isAbsolute, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type ErrorCode, FabricError } from "../../errors/index.ts";
+import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
 import type { Render } from "../author.ts";
 import type { Query } from "../fabric/query.ts";
 import { renderLimits } from "../limits.ts";

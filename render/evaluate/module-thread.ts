@@ -5,7 +5,7 @@
 import { registerHooks } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, workerData } from "node:worker_threads";
-import { readText } from "../../files/index.ts";
+import { readText } from "../../base/files/index.ts";
 import type { Render } from "../author.ts";
 import { describeError, evaluate, type Failure, type Outcome } from "./evaluate.ts";
 import type { ModuleReply, ModuleRequest, ModuleThreadData } from "./protocol.ts";

@@ -2,7 +2,7 @@
  * Answers a module's questions from complete views, and records what it read and what is missing. Has no state of its own: the
  * same views and the same last instances give the same answers.
  */
-import { losslessText } from "../../files/index.ts";
+import { losslessText } from "../../base/files/index.ts";
 import type { Fabric, Node } from "../author.ts";
 import type { KeyItem, NodeItem } from "../fabric/view.ts";
 import { quoteHaproxy, quoteHaproxyFormat, quoteNginx } from "../templates/quote.ts";

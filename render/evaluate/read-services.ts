@@ -2,7 +2,7 @@
  * Answers `service` and `services` for this datacenter and linked ones. An unreachable datacenter is treated like a service
  * without healthy instances: the last ones stay, so that changes elsewhere are still rendered.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Instance, Service, ServiceOptions, Status } from "../author.ts";
 import { type LinkedQuery, queryId } from "../fabric/query.ts";
 import type { InstanceItem } from "../fabric/view.ts";

@@ -5,7 +5,7 @@
 import { statSync } from "node:fs";
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import type { Outcome } from "./evaluate.ts";
 import type { ModuleReply } from "./protocol.ts";

@@ -5,7 +5,7 @@
  * of its items.
  */
 import type { ApiClient } from "../../api/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
 import { followHost, systemLookup } from "./follow-host.ts";

@@ -4,7 +4,7 @@
  */
 import { ADDRCONFIG } from "node:dns";
 import { lookup } from "node:dns/promises";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { renderLimits } from "../limits.ts";
 
 export type HostLookup = (name: string) => Promise<readonly string[]>;

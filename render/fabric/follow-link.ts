@@ -5,8 +5,8 @@
  * (docs/datacenters.md, "A broken link").
  */
 import { type ApiClient, BlockingRead } from "../../api/index.ts";
-import type { Clock } from "../../clock/index.ts";
-import { isFabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { worstStatus } from "../../registry/index.ts";
 import type { Status } from "../author.ts";
 import { renderLimits } from "../limits.ts";

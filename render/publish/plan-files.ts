@@ -1,5 +1,5 @@
 /** Compares rendered texts with the files on disk. */
-import { losslessBytes } from "../../files/index.ts";
+import { losslessBytes } from "../../base/files/index.ts";
 
 export interface FoundFile {
   /** Undefined if the file does not exist. */

@@ -5,8 +5,8 @@
  * After a crash between two files, or before the reload, the next call completes both: it compares with the disk, and a file
  * beside each replaced one says that the reload is still to come.
  */
-import { FabricError } from "../../errors/index.ts";
-import { losslessBytes } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { losslessBytes } from "../../base/files/index.ts";
 import type { Files } from "../evaluate/evaluate.ts";
 import { planFiles } from "./plan-files.ts";
 import { runCheck, runReload } from "./shell-command.ts";

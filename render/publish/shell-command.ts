@@ -8,8 +8,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync } from "node:fs";
-import { type ErrorCode, FabricError } from "../../errors/index.ts";
-import { printableLines } from "../../files/index.ts";
+import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
+import { printableLines } from "../../base/files/index.ts";
 import { openPipe } from "../../kernel/index.ts";
 import { renderLimits } from "../limits.ts";
 

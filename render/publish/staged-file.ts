@@ -25,8 +25,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { FabricError } from "../../errors/index.ts";
-import { systemReason } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { systemReason } from "../../base/files/index.ts";
 import { copyAccess } from "./copy-access.ts";
 import type { FoundFile } from "./plan-files.ts";
 

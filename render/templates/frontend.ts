@@ -1,5 +1,5 @@
 /** Logic shared by the built-in modules: which services they publish, where, and to which servers. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Fabric, Instance, ServiceOptions } from "../author.ts";
 
 export interface Frontend {

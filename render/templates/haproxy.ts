@@ -4,7 +4,7 @@
  *
  * Source: HAProxy configuration manual 4.2 (balance, option idle-close-on-response, option redispatch), 5.2 (server).
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Render, ServiceOptions } from "../author.ts";
 import { backendsOf, type Frontend } from "./frontend.ts";
 

@@ -6,7 +6,7 @@
  *
  * Source: "How nginx processes a request", ngx_http_upstream_module, ngx_http_proxy_module.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Render, ServiceOptions } from "../author.ts";
 import { backendsOf, type Frontend } from "./frontend.ts";
 

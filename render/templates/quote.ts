@@ -5,7 +5,7 @@
  * Source: HAProxy configuration manual 2.2 (quoting and escaping); ngx_conf_file.c, ngx_http_script.c
  * (variables).
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
 const control = /[\x00-\x1f\x7f]/;

@@ -9,8 +9,8 @@
  *
  * Always holds: two attempts without progress between them are separated by a delay.
  */
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { storeClosed } from "../core/state-store.ts";
 import type { ConsulApi } from "./consul-api.ts";
 import type { ConsulLimits } from "./limits.ts";

@@ -14,9 +14,9 @@
  * entries. Source: Consul's KV store, transactions, blocking queries and sessions.
  */
 import { randomUUID } from "node:crypto";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
-import { Quota } from "../../queue/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { Quota } from "../../base/queue/index.ts";
 import { checkItems, checkTxn, defaultStoreLimits, newLease, type StoreLimits } from "../core/limits.ts";
 import type { StoreOptions } from "../core/options.ts";
 import { replacementWrites } from "../core/replacement.ts";

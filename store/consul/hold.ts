@@ -6,8 +6,8 @@
  * of the hold can add to it or complete it. Any server can drop a hold without progress.
  */
 
-import type { Clock, Timer } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { inParts, type ReplacementWrite, restoring } from "../core/replacement.ts";
 
 export interface Hold {

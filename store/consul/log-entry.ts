@@ -4,7 +4,7 @@
  *
  * Always holds: an entry has the same effect on every replica, since the pure core applies it to the same state.
  */
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import { restoring } from "../core/replacement.ts";
 import {

@@ -1,5 +1,5 @@
 /** Follows the log: a blocking query on the next key, and a periodic check whether that key was trimmed. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { ConsulApi } from "./consul-api.ts";
 import type { LogKeys } from "./log-keys.ts";

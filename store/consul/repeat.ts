@@ -1,5 +1,5 @@
 /** Repeats a task until it is closed, with an increasing delay after failures. */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { ConsulLimits } from "./limits.ts";
 
 export interface RepeatOptions {

@@ -1,6 +1,6 @@
 /** A Consul that is restored from a backup while servers run holds another store. */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { type ConsulApiServer, consulApiServer } from "../../test/lab/consul-api-server.ts";

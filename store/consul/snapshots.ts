@@ -6,7 +6,7 @@
  * belong to, not to a Consul that was restored in the meantime. Entries are trimmed only behind the second-last
  * snapshot, so the end of the log always exists. A replica that is further behind loads the snapshot.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { ConsulApi } from "./consul-api.ts";
 import type { ConsulLimits } from "./limits.ts";
 import { encodeSnapshot } from "./log-entry.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { Timer } from "../../clock/index.ts";
+import type { Timer } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { LeaseTimers } from "./lease-timers.ts";
 

@@ -6,7 +6,7 @@
  * Always holds: `expire` is called once per lease, within a millisecond of its TTL having passed since the last
  * keep-alive.
  */
-import { type Clock, Deadlines, type Due, type Timer } from "../../clock/index.ts";
+import { type Clock, Deadlines, type Due, type Timer } from "../../base/clock/index.ts";
 import type { Lease } from "../store.ts";
 
 /** Fractions of the TTL: the remaining time at which a lease gets its own timer, and how much earlier it is checked. */

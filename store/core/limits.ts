@@ -1,5 +1,5 @@
 /** Limits of a store. Each is checked before anything is written. The defaults also fit etcd and Consul. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Compare, Lease, Operation, Replacement, Txn } from "../store.ts";
 
 export interface StoreLimits {

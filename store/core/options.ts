@@ -1,5 +1,5 @@
 /** Options common to all engines: clock, limits and ids. */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import type { StoreLimits } from "./limits.ts";
 import type { RollbackOptions } from "./rollback.ts";
 

@@ -3,7 +3,7 @@
  * requests.
  */
 
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { Replacement, StoreItem, Write } from "../store.ts";
 
 export type ReplacementWrite = Exclude<Write, { readonly op: "deletePrefix" }>;

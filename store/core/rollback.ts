@@ -3,7 +3,7 @@
  * again. Heddle treats it as another store with a new id, so that no client takes its old address plan for the current
  * one.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 /** What the owner of a store configures for a rolled-back engine. */
 export interface RollbackOptions {

@@ -6,8 +6,8 @@
  * that the engine refused is retried.
  */
 import { randomUUID } from "node:crypto";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type {
   Lease,
   RangeOptions,

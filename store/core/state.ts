@@ -5,7 +5,7 @@
  * Always holds: a failed input changes nothing (the state is immutable); the revision rises by one exactly when there
  * are events; each key has at most one event per revision.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type {
   Compare,
   Lease,

@@ -1,5 +1,5 @@
 /** The record that marks the prefix of a shared engine as a Heddle store and identifies the store. */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 const format = 1;
 

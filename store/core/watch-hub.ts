@@ -5,7 +5,7 @@
  * Always holds: history contains every batch from `floor` to `reached`; a watch gets each matching batch once and in
  * order, or ends with an error. Revisions rise, with gaps where an engine also serves other clients.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { StoreEvent, WatchBatch } from "../store.ts";
 import { itemBytes, type StoreLimits } from "./limits.ts";
 import { RevisionWaiters } from "./revision-waiters.ts";

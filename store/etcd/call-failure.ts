@@ -6,7 +6,7 @@
  * Source: etcd's api/v3rpc/rpctypes/error.go.
  */
 import { type ServiceError, status } from "@grpc/grpc-js";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 
 export type Verdict =
   /** No effect, and every other member would refuse it too. */

@@ -14,8 +14,8 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { type ChannelCredentials, Metadata, type ServiceError } from "@grpc/grpc-js";
-import type { Clock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
 import { ambiguous, judge, unavailable } from "./call-failure.ts";

@@ -7,7 +7,7 @@
  * A restore in place keeps the cluster id and starts again at term 1 (etcd's etcdutl/snapshot/v3_snapshot.go).
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { RollbackOptions } from "../core/rollback.ts";
 import { decodeStoreRecord, encodeStoreRecord, foreignKeys, type StoreRecord } from "../core/store-record.ts";
 import { calls } from "./calls.ts";

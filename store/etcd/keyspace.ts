@@ -6,7 +6,7 @@
  *   <prefix>restore    exists during a replacement, whose writes are at <prefix>restore/N, see restore/
  *   <prefix>data/KEY   the keys of the contract, as UTF-8
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { checkPrefix } from "../core/store-record.ts";
 import type { StoreItem } from "../store.ts";
 import type { KeyValue } from "./proto/gen/etcd_pb.ts";

@@ -13,7 +13,7 @@ import {
   type Metadata,
   type ServiceError,
 } from "@grpc/grpc-js";
-import type { FabricError } from "../../errors/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
 import { unavailable } from "./call-failure.ts";
 import type { Call } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";

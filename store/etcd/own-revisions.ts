@@ -7,7 +7,7 @@
  * other's fences forever.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { restoring } from "../core/replacement.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import { unavailable } from "./call-failure.ts";

@@ -13,7 +13,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import type { ServiceError } from "@grpc/grpc-js";
-import type { Clock, Timer } from "../../clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { RevisionWaiters } from "../core/revision-waiters.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";

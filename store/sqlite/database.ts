@@ -10,8 +10,8 @@
 import { chmodSync, closeSync, fsyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
-import { FabricError } from "../../errors/index.ts";
-import { makeDirectory } from "../../files/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { makeDirectory } from "../../base/files/index.ts";
 import { compact, createItems } from "./layout.ts";
 import type { Changes, DiskOptions, Durability, ItemRow, LeaseRow, Opened } from "./protocol.ts";
 

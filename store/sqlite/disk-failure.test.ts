@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { describeFailure, isUndone } from "./disk-failure.ts";
 
 const ioErrorFsync = 10 | (4 << 8);

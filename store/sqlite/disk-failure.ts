@@ -1,5 +1,5 @@
 /** Converts errors of SQLite and the file system into errors that tell the operator what to do. */
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { restoreAdvice } from "./database.ts";
 import type { Failure } from "./protocol.ts";
 

@@ -6,7 +6,7 @@
  */
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import type { CommitOutcome, Disk } from "./group-commit.ts";
 import type { Changes, DiskOptions, DiskReply, DiskRequest, ItemRow, Opened } from "./protocol.ts";
 

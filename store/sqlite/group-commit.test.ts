@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import type { StoreEvent } from "../store.ts";
 import { type CommitOutcome, type Disk, GroupCommit } from "./group-commit.ts";

@@ -6,7 +6,7 @@
  * commit fails, its jobs and all queued ones fail, since they were computed on top of it. After a commit with an
  * unknown outcome, nothing more is written.
  */
-import { FabricError } from "../../errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { itemBytes, type StoreLimits } from "../core/limits.ts";
 import type { StoreEvent } from "../store.ts";
 import type { Changes, ItemRow, LeaseRow } from "./protocol.ts";

@@ -1,7 +1,7 @@
 /**
  * Messages between the main thread and the disk thread. Only plain values, since they are copied by structured clone.
  */
-import type { ErrorCode } from "../../errors/index.ts";
+import type { ErrorCode } from "../../base/errors/index.ts";
 
 export interface ItemRow {
   readonly key: string;

@@ -1,5 +1,5 @@
 /** A node of a large fabric for benchmarks: its own namespace, an underlay whose router nobody answers behind, and as many remote nodes as asked. */
-import { cidrFromIp, ipAdd, parseCidr, parseIp, parseMac, parseVni } from "../../addr/index.ts";
+import { cidrFromIp, ipAdd, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { type HostState, type NodeDesired, Reconciler, type RemoteNode } from "../../overlay/index.ts";
 import { run } from "../lab/command.ts";

@@ -7,7 +7,7 @@
 import { createWriteStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { ipAdd, parseIp } from "../../addr/index.ts";
+import { ipAdd, parseIp } from "../../base/addr/index.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
 
 export type DnsBenchType = "A" | "SRV";

@@ -5,7 +5,7 @@
  *
  * It serves s0 … sNAMES-1 with INSTANCES instances each, and prints its port when it listens.
  */
-import { ipAdd, parseIp } from "../../addr/index.ts";
+import { ipAdd, parseIp } from "../../base/addr/index.ts";
 import { dnsServer } from "../../dns/index.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
 

@@ -3,8 +3,8 @@
  * container that has ended, and for the whole table.
  */
 import { createSocket } from "node:dgram";
-import { parseCidr, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { FlowSweeper } from "../../overlay/index.ts";
 import { run } from "../lab/command.ts";

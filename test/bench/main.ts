@@ -4,7 +4,7 @@
  */
 import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
-import { installFor } from "../../setup/packages.ts";
+import { installFor } from "../../packaging/setup/packages.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideWorld, runInWorld } from "../world.ts";
 import type { BenchResult } from "./result.ts";

@@ -4,8 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
-import { type Ip, ipAdd, parseCidr, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { type Ip, ipAdd, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { type FilterInput, type PolicyEndpoint, PolicyFilter, policyTableName } from "../../overlay/index.ts";
 import {

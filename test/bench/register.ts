@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../api/index.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 import { measureRegistrations } from "./registrations.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 import { type BenchResult, benchRow, machine } from "./result.ts";
 
 const who = [process.execPath, join(import.meta.dirname, "../lab/who.ts")];

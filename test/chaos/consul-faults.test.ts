@@ -4,7 +4,7 @@
  * catches up from a snapshot.
  */
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { ConsulApi } from "../../store/consul/consul-api.ts";
 import { ConsulStore, type ConsulStoreOptions } from "../../store/consul/consul-store.ts";
 import { encodeEntry } from "../../store/consul/log-entry.ts";

@@ -4,8 +4,8 @@
  * the process.
  */
 import { expect, test } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import {
   type NetworkRecord,
   NodeIpam,

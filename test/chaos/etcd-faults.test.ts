@@ -4,7 +4,7 @@
  * once, in order.
  */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { waitFor } from "../lab/command.ts";

@@ -5,8 +5,8 @@
 
 import { credentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError, isFabricError } from "../../errors/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { replacementWrites } from "../../store/core/replacement.ts";
 import { Cluster } from "../../store/etcd/cluster.ts";
 import { Keyspace } from "../../store/etcd/keyspace.ts";

@@ -3,7 +3,7 @@
  * time to repair the watch, consistent reads in the meantime, and the status when no member is left.
  */
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { Registry, RegistryWriter } from "../../registry/index.ts";
 import { etcdLimits, type Store } from "../../store/index.ts";
 import { waitFor } from "../lab/command.ts";

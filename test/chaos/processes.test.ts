@@ -9,7 +9,7 @@ import type { PluginRun } from "../lab/cni-runtime.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, Stage } from "../lab/stage.ts";
+import { ipv4Of, Stage } from "../lab/test-cluster.ts";
 
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle", network: "demo" });
 /** Design limits: the TTL of a node lease, and how long the catalog may take to follow. */

@@ -3,7 +3,7 @@
  * returns a reader of an empty catalog and functions that change the catalog.
  */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Ip, parseIp } from "../../addr/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import {
   type CatalogChange,
   type CatalogReader,

@@ -1,10 +1,10 @@
 /** Each count limit admits exactly its maximum when the last places are requested concurrently. */
 import { expect, it, vi } from "vitest";
-import { httpStatusOf } from "../../api/error-status.ts";
-import { parseFilter } from "../../api/filter/parser.ts";
+import { parseFilter } from "../../api/consul/filter/parser.ts";
+import { httpStatusOf } from "../../api/http/error-status.ts";
 import { filterDepthMax } from "../../api/index.ts";
+import { systemClock as clock } from "../../base/clock/index.ts";
 import { bgpLimits, PeerBook } from "../../bgp/index.ts";
-import { systemClock as clock } from "../../clock/index.ts";
 import { trustLimits } from "../../control/index.ts";
 import { JoinTokens } from "../../control/trust/join-tokens.ts";
 import { ipamLimits, PoolAuthority } from "../../ipam/index.ts";

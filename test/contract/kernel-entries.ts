@@ -1,6 +1,6 @@
 /** The kernel contract for addresses, routes, neighbours, rules and FDB entries. */
 import { describe, expect, test } from "vitest";
-import { type Ip, parseCidr, parseIp } from "../../addr/index.ts";
+import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { applyAll, type Kernel, type KernelOperation, type RouteSpec } from "../../kernel/index.ts";
 import {
   addressed,

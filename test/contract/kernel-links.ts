@@ -1,6 +1,6 @@
 /** The kernel contract for links and the entries on them. */
 import { describe, expect, test } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../../kernel/index.ts";
 import {
   addressed,

@@ -8,7 +8,7 @@
 import { execFileSync } from "node:child_process";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { isLinkLocal, type Mac, parseCidr, parseIp } from "../../addr/index.ts";
+import { isLinkLocal, type Mac, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, openKernel, refusedErrno } from "../../kernel/index.ts";
 import { MemoryKernel } from "../fakes/kernel/memory-kernel.ts";
 import { requireWorld } from "../world.ts";

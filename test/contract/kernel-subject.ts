@@ -1,6 +1,6 @@
 /** The two namespaces of the kernel contract, `host` and `guest`. They start with only a loopback link. */
 import { afterEach, beforeEach } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import {
   applyAll,
   type Kernel,

@@ -4,7 +4,7 @@
  * works on the fake also works on a host.
  */
 import { describe, expect, test } from "vitest";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { applyAll, type EntryChange, type Kernel, type KernelEvent } from "../../kernel/index.ts";
 import { entryContract } from "./kernel-entries.ts";
 import { linkContract } from "./kernel-links.ts";

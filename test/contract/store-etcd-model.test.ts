@@ -4,7 +4,7 @@
  */
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Store, type Txn } from "../../store/index.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { shape } from "./store-shapes.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { isFabricError } from "../../errors/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Operation, SqliteStore, type Store, type WatchBatch } from "../../store/index.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { key, prefix, type Shape, shape } from "./store-shapes.ts";

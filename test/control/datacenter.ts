@@ -1,8 +1,8 @@
 /** A datacenter in one process: its own store and authority, and servers with TLS on loopback, links and the HTTP API. */
 import { expect, onTestFinished } from "vitest";
-import type { Cidr } from "../../addr/index.ts";
 import { createApi } from "../../api/index.ts";
-import { type Clock, systemClock } from "../../clock/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
 import {
   CertificateIssuer,
   ControlServer,
@@ -10,7 +10,7 @@ import {
   type LinkLimits,
   linkTokenSpec,
 } from "../../control/index.ts";
-import { serverAcl } from "../../daemon/access.ts";
+import { serverAcl } from "../../daemon/server/acl.ts";
 import { PoolAuthority } from "../../ipam/index.ts";
 import { Registry, RegistryWriter } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";

@@ -3,8 +3,8 @@ import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseCidr, parseIp, parseMac } from "../../addr/index.ts";
-import type { Clock } from "../../clock/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import {
   type AgentIdentity,
   ControlClient,

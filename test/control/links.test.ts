@@ -1,8 +1,8 @@
 /** Links between datacenters in one process, with real TLS and gRPC on loopback. */
 import { create } from "@bufbuild/protobuf";
 import { describe, expect, it, vi } from "vitest";
-import { parseCidr } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseCidr } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { controlService } from "../../control/control-service.ts";
 import type { LinkRecord } from "../../control/federation/federation-records.ts";
 import { enrollLink } from "../../control/federation/importer/link-certificate.ts";

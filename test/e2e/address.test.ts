@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
+import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
 import { joined, reaches } from "./conditions.ts";
 
 let stage: Stage;

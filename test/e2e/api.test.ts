@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Seen } from "../lab/consul-client.ts";
 import type { Host } from "../lab/host.ts";
-import { type HttpAnswer, Stage } from "../lab/stage.ts";
+import { type HttpAnswer, Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let [h1, h2]: [Host, Host] = [] as never;

@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { type BgpSession, birdPid, definePeer, type IgnoredRoute } from "../../bgp/index.ts";
-import { systemClock } from "../../clock/index.ts";
-import { readFabricView } from "../../daemon/node/fabric-view.ts";
-import { NodeBgp } from "../../daemon/node/node-bgp.ts";
+import { NodeBgp } from "../../daemon/agent/bgp/node-bgp.ts";
+import { readFabricView } from "../../daemon/agent/dataplane/fabric-view.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { BgpRouter } from "../lab/bgp-router.ts";
 import { waitFor } from "../lab/command.ts";

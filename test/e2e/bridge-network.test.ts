@@ -5,7 +5,7 @@ import { Background, run, waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { difference, ipv4Of } from "../lab/stage.ts";
+import { difference, ipv4Of } from "../lab/test-cluster.ts";
 
 const pool = "10.70.0.0/24";
 const packets = 100;

@@ -7,7 +7,7 @@ import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { difference } from "../lab/stage.ts";
+import { difference } from "../lab/test-cluster.ts";
 import { joined } from "./conditions.ts";
 
 const commands = [

@@ -14,7 +14,7 @@ import {
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { difference } from "../lab/stage.ts";
+import { difference } from "../lab/test-cluster.ts";
 
 const fabric = new CloudFabric();
 const { a1, a2, b1, b2, c1, c2 } = fabric.hosts;

@@ -7,7 +7,7 @@ import type { CniCallError, CniRuntime, NetworkList, PluginConf } from "../lab/c
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, ipv4Of, Stage } from "../lab/stage.ts";
+import { difference, ipv4Of, Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let h1: Host;

@@ -2,7 +2,7 @@
 import type { ProcessStatus } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import type { Member } from "../lab/stage.ts";
+import type { Member } from "../lab/test-cluster.ts";
 
 /** Waits until the host's agent is connected. Its first line of output waits at most 3 s for that, or 250 ms after a restart. */
 export async function joined(host: Host): Promise<void> {

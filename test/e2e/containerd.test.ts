@@ -8,7 +8,7 @@ import { waitFor } from "../lab/command.ts";
 import { Containerd, containerdImage } from "../lab/containerd.ts";
 import type { CriClient } from "../lab/cri-client.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let [h1, outside]: [Host, Host] = [] as never;

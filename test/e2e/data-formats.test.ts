@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { ApiClient } from "../../api/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import { networkPoliciesPrefix } from "../../registry/index.ts";
 import { openStore } from "../../store/index.ts";

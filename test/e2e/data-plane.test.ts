@@ -11,7 +11,7 @@ import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { difference, Stage } from "../lab/stage.ts";
+import { difference, Stage } from "../lab/test-cluster.ts";
 
 interface Member {
   readonly container: Container;

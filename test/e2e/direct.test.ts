@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
-import { type Member, Stage } from "../lab/stage.ts";
+import { type Member, Stage } from "../lab/test-cluster.ts";
 
 const router = "10.77.1.1";
 /** Ethernet's 1500 bytes minus the VXLAN overhead over IPv4. */

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/stage.ts";
+import { type Member, Stage } from "../lab/test-cluster.ts";
 import { requireWorld } from "../world.ts";
 import { reaches } from "./conditions.ts";
 

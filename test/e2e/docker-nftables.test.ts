@@ -6,7 +6,7 @@
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/stage.ts";
+import { type Member, Stage } from "../lab/test-cluster.ts";
 
 const table = `
 table ip docker-bridges {

@@ -7,7 +7,7 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
+import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
 
 const who = [process.execPath, join(import.meta.dirname, "../lab/who.ts")];
 const echo = [process.execPath, join(import.meta.dirname, "../lab/tcp-echo.ts")];

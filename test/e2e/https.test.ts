@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { testAuthority } from "../fixtures/certificates.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 
 const [serverPort, agentPort] = [8511, 8501];
 let stage: Stage;

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/stage.ts";
+import { type Member, Stage } from "../lab/test-cluster.ts";
 
 /** TTL of a node lease, and the time allowed from its expiry until the node is critical. */
 const [leaseTtlMs, removalMs] = [10_000, 3000];

@@ -9,7 +9,7 @@ import type { CniRuntime, PluginConf } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, Stage } from "../lab/stage.ts";
+import { ipv4Of, Stage } from "../lab/test-cluster.ts";
 
 const debian = "/usr/lib/cni";
 const heddle: PluginConf = { type: "heddle", network: "demo" };

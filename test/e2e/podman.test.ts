@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let [h1, outside]: [Host, Host] = [] as never;

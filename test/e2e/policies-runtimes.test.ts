@@ -7,7 +7,7 @@ import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let [h1, h2]: [Host, Host] = [] as never;

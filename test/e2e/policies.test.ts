@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, ipv4Of, Stage } from "../lab/stage.ts";
+import { difference, ipv4Of, Stage } from "../lab/test-cluster.ts";
 
 const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;

@@ -1,6 +1,6 @@
 /** Heddle does not claim an address range that is already in use. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { cidrOverlaps, parseCidr } from "../../addr/index.ts";
+import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, type Member, Stage } from "../lab/stage.ts";
+import { difference, type Member, Stage } from "../lab/test-cluster.ts";
 
 const who = new URL("../lab/who.ts", import.meta.url).pathname;
 const program = [process.execPath, who];

@@ -7,7 +7,7 @@ import type { ProcessStatus } from "../../api/index.ts";
 import { SqliteStore } from "../../store/index.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 import { requireWorld } from "../world.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
+import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
 import { reaches } from "./conditions.ts";
 
 let stage: Stage;

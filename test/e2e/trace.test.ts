@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/stage.ts";
+import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
 
 const service = "db.service.consul";
 const port = 5432;

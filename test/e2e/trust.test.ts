@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 
 let stage: Stage;
 let [h1, h2]: [Host, Host] = [] as never;

@@ -2,7 +2,7 @@
  * A clock for tests that stands still until `advance` moves it. Timers fire in order of due time, then in order of
  * creation. Promise callbacks run between two timers, so that a test sees the same order as a real process.
  */
-import type { Clock, Timer } from "../../clock/clock.ts";
+import type { Clock, Timer } from "../../base/clock/clock.ts";
 
 interface Pending {
   readonly dueMs: number;

@@ -1,5 +1,5 @@
 /** An in-memory CatalogReader: the reference implementation, also used by tests and benchmarks. */
-import type { Ip } from "../../addr/index.ts";
+import type { Ip } from "../../base/addr/index.ts";
 import type {
   CatalogChange,
   CatalogReader,

@@ -5,7 +5,7 @@
  *
  * Wall time is real, because TLS checks certificates against it.
  */
-import type { Clock } from "../../clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { ManualClock } from "./manual-clock.ts";
 
 const tickMs = 2;

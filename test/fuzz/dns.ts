@@ -12,7 +12,8 @@
 import { deepStrictEqual } from "node:assert";
 import dnsPacket from "dns-packet";
 import dns2 from "dns2";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import { AnswerTable } from "../../dns/fast/answer-table.ts";
 import { CachedReplies } from "../../dns/fast/cached-replies.ts";
 import { ResponseCache } from "../../dns/fast/index.ts";
@@ -35,7 +36,6 @@ import {
   type Message,
   typeNumbers,
 } from "../../dns/wire/index.ts";
-import { isFabricError } from "../../errors/index.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
 import { type FuzzOptions, type FuzzReport, type FuzzSubject, fuzzCases } from "./cases.ts";

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
-import { difference } from "../lab/stage.ts";
+import { difference } from "../lab/test-cluster.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {

@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { difference } from "../lab/stage.ts";
+import { difference } from "../lab/test-cluster.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {

@@ -8,7 +8,7 @@ import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
-import { ipv4Of } from "../lab/stage.ts";
+import { ipv4Of } from "../lab/test-cluster.ts";
 
 /** A container with its address. */
 export interface Guest {

@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseIp, parseMac, parseVni } from "../../addr/index.ts";
-import { systemClock } from "../../clock/index.ts";
+import { parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import {
   type NetworkSpec,
   NodeIpam,

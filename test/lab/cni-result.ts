@@ -1,6 +1,6 @@
 /** Strict schemas for the output of a CNI plugin, from section 5 of the specification. */
 import * as z from "zod";
-import { parseIp, parseIpWithPrefix, parseMac } from "../../addr/index.ts";
+import { parseIp, parseIpWithPrefix, parseMac } from "../../base/addr/index.ts";
 
 const parses = (parse: (text: string) => unknown) => (text: string) => {
   try {

@@ -1,6 +1,6 @@
 /** UDP sockets of this process in other network namespaces, with any source address. */
 import { createSocket, type Socket } from "node:dgram";
-import { parseIp } from "../../addr/index.ts";
+import { parseIp } from "../../base/addr/index.ts";
 import { bindSocket, openSocket, setSocketOption, withinNetns, withNetns } from "../../kernel/libc/index.ts";
 import { addressFamily, socketAddress } from "../../kernel/packets/socket-address.ts";
 

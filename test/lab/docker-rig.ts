@@ -2,8 +2,8 @@
  * The Docker driver in isolation: the real address plan, allocator and journal in memory, with a fake kernel,
  * a manual clock and an engine that the test controls.
  */
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import {
   type NetworkRecord,
   type NetworkSpec,

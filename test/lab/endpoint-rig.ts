@@ -2,9 +2,9 @@
  * An endpoint service on the in-memory kernel and store, with sequential addresses from one pool. It tests
  * the order of steps and the state after a crash between them.
  */
-import { cidrNth, type Ip, parseCidr, parseIp } from "../../addr/index.ts";
-import { type Clock, systemClock } from "../../clock/index.ts";
-import { FabricError } from "../../errors/index.ts";
+import { cidrNth, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { Reconciler } from "../../overlay/index.ts";
 import {
   type AddressSource,

@@ -12,7 +12,7 @@ import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 import { type EarlierRelease, earlierReleases, programOf } from "./releases.ts";
-import { difference } from "./stage.ts";
+import { difference } from "./test-cluster.ts";
 
 export const current = { version: currentVersion };
 export type Release = EarlierRelease | typeof current;

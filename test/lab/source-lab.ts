@@ -5,14 +5,14 @@
  * and has other ports for VXLAN and WireGuard.
  */
 import { expect } from "vitest";
-import type { Family } from "../../addr/index.ts";
+import type { Family } from "../../base/addr/index.ts";
 import { type BackendName, backendNames } from "../../overlay/index.ts";
 import type { SourceRowName } from "../../overlay/nft/source-table.ts";
 import { waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import { type Datagram, Datagrams } from "./datagrams.ts";
 import type { Host } from "./host.ts";
-import { Stage } from "./stage.ts";
+import { Stage } from "./test-cluster.ts";
 
 export type Addresses = Readonly<Record<Family, string>>;
 

@@ -1,6 +1,6 @@
 /** Real packets for each row of overlay/nft/source-table.ts, to h2 of source-lab.ts. A new row needs a step here. */
 import { expect } from "vitest";
-import type { Family } from "../../addr/index.ts";
+import type { Family } from "../../base/addr/index.ts";
 import { type BackendName, backendNames } from "../../overlay/index.ts";
 import type { SourceRowName } from "../../overlay/nft/source-table.ts";
 import { waitFor } from "./command.ts";

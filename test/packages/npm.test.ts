@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { cidrContains, parseCidr, parseIp } from "../../addr/index.ts";
+import { cidrContains, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { joined } from "../e2e/conditions.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Finished, run, runAsync, tryRun, waitFor } from "../lab/command.ts";

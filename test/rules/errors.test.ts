@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { errorCodes } from "../../errors/index.ts";
+import { errorCodes } from "../../base/errors/index.ts";
 import { productFiles, projectRoot } from "./source-files.ts";
 
 const codes = Object.keys(errorCodes).toSorted();
@@ -19,7 +19,7 @@ describe("error codes", () => {
 
   it("are all used in the product", () => {
     const source = productFiles()
-      .filter(({ path }) => !path.startsWith("errors/"))
+      .filter(({ path }) => !path.startsWith("base/errors/"))
       .map(({ text }) => text)
       .join("\n");
     expect(codes.filter((code) => !source.includes(`"${code}"`))).toEqual([]);

@@ -10,12 +10,12 @@ const layers: readonly (readonly string[])[] = [
   ["cli", "web"],
   ["daemon", "render"],
   ["plugins", "api"],
-  ["control"],
+  ["control", "host"],
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy"],
-  ["addr", "files"],
-  ["clock", "errors", "queue"],
+  ["base/addr", "base/files"],
+  ["base/clock", "base/errors", "base/queue"],
 ];
 
 /** npm packages and Node modules that only some folders may import, with the reason. */
@@ -36,6 +36,11 @@ function importsOf(text: string): string[] {
   return [...text.matchAll(statement)].map((match) => match[1] ?? match[2] ?? match[3] ?? "");
 }
 
+/** Returns the top folder; each folder of `base` is a module of its own. */
+function moduleOf(path: string): string {
+  return path.split("/", path.startsWith("base/") ? 2 : 1).join("/");
+}
+
 function layerOf(folder: string): number {
   return layers.findIndex((layer) => layer.includes(folder));
 }
@@ -45,9 +50,11 @@ function complaint(from: string, specifier: string): string | undefined {
   if (rule && !rule.only.test(from)) return `${from} imports ${specifier}, reserved because ${rule.because}`;
   if (!specifier.startsWith(".")) return undefined;
   const to = normalize(join(dirname(from), specifier));
+  if (/^daemon\/(server|process)\//.test(from) && to.startsWith("daemon/agent/"))
+    return `${from} imports ${to}: a server runs without an agent; move shared code to daemon/process`;
   if (to === manifest) return undefined;
-  const fromFolder = from.split("/")[0] ?? "";
-  const toFolder = to.split("/")[0] ?? "";
+  const fromFolder = moduleOf(from);
+  const toFolder = moduleOf(to);
   if (fromFolder === toFolder) return undefined;
   if (layerOf(toFolder) < 0) return `${from} imports ${to}, which is in no layer`;
   if (layerOf(toFolder) <= layerOf(fromFolder)) return `${from} imports ${to}: import from lower layers only`;
@@ -57,7 +64,7 @@ function complaint(from: string, specifier: string): string | undefined {
 
 describe("imports", () => {
   it("every product folder belongs to a layer", () => {
-    const folders = new Set(productFiles().map(({ path }) => path.split("/")[0] ?? ""));
+    const folders = new Set(productFiles().map(({ path }) => moduleOf(path)));
     expect([...folders].filter((folder) => layerOf(folder) < 0)).toEqual([]);
   });
 
@@ -71,7 +78,7 @@ describe("imports", () => {
   it("the rule reports imports from an upper or the same layer, and imports that bypass index.ts", () => {
     expect(complaint("store/memory/x.ts", "../../ipam/index.ts")).toContain("lower layers only");
     expect(complaint("ipam/x.ts", "../registry/index.ts")).toContain("lower layers only");
-    expect(complaint("ipam/x.ts", "../addr/ip.ts")).toContain("import addr/index.ts");
+    expect(complaint("ipam/x.ts", "../base/addr/ip.ts")).toContain("import base/addr/index.ts");
     expect(complaint("api/x.ts", "node:sqlite")).toContain("reserved");
     expect(
       importsOf('import {\n  a,\n} from "../b.ts";\nexport * from "./c.ts";\nawait import("./d.ts")'),

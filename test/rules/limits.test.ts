@@ -23,6 +23,7 @@ import {
   waitMaxMs,
   warningsMax,
 } from "../../api/index.ts";
+import { importBytesMax, textBytesMax, yamlLimits } from "../../base/files/index.ts";
 import { bgpLimits } from "../../bgp/index.ts";
 import { lockLimits } from "../../cli/lock/limits.ts";
 import {
@@ -53,7 +54,6 @@ import {
   viewCatalogLimits,
 } from "../../daemon/index.ts";
 import { dnsLimitDefaults } from "../../dns/index.ts";
-import { importBytesMax, textBytesMax, yamlLimits } from "../../files/index.ts";
 import { healthLimits, probeTimeoutMs, scriptTimeoutMs } from "../../health/index.ts";
 import { ipamLimits } from "../../ipam/index.ts";
 import { kernelLimits } from "../../kernel/index.ts";

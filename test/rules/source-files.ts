@@ -16,8 +16,8 @@ export function sourceFiles(): readonly SourceFile[] {
   return listFiles().filter(({ path }) => path.endsWith(".ts") && !path.includes("/proto/gen/"));
 }
 
-/** Folders of tests, packaging, setup and examples. They use the product but are not part of it. */
-const tools = ["test", "packaging", "setup", "examples"];
+/** Folders of tests, packaging and examples. They use the product but are not part of it. */
+const tools = ["test", "packaging", "examples"];
 
 /** Sources of the product, without tests, tools and their configuration. */
 export function productFiles(): readonly SourceFile[] {

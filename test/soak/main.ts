@@ -1,7 +1,7 @@
 /** `npm run soak`: real processes under a steady load, in a sandbox. */
 import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
-import { installFor } from "../../setup/packages.ts";
+import { installFor } from "../../packaging/setup/packages.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { insideWorld, runInWorld } from "../world.ts";
 import { soak } from "./soak.ts";

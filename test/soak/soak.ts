@@ -1,7 +1,7 @@
 /** Runs the workloads against a server and two agents, samples the processes, and judges the run. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Background } from "../lab/command.ts";
-import { Stage } from "../lab/stage.ts";
+import { Stage } from "../lab/test-cluster.ts";
 import { judgeLevel } from "./level.ts";
 import { type Usage, usageOf } from "./usage.ts";
 import { apiOf, openWorkloads, type Workload } from "./workloads.ts";

@@ -8,7 +8,7 @@ import { ApiClient } from "../../api/index.ts";
 import { apiSockets } from "../../daemon/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import type { Member, Stage } from "../lab/stage.ts";
+import type { Member, Stage } from "../lab/test-cluster.ts";
 
 export interface Workload {
   readonly name: string;

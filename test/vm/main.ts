@@ -17,7 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { installFor } from "../../setup/packages.ts";
+import { installFor } from "../../packaging/setup/packages.ts";
 import { run } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 

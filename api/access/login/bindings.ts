@@ -4,8 +4,8 @@
  * Always holds: a rule grants nothing if its selector cannot be evaluated, or if its name uses an empty attribute.
  */
 import { type AclReads, type AclRecords, type Grants, syntheticPolicy } from "../../../registry/index.ts";
-import { compileFilter } from "../../filter/evaluate.ts";
-import { badRequest } from "../../query.ts";
+import { compileFilter } from "../../consul/filter/evaluate.ts";
+import { badRequest } from "../../http/query.ts";
 import { type Identity, loginDenied } from "./verifier.ts";
 
 type BindingRule = AclRecords["bindingRules"];

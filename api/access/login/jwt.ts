@@ -11,8 +11,8 @@ import {
   type JWTVerifyOptions,
   jwtVerify,
 } from "jose";
-import { FabricError } from "../../../errors/index.ts";
-import type { BodyFields } from "../../body/body-fields.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { BodyFields } from "../../http/body-fields.ts";
 import { readSigningKeys, type SigningKeys, signingKeyFields } from "./signing-keys.ts";
 import { invalidMethod, loginDenied, type Verifier } from "./verifier.ts";
 

@@ -1,6 +1,6 @@
 /** Auth methods of type `kubernetes`: the cluster's TokenReview API verifies the token of a service account. */
 import * as z from "zod";
-import type { BodyFields } from "../../body/body-fields.ts";
+import type { BodyFields } from "../../http/body-fields.ts";
 import { askProvider, below, readProvider } from "./provider.ts";
 import { invalidMethod, loginDenied, type Verifier } from "./verifier.ts";
 

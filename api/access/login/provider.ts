@@ -6,9 +6,9 @@ import { X509Certificate } from "node:crypto";
 import { type IncomingMessage, request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import type * as z from "zod";
-import { FabricError } from "../../../errors/index.ts";
-import { tlsTrust } from "../../../files/index.ts";
-import type { BodyFields } from "../../body/body-fields.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { tlsTrust } from "../../../base/files/index.ts";
+import type { BodyFields } from "../../http/body-fields.ts";
 import { invalidMethod, loginLimits } from "./verifier.ts";
 
 export interface Provider {

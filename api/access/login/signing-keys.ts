@@ -5,7 +5,7 @@
 import { createPublicKey, type KeyObject } from "node:crypto";
 import { type CryptoKey, createRemoteJWKSet, customFetch, errors, type JWSHeaderParameters } from "jose";
 import * as z from "zod";
-import type { BodyFields } from "../../body/body-fields.ts";
+import type { BodyFields } from "../../http/body-fields.ts";
 import { askProvider, below, type Provider, providerFailed, readProvider } from "./provider.ts";
 import { invalidMethod, loginLimits } from "./verifier.ts";
 

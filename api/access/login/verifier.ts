@@ -1,6 +1,6 @@
 /** The contract of a type of auth method: it turns a bearer token into an identity, or refuses it. */
-import { FabricError } from "../../../errors/index.ts";
-import { badRequest } from "../../query.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { badRequest } from "../../http/query.ts";
 
 export const loginLimits = {
   bearerBytesMax: 64 * 1024,

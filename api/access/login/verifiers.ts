@@ -1,6 +1,6 @@
 /** The types of auth methods. The code and the libraries of a type load with its first method. */
 import type { AclRecords } from "../../../registry/index.ts";
-import { BodyFields } from "../../body/body-fields.ts";
+import { BodyFields } from "../../http/body-fields.ts";
 import { invalidMethod, type Verifier } from "./verifier.ts";
 
 const types = new Map<string, () => Promise<(config: BodyFields) => Verifier>>([

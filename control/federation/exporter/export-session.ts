@@ -5,8 +5,8 @@
  * silent one is disconnected. A server that has lost its store confirms nothing.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
 import { type AgentMessage, type ServerMessage, ServerMessageSchema } from "../../proto/gen/fabric_pb.ts";

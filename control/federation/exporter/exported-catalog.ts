@@ -5,7 +5,7 @@
  *
  * Cost: a change encodes the instances of its service again, at the pace of other views.
  */
-import type { Clock } from "../../../clock/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import {
   containerNameKind,
   type RegistryReads,

@@ -5,7 +5,7 @@
  * was created for a datacenter yields a link's certificate.
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../../errors/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import { unary } from "../../grpc/unary.ts";
 import { CertificateReplySchema, type EnrollRequest, type RenewRequest } from "../../proto/gen/fabric_pb.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseCidr, parseIp } from "../../../addr/index.ts";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { nodeSchema, serviceSchema } from "../../../registry/index.ts";
 import { Border } from "./border.ts";
 

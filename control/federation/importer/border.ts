@@ -3,7 +3,7 @@
  * IPv6 address. An address that this datacenter also uses is never passed on, because a connection to it would succeed
  * and reach the wrong container. Pure.
  */
-import { type Cidr, cidrContains, cidrOverlaps, type Ip, isIp, parseIp } from "../../../addr/index.ts";
+import { type Cidr, cidrContains, cidrOverlaps, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { NodeRecord, TaggedAddress } from "../../../registry/index.ts";
 import type { ExportedInstance } from "../link-protocol.ts";
 

@@ -3,8 +3,8 @@
  * however long an update takes in total.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ClientCall } from "../../grpc/client-call.ts";
 import type { GrpcClient } from "../../grpc/grpc-client.ts";
 import { type AgentMessage, AgentMessageSchema, type ServerMessage } from "../../proto/gen/fabric_pb.ts";

@@ -1,5 +1,5 @@
 /** All links of one server: it starts and stops them as the store says, orders them, and gives them the local ranges. */
-import type { Timer } from "../../../clock/index.ts";
+import type { Timer } from "../../../base/clock/index.ts";
 import type { FederationContext } from "../federation-context.ts";
 import type { LocalRanges } from "./border.ts";
 import { byDistance } from "./distance.ts";

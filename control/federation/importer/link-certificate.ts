@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../../errors/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { EnrollRequestSchema, RenewRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import { createKeyPair, createRequest } from "../../trust/authority.ts";
 import { ask, askForAuthorities } from "../../trust/certificate-calls.ts";

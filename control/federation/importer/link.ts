@@ -6,9 +6,9 @@
  *   connected ── linkStaleAfterMs, or no server accepts ──▶ stale ── linkKeepMs ──▶ unreachable
  */
 import { setMaxListeners } from "node:events";
-import { type Ip, isIp, parseIp } from "../../../addr/index.ts";
-import type { Timer } from "../../../clock/index.ts";
-import { isFabricError } from "../../../errors/index.ts";
+import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import type { Timer } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import type { LinkedDatacenter, RegistryReads } from "../../../registry/index.ts";
 import { SharedRound } from "../../../store/index.ts";
 import { ConnectTimeouts } from "../../grpc/connect-timeouts.ts";

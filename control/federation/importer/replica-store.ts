@@ -4,7 +4,7 @@
  *
  * Always holds: revisions increase. A change without a newer revision there, such as a new local pool, adds one.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { RangeResult, Store, StoreEvent, StoreItem, WatchBatch } from "../../../store/index.ts";
 
 export class ReplicaStore implements Store {

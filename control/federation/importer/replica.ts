@@ -6,9 +6,9 @@
  * their datacenter, and can become only nodes, services and checks of this copy, whose size is limited.
  */
 import * as z from "zod";
-import { parseCidr } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { parseCidr } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   checkKey,
   checkSchema,

@@ -2,7 +2,7 @@
  * Counts the agents' calls in progress, per node and in total, so that one agent that hangs or floods does not use up
  * the capacity of the others.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 
 export class CallCount {

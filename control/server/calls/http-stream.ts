@@ -3,7 +3,7 @@
  * other end consumes them. When the caller disconnects, both streams end.
  */
 import { create } from "@bufbuild/protobuf";
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
 import { dataOf, filterHeaders, type HttpStreamHandler, requestHeaders } from "../../http-exchange.ts";
 import {

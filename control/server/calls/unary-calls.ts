@@ -3,8 +3,8 @@
  * its node. Calls in progress are limited per node and in total, and end when the caller gives up.
  */
 import { create } from "@bufbuild/protobuf";
-import { type Cidr, parseCidr, parseIp } from "../../../addr/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { type Cidr, parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { BlockClaim, StaticClaim } from "../../../ipam/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../control-service.ts";
 import { filterHeaders, type HttpHandler, requestHeaders } from "../../http-exchange.ts";

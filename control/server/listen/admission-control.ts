@@ -8,7 +8,7 @@
  * A connection frees its slot when its agent is welcomed, when it closes, or after `passMaxMs`.
  */
 import type { Socket } from "node:net";
-import type { Clock, Timer } from "../../../clock/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
 
 export interface AdmissionOptions {
   readonly clock: Clock;

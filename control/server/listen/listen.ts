@@ -8,9 +8,9 @@
 import { once } from "node:events";
 import { chmod, lstat, rm } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { isIp, isLoopback, parseIp } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { AdmissionControl } from "./admission-control.ts";
 

@@ -4,9 +4,9 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { Ip } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { enrollmentService, renewalService } from "../../control-service.ts";

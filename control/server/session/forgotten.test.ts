@@ -3,7 +3,7 @@
  * all.
  */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { parseCidr } from "../../../addr/index.ts";
+import { parseCidr } from "../../../base/addr/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { pauselessClock } from "../../../test/fakes/pauseless-clock.ts";

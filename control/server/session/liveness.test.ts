@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseIp } from "../../../addr/index.ts";
+import { parseIp } from "../../../base/addr/index.ts";
 import { Registry, RegistryWriter } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";

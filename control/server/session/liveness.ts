@@ -11,8 +11,8 @@
  * An operator can free a node's blocks only while this key does not exist (ipam/node-leases.ts). The node lease is therefore
  * checked again after the key was written: a node whose blocks were freed just before is not welcomed under it.
  */
-import type { Clock } from "../../../clock/index.ts";
-import { isFabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 

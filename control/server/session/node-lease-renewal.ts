@@ -3,8 +3,8 @@
  * agent counts its right to allocate from the time it sent that heartbeat, so network delays never make the right last
  * too long.
  */
-import type { Clock } from "../../../clock/index.ts";
-import { type FabricError, isFabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { NodeLease } from "../../../ipam/index.ts";
 import type { PoolService } from "../calls/pool-service.ts";
 

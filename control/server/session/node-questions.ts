@@ -3,8 +3,8 @@
  * any node may ask.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { type NodeAnswer, type NodeQuestion, NodeQuestionSchema } from "../../proto/gen/fabric_pb.ts";
 import { decodeError } from "../../wire-error.ts";

@@ -3,8 +3,8 @@
  * checked.
  */
 
-import { isHostLabel, parseFqdn, parseIp, parseMac } from "../../../addr/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { isHostLabel, parseFqdn, parseIp, parseMac } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { NodeRecord, Release } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";

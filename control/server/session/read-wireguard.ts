@@ -1,5 +1,5 @@
 /** Reads and validates the WireGuard part of a hello, which ends up in the devices of all other nodes. */
-import { parseIp } from "../../../addr/index.ts";
+import { parseIp } from "../../../base/addr/index.ts";
 import { isWireguardKey, type WireguardIdentity } from "../../../registry/index.ts";
 import type { Wireguard } from "../../proto/gen/fabric_pb.ts";
 

@@ -2,7 +2,7 @@
  * Writes the services and checks that an agent reports for its node. Messages of one agent are processed in order, one
  * at a time. The node name is that of the session, whatever a record contains.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   type CheckRecord,
   livenessCheckId,

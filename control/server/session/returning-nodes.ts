@@ -6,7 +6,7 @@
  *
  * Used only where no other server uses the store: with several servers, agents reach another one within a second.
  */
-import type { Clock } from "../../../clock/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { livePrefix } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";

@@ -7,7 +7,7 @@
  * the same blocks and would assign their addresses a second time. A machine that was reset has to wait until the server
  * has missed its heartbeats.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { assertOwnName } from "../../trust/index.ts";

@@ -6,8 +6,8 @@
  * retries.
  */
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Deadlines, Due, Timer } from "../../../clock/index.ts";
-import { FabricError, isFabricError } from "../../../errors/index.ts";
+import type { Clock, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest, NodeLease } from "../../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";

@@ -4,9 +4,9 @@
  * again. The rate is limited (see refresh-pace.ts), whatever the number of changes and subscribers.
  * The views of linked datacenters (federation-views.ts) are kept current in the same way.
  */
-import { isIp, parseIp } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { isIp, parseIp } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   containerNameKind,
   primaryNameTag,

@@ -3,9 +3,10 @@
  * instead of a few prefixes, so that two keys of one transaction arrive together and "caught up to revision R" has a
  * meaning. Keys of other modules cost one comparison each.
  */
+
+import type { Clock } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { peersPrefix } from "../../../bgp/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { isFabricError } from "../../../errors/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import { networkPoliciesPrefix, nodesPrefix } from "../../../registry/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../../../store/index.ts";

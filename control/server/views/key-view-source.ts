@@ -8,7 +8,7 @@
  * Limits: a path with more than `viewKeysMax` keys yields one item that reports this; a value larger than
  * `viewKeyBytesMax` is omitted.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { type KvEntry, type RegistryReads, topicKey } from "../../../registry/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { type KeyViewItem, overflowKey } from "../../view-items.ts";

@@ -2,7 +2,7 @@
  * The view `nodes`: all nodes of the fabric with their addresses and liveness. It is computed only while it has
  * subscribers, at a limited rate (see refresh-pace.ts) after changes of any node's record or checks.
  */
-import type { Clock } from "../../../clock/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { type RegistryReads, topicKey } from "../../../registry/index.ts";
 import type { NodeListItem } from "../../view-items.ts";
 import { RefreshPace } from "./refresh-pace.ts";

@@ -4,7 +4,7 @@
  * most `refreshPauseMaxMs`. Refreshes then take a fifth of the time, as long as one takes less than an eighth of a second.
  * Changes in between are computed once.
  */
-import type { Clock } from "../../../clock/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 
 const restFactor = 4;
 export const refreshPauseMaxMs = 500;

@@ -3,8 +3,8 @@
  * The first has one item per service and per instance, so that a health change sends one small item to each agent,
  * whatever the size of the service. Only services whose topic changed are read again.
  */
-import { familyOf } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
+import { familyOf } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { balancedService, type RegistryReads } from "../../../registry/index.ts";
 import {
   type BalancedInstanceItem,

@@ -5,8 +5,8 @@
  * An agent may have seen a newer revision at another server. It then gets a response only when this server has caught
  * up with that revision (after at most `catchUpMs`), so its view does not go back.
  */
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import type { Subscribe } from "../../proto/gen/fabric_pb.ts";
 import { asFabricError } from "../../wire-error.ts";

@@ -2,7 +2,7 @@
  * The view `trust`: the authorities that agents must trust, and which of them signs. It has one item, or none if the
  * authority is lost.
  */
-import { isFabricError } from "../../../errors/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { type CertificateIssuer, trustSummary } from "../../trust/index.ts";
 import { authoritiesItem, trustView } from "../../view-items.ts";

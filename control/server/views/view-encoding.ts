@@ -1,6 +1,6 @@
 /** Encodes view updates as frames, in parts of limited size. One encoding serves all subscribers. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import type { FabricError } from "../../../errors/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import { encodeFrame } from "../../grpc/frames.ts";
 import { ServerMessageSchema, type ViewUpdate, ViewUpdateSchema } from "../../proto/gen/fabric_pb.ts";
 import { encodeError } from "../../wire-error.ts";

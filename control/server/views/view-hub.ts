@@ -3,8 +3,8 @@
  * that reconnecting agents find its history. The number of such views is limited: the longest unused one is closed
  * first, and none of them prevents another view from being opened.
  */
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { ControlServerLimits } from "../../limits.ts";
 import { unknownView } from "./catalog-view-sources.ts";
 import { SharedView } from "./shared-view.ts";

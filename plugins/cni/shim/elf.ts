@@ -3,7 +3,7 @@
  * memory that is not executable. It has fixed addresses, no sections, no symbols and no linking, so the kernel
  * only maps the segments and jumps to the entry. Source: elf(5), System V gABI chapters 4 and 5.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { Architecture, Instruction } from "./instruction.ts";
 
 export interface Program {

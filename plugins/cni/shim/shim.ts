@@ -2,7 +2,7 @@
  * Builds the plugin binary for this machine's architecture. docs/decisions/004-cni-shim.md explains why it is
  * generated machine code instead of a script or a Node program.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { type CniErrorNumber, cniErrorNumbers, errorAnswer, successAnswer } from "../answer.ts";
 import { newestCniVersion, versionResult } from "../version.ts";
 import { arm64 } from "./arm64.ts";

@@ -14,8 +14,8 @@ import {
   hostCidr,
   type Ip,
   parseIp,
-} from "../../../addr/index.ts";
-import { FabricError, isFabricError } from "../../../errors/index.ts";
+} from "../../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { gatewayOf, hasSegment, isGateway } from "../../../overlay/index.ts";
 import type { DockerAddresses, FabricPlan, OwnedLease } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";

@@ -8,9 +8,9 @@
  * missing for `graceMs` without interruption. Without a reply of the engine, only an endpoint without interface
  * whose address Docker has released is collected. Collected addresses go into quarantine like all others.
  */
-import type { Ip } from "../../../addr/index.ts";
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { isFabricError } from "../../../errors/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import type { EngineNetwork } from "../engine/index.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";

@@ -3,8 +3,8 @@
  * the collector.
  */
 import { randomBytes } from "node:crypto";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { hostInterfaceName, type PublishedPort } from "../../../overlay/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { EndpointService } from "../../endpoint/index.ts";

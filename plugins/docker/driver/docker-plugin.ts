@@ -8,8 +8,8 @@
  * (networks) and `Error` (addresses). An unknown method is 404, which engines treat as "not supported".
  */
 import * as z from "zod";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { Lanes } from "../../endpoint/index.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import {

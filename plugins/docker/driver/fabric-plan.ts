@@ -1,5 +1,5 @@
 /** The parts of the fabric that the driver uses: networks, the addresses of this node, interfaces. */
-import type { Cidr, Family, Ip } from "../../../addr/index.ts";
+import type { Cidr, Family, Ip } from "../../../base/addr/index.ts";
 import type { NetworkPolicy } from "../../../ipam/index.ts";
 import type { EndpointRef, Lease } from "../../endpoint/index.ts";
 

@@ -7,8 +7,8 @@
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../../errors/index.ts";
-import { makeDirectory, replaceFile } from "../../../files/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { makeDirectory, replaceFile } from "../../../base/files/index.ts";
 
 export interface DockerInstallOptions {
   /** Plugin directory of engines: /etc/docker/plugins or /usr/lib/docker/plugins. */

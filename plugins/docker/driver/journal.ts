@@ -1,7 +1,7 @@
 /** Docker's pools, networks and endpoints of this node on disk, one store entry each, with a copy of all in memory. */
-import type { Ip } from "../../../addr/index.ts";
-import { FabricError } from "../../../errors/index.ts";
-import { Quota } from "../../../queue/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { Quota } from "../../../base/queue/index.ts";
 import type { Store, Write } from "../../../store/index.ts";
 import type { DockerEndpoint, DockerNetwork, DockerPool } from "./records.ts";
 

@@ -13,9 +13,9 @@
  * and Linux accepts a destination once. Every interface has routes to its own network's pools. So replies leave
  * by the interface on which the request arrived, whichever one Docker chooses for the default route.
  */
-import { familyOf, hostCidr, type Ip, parseIpWithPrefix, parseMac } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { familyOf, hostCidr, type Ip, parseIpWithPrefix, parseMac } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   containerMac,
   gatewaysMax,

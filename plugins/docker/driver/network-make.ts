@@ -6,9 +6,9 @@
  *
  * If there is no network of that name, it is created with Docker's subnets as its pools.
  */
-import { type Cidr, cidrFromIp, hostCidr, type Ip, parseIpWithPrefix } from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { type Cidr, cidrFromIp, hostCidr, type Ip, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { DockerAddresses, FabricPlan, PlannedNetwork } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { IpamData, NetworkMessage } from "./messages.ts";

@@ -4,7 +4,7 @@
  * are ignored.
  */
 import * as z from "zod";
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { NetworkPolicy } from "../../../ipam/index.ts";
 import { backendNames } from "../../../overlay/index.ts";
 

@@ -3,7 +3,7 @@
  * owner. A requested address has the same owner each time. So a container that restarts with `--ip` gets it
  * back at once, although it is in quarantine for all others. Any other address gets a new owner.
  */
-import type { Ip } from "../../../addr/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import type { EndpointRef } from "../../endpoint/index.ts";
 
 const named = "docker-named";

@@ -7,8 +7,8 @@
 import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { dirname } from "node:path";
-import { FabricError } from "../../../errors/index.ts";
-import { makeDirectory } from "../../../files/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { makeDirectory } from "../../../base/files/index.ts";
 import { clearSocket } from "../../unix-socket/index.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 

@@ -16,7 +16,7 @@ import {
   parseCidr,
   subnetAt,
   subnetCount,
-} from "../../../addr/index.ts";
+} from "../../../base/addr/index.ts";
 
 /** 2,048 blocks of 4,096 addresses. */
 export const drawRange: Cidr = parseCidr("10.128.0.0/9");

@@ -13,9 +13,9 @@ import {
   type Family,
   hostCidr,
   parseIpWithPrefix,
-} from "../../../addr/index.ts";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+} from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { gatewayOf } from "../../../overlay/index.ts";
 import type { FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";

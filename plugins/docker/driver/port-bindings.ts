@@ -6,8 +6,8 @@
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 import * as z from "zod";
-import { familyOf, type Ip, parseIp } from "../../../addr/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { familyOf, type Ip, parseIp } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 import { type PortBinding, portMap } from "./messages.ts";
 

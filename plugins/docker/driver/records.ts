@@ -6,7 +6,7 @@
  * The address itself is a lease of `ipam`, and the endpoints here show whether it is in use. So there is no
  * second list of addresses that could contradict the first.
  */
-import type { Cidr, Ip, Mac } from "../../../addr/index.ts";
+import type { Cidr, Ip, Mac } from "../../../base/addr/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 
 /**

@@ -6,7 +6,7 @@
  * RequestPool cannot return an existing network's pool for "any". Docker accepts an automatic block only if it
  * overlaps no route of the host, and each pool of the fabric has a route on every node.
  */
-import { type Cidr, cidrFamily } from "../../../addr/index.ts";
+import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
 import type { PlannedNetwork } from "./fabric-plan.ts";
 
 /** Undefined when the block is a pool of the network; else the reason why not, with the correct options. */

@@ -4,8 +4,8 @@
  * Replies are limited in size and time, the event stream in the length of a line.
  */
 import { Agent, type IncomingMessage, request } from "node:http";
-import type { Clock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { type EngineApi, engineApi } from "./api-version.ts";
 import { type EngineEvent, parseEvent, podmanActions } from "./event.ts";
 import { OutputFrames } from "./exec.ts";

@@ -1,5 +1,5 @@
 /** Splits a byte stream into lines, without their line ends. A line longer than the limit makes the stream fail. */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 
 const newline = 0x0a;
 

@@ -1,6 +1,6 @@
 /** A network as the engine reports it: its endpoints and its reserved addresses. */
 import * as z from "zod";
-import { type Ip, isIp, parseIp } from "../../../addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 
 export interface EngineNetwork {
   readonly id: string;

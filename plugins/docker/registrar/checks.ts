@@ -3,7 +3,7 @@
  * each; the other fields apply to all of them. A container with its own HEALTHCHECK automatically gets a check
  * of kind `docker`, unless `check.docker=false`.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   type CheckDefinition,
   type CheckProbe,

@@ -2,8 +2,8 @@
  * Performs the core's effects, one after the other. A newer effect for a service replaces a queued one, so the
  * queue never has more entries than there are services and checks.
  */
-import { isFabricError } from "../../../errors/index.ts";
-import { KeyedQueue } from "../../../queue/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import { KeyedQueue } from "../../../base/queue/index.ts";
 import { dnsNameWarning } from "../../../registry/index.ts";
 import { isOwned } from "./owned.ts";
 import type { Registration } from "./plan.ts";

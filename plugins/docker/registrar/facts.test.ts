@@ -1,7 +1,7 @@
 /** Tests with inspections of Docker Engine 20.10 and 28, and with invalid ones. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Ip, parseIp } from "../../../addr/index.ts";
+import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { portOf, readFacts } from "./facts.ts";
 import { signalNumber } from "./stop-signal.ts";
 

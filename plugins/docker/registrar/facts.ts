@@ -3,7 +3,7 @@
  * are omitted, because one invalid container must not hide the others.
  */
 import * as z from "zod";
-import { type Ip, isIp, parseIp } from "../../../addr/index.ts";
+import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { signalNumber } from "./stop-signal.ts";
 
 export type Protocol = "tcp" | "udp";

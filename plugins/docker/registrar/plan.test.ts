@@ -1,7 +1,7 @@
 /** Tests the registrations of a container: ports, addresses, ids, checks, names. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseIp } from "../../../addr/index.ts";
+import { parseIp } from "../../../base/addr/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 import { type PlanOptions, planContainer } from "./plan.ts";
 

@@ -6,8 +6,8 @@
  * on the node. A port without either is unreachable, which is reported.
  */
 import { createHash } from "node:crypto";
-import { familyOf, type Ip } from "../../../addr/index.ts";
-import { FabricError, isFabricError } from "../../../errors/index.ts";
+import { familyOf, type Ip } from "../../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
   containerNameKind,
   containerServiceName,

@@ -9,9 +9,9 @@
  * Without a session, registrations stay, because their containers may still run. Only those whose process has
  * ended are removed.
  */
-import type { Ip } from "../../../addr/index.ts";
-import { type Clock, type Timer, waitAtMost } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, readFacts } from "./facts.ts";

@@ -1,7 +1,7 @@
 /** Tests the core with life cycles of containers as events, and its invariants after any events. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseIp } from "../../../addr/index.ts";
+import { parseIp } from "../../../base/addr/index.ts";
 import type { EngineEvent } from "../engine/index.ts";
 import type { ContainerFacts } from "./facts.ts";
 import {

@@ -3,7 +3,7 @@
  * `State.Error` until the container runs again (moby, daemon/start.go), also across its own restarts.
  */
 import * as z from "zod";
-import { type ErrorCode, errorCodes } from "../../../errors/index.ts";
+import { type ErrorCode, errorCodes } from "../../../base/errors/index.ts";
 import { isTemporary } from "../../cni/index.ts";
 
 export type FailureCause =

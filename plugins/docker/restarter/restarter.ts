@@ -8,8 +8,8 @@
  *
  * Cost: one list and one inspection per exited container, at the start and after a refused call; nothing otherwise.
  */
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { isFabricError } from "../../../errors/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { type FailedStart, readFailedStart, readRunning } from "./failed-start.ts";
 
 export const restarterLimits = {

@@ -6,7 +6,7 @@
  *
  * JSON with base64 for bytes, so that `etcdctl get` shows the progress.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { inParts, type ReplacementWrite } from "../../core/replacement.ts";
 
 export interface RestoreMarker {

@@ -13,8 +13,8 @@
  */
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import type { Clock, Timer } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { type ReplacementWrite, restoring } from "../../core/replacement.ts";
 import { calls } from "../calls.ts";
 import type { Cluster } from "../cluster.ts";

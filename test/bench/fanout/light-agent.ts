@@ -5,8 +5,9 @@
  * agent.
  */
 import { join } from "node:path";
-import { parseIp, parseMac } from "../../../addr/index.ts";
-import { systemClock } from "../../../clock/index.ts";
+import { parseIp, parseMac } from "../../../base/addr/index.ts";
+import { systemClock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { grpcChannels } from "../../../control/agent/channel.ts";
 import { Connection } from "../../../control/agent/connection.ts";
 import { helloOf, readWelcome } from "../../../control/agent/greeting.ts";
@@ -21,7 +22,6 @@ import {
 import { type AgentIdentity, controlClientLimits, type ServerWelcome } from "../../../control/index.ts";
 import type { ServerMessage, ViewUpdate } from "../../../control/proto/gen/fabric_pb.ts";
 import { AgentTrust, type ServerTls } from "../../../control/trust/index.ts";
-import { FabricError } from "../../../errors/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { service } from "../../control/fabric.ts";
 

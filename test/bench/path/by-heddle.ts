@@ -1,7 +1,7 @@
 /** Heddle's side of a path: a server, two agents on one segment, and one container on each host, attached by CNI. */
 import { waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
-import { ipv4Of, Stage } from "../../lab/stage.ts";
+import { ipv4Of, Stage } from "../../lab/test-cluster.ts";
 import type { Ends } from "./bench-path.ts";
 
 export interface HeddleSide {

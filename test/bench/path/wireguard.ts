@@ -4,11 +4,11 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { newKeyPair } from "../../../daemon/wireguard/node-key.ts";
+import { newKeyPair } from "../../../daemon/agent/wireguard/node-key.ts";
 import { tryRun, waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
 import { Lab } from "../../lab/lab.ts";
-import { ipv4Of, Stage } from "../../lab/stage.ts";
+import { ipv4Of, Stage } from "../../lab/test-cluster.ts";
 import type { BenchPath, Ends } from "./bench-path.ts";
 import { addNode, type HandNode, routeContainer, runLines } from "./by-hand.ts";
 

@@ -1,6 +1,6 @@
 /** `npm run chaos:clouds [-- OPTIONS]`: random cuts between three clouds, in a sandbox of its own. */
 import { parseArgs } from "node:util";
-import { installFor } from "../../../setup/packages.ts";
+import { installFor } from "../../../packaging/setup/packages.ts";
 import { run } from "../../lab/command.ts";
 import { insideWorld, runInWorld } from "../../world.ts";
 

@@ -5,7 +5,7 @@
  * linearizability search.
  */
 import type { ApiClient, ClientResponse } from "../../../api/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { pick, type Random } from "../../fuzz/mutate.ts";
 import type { Operation, Value } from "../linearizable.ts";
 import { nowMs, wait } from "./wait.ts";

@@ -4,7 +4,7 @@
  * command last.
  */
 import { parseArgs } from "node:util";
-import { installFor } from "../../../setup/packages.ts";
+import { installFor } from "../../../packaging/setup/packages.ts";
 import { seeded } from "../../fuzz/mutate.ts";
 import { run } from "../../lab/command.ts";
 import { insideWorld, runInWorld } from "../../world.ts";

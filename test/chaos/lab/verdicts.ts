@@ -1,5 +1,5 @@
 /** Checks made after recovery. Each verdict is an invariant and a list of its violations. */
-import { type Cidr, cidrContains, parseCidr, parseIp } from "../../../addr/index.ts";
+import { type Cidr, cidrContains, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import type { AddressLease, BlockClaim } from "../../../ipam/index.ts";
 import { run, tryRun, waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";

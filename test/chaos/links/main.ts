@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { bundle } from "../../../cli/bundle/build.ts";
-import { installFor } from "../../../setup/packages.ts";
+import { installFor } from "../../../packaging/setup/packages.ts";
 import { Clouds } from "../../lab/clouds.ts";
 import { projectRoot } from "../../rules/source-files.ts";
 import { insideWorld, runInWorld } from "../../world.ts";

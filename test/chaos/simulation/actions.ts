@@ -2,7 +2,7 @@
  * The possible next actions and their weights: workload and operator requests, faults, repairs and the
  * passage of time.
  */
-import type { Ip } from "../../../addr/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import { type Fabric, networkName } from "./fabric.ts";
 import { storeName } from "./store-link.ts";

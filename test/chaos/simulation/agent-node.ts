@@ -3,7 +3,7 @@
  * Acknowledged registrations must survive a restart, and so must address leases unless the node lease has
  * expired.
  */
-import type { Ip } from "../../../addr/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import type { AttachRequest } from "../../../plugins/index.ts";
 import type { AgentDelta } from "../../../registry/index.ts";
 import type { ServerAt } from "./agent-channel.ts";

@@ -1,8 +1,8 @@
 /**
- * One agent process: the real components, wired as in daemon/agent.ts, on a simulated disk, kernel and server
+ * One agent process: the real components, wired as in daemon/agent/agent.ts, on a simulated disk, kernel and server
  * channel. HTTP, DNS sockets, certificates and container engines are left out.
  */
-import { parseIp, parseMac, parseVni } from "../../../addr/index.ts";
+import { parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
 import {
   ControlClient,
   controlBlockSource,
@@ -11,10 +11,10 @@ import {
   storeViewCache,
   type ViewHandle,
 } from "../../../control/index.ts";
-import { registrationSource } from "../../../daemon/link/server-link.ts";
-import { ViewCatalog } from "../../../daemon/names/view-catalog.ts";
-import { Dataplane } from "../../../daemon/node/dataplane.ts";
-import { openRegistrations, type Registrations } from "../../../daemon/node/registrations.ts";
+import { registrationSource } from "../../../daemon/agent/connection/server-connection.ts";
+import { Dataplane } from "../../../daemon/agent/dataplane/dataplane.ts";
+import { ViewCatalog } from "../../../daemon/agent/dns/view-catalog.ts";
+import { openRegistrations, type Registrations } from "../../../daemon/agent/registrations/registrations.ts";
 import { Teardown } from "../../../daemon/process/teardown.ts";
 import type { ServiceInstance } from "../../../dns/index.ts";
 import { type ServerAt, simulatedChannels } from "./agent-channel.ts";

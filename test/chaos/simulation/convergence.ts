@@ -2,7 +2,7 @@
  * Conditions that must eventually hold once faults stop. Each function returns why its condition does not
  * hold yet, or undefined.
  */
-import { hostCidr } from "../../../addr/index.ts";
+import { hostCidr } from "../../../base/addr/index.ts";
 import type { BlockClaim, StaticClaim } from "../../../ipam/index.ts";
 import { liveKey } from "../../../registry/index.ts";
 import type { AgentNode } from "./agent-node.ts";

@@ -4,7 +4,7 @@
  * crash, a process finds all synced transactions and a prefix of the rest. A full disk refuses writes, and a
  * lost disk is empty.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import {
   MemoryStore,
   type Store,

@@ -3,7 +3,7 @@
  * loss. It also drifts: routes and neighbours vanish, links go down, tables are flushed, notifications are
  * lost and operations are refused. An agent uses it through a handle that closes with the process.
  */
-import { type Ip, parseCidr } from "../../../addr/index.ts";
+import { type Ip, parseCidr } from "../../../base/addr/index.ts";
 import type { Kernel, KernelOperation, NetnsPath, Route } from "../../../kernel/index.ts";
 import { MemoryKernel } from "../../fakes/kernel/memory-kernel.ts";
 import type { Life, Machine } from "./life.ts";

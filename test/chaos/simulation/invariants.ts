@@ -1,5 +1,5 @@
 /** Invariants that must hold at every step, under any fault. */
-import type { Ip } from "../../../addr/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import type { ServerProcess } from "./server-process.ts";
 import type { World } from "./world.ts";

@@ -2,7 +2,7 @@
  * A workload that watches the keys from a revision, moving from server to server. Checks the invariant that
  * between two restarts it receives every change once and in order.
  */
-import { isFabricError } from "../../../errors/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { type ChangeBatch, changePath, type Registry } from "../../../registry/index.ts";
 import type { RegistryAt } from "./keys-client.ts";
 import type { Life, Machine } from "./life.ts";

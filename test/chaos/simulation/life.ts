@@ -3,7 +3,7 @@
  * of others. A `Life` is one process from start to exit; afterwards its scheduling points and timers never
  * run. A frozen process (SIGSTOP, a long GC pause) resumes later and finds that its clock has jumped.
  */
-import type { Clock } from "../../../clock/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
 import { ManualClock } from "../../fakes/manual-clock.ts";
 
 export class Machine {

@@ -4,7 +4,7 @@
  * responds.
  */
 import { create } from "@bufbuild/protobuf";
-import { Deadlines } from "../../../clock/index.ts";
+import { Deadlines } from "../../../base/clock/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../../control/control-service.ts";
 import { FrameReader } from "../../../control/grpc/frames.ts";
 import type { MessageReader } from "../../../control/grpc/message-stream.ts";
@@ -19,7 +19,7 @@ import { catalogViewSources } from "../../../control/server/views/catalog-view-s
 import { fabricViewSource } from "../../../control/server/views/fabric-view-source.ts";
 import { ViewHub } from "../../../control/server/views/view-hub.ts";
 import { toWireStatus } from "../../../control/wire-error.ts";
-import { runSingletons } from "../../../daemon/servers/singletons.ts";
+import { runSingletons } from "../../../daemon/server/singletons.ts";
 import { type EmptyBlocksRequest, PoolAuthority } from "../../../ipam/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { KeysServer, type OpenRegistry } from "./keys-server.ts";

@@ -3,7 +3,7 @@
  * partitions. Errors follow the store contract: STORE_UNAVAILABLE if nothing happened, STORE_AMBIGUOUS if the
  * outcome is unknown. A watch is an ordered stream that a partition ends.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import type { Store, Txn, WatchBatch } from "../../../store/index.ts";
 import type { Life } from "./life.ts";
 import type { Network } from "./network.ts";

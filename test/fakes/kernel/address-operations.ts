@@ -3,7 +3,7 @@
  * connected route for its prefix, both while the link is up. IPv4 keeps the local route while the link is down.
  * On loopback the whole IPv4 prefix is local.
  */
-import { cidrFromIp, familyBits, familyOf, hostCidr } from "../../../addr/index.ts";
+import { cidrFromIp, familyBits, familyOf, hostCidr } from "../../../base/addr/index.ts";
 import {
   addressKey,
   kernelProtocol,

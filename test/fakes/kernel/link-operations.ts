@@ -6,7 +6,7 @@
  *   up).
  */
 import { createHash } from "node:crypto";
-import { familyOf, type Ip, type Mac, privateMac } from "../../../addr/index.ts";
+import { familyOf, type Ip, type Mac, privateMac } from "../../../base/addr/index.ts";
 import { kernelProtocol } from "../../../kernel/entries.ts";
 import type { Address, NetnsPath } from "../../../kernel/kernel.ts";
 import type { KernelOperation, LinkChange, LinkSpec, VethEnd } from "../../../kernel/operation.ts";

@@ -1,5 +1,5 @@
 /** The namespaces of one simulated host, and the error that its next operations return. */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { describeOperation } from "../../../kernel/describe-operation.ts";
 import type { NetnsPath } from "../../../kernel/kernel.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";

@@ -1,6 +1,6 @@
 /** Functions that the fake offers to tests beyond the contract. */
 import { expect, test } from "vitest";
-import { parseIp } from "../../../addr/index.ts";
+import { parseIp } from "../../../base/addr/index.ts";
 import { applyAll, type KernelOperation, refusedErrno } from "../../../kernel/index.ts";
 import { MemoryKernel } from "./memory-kernel.ts";
 

@@ -3,9 +3,9 @@
  * neighbours, FDB entries, sysctls and nftables, with the refusals and side effects that a plan can meet. It
  * carries no packets, expires no entries, and does not generate IPv6 link-local addresses.
  */
-import { type Family, familyOf, type Ip } from "../../../addr/index.ts";
-import { type Clock, systemClock } from "../../../clock/index.ts";
-import { FabricError } from "../../../errors/index.ts";
+import { type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
+import { type Clock, systemClock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { familyOfRoute } from "../../../kernel/entries.ts";
 import { EventFeed } from "../../../kernel/event-feed.ts";
 import type {

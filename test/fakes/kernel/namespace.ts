@@ -2,7 +2,7 @@
  * The contents of one network namespace, without rules for their changes. Entries are stored by key, so a `put`
  * is one Map write, and the cost for 10,000 nodes stays linear.
  */
-import type { Mac } from "../../../addr/index.ts";
+import type { Mac } from "../../../base/addr/index.ts";
 import { kernelProtocol, localTable, mainTable, ruleKey } from "../../../kernel/entries.ts";
 import type { EventFeed } from "../../../kernel/event-feed.ts";
 import type {

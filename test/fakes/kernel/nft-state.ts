@@ -3,7 +3,7 @@
  * one transaction. It supports tables, chains, rules, sets, maps and elements, and refuses objects without a
  * parent; it does not check expressions.
  */
-import { FabricError } from "../../../errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 
 type NftObject = Record<string, unknown>;
 /** Name of the kind → the object's fields, as in `{"chain": {…}}`. */

@@ -1,5 +1,5 @@
 /** The fake's refusals, with the messages of Linux, and the link look-up that causes most of them. */
-import type { FabricError } from "../../../errors/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import { describeOperation } from "../../../kernel/describe-operation.ts";
 import type { KernelOperation, LinkRef } from "../../../kernel/operation.ts";
 import { type ErrnoName, refusal } from "../../../kernel/refusal.ts";

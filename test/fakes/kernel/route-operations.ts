@@ -3,8 +3,15 @@
  * the next hop is reachable without a further hop (or has `onlink`), and the source address belongs to this
  * host. Messages are those of net/ipv4/fib_semantics.c and net/ipv6/route.c.
  */
-import { cidrContains, cidrFamily, cidrPrefix, familyOf, type Ip, isLinkLocal } from "../../../addr/index.ts";
-import type { FabricError } from "../../../errors/index.ts";
+import {
+  cidrContains,
+  cidrFamily,
+  cidrPrefix,
+  familyOf,
+  type Ip,
+  isLinkLocal,
+} from "../../../base/addr/index.ts";
+import type { FabricError } from "../../../base/errors/index.ts";
 import { normalRoute, routeKey, ruleKey } from "../../../kernel/entries.ts";
 import type { Route, RoutePath, Rule } from "../../../kernel/kernel.ts";
 import type { KernelOperation, LinkRef, RouteSpec } from "../../../kernel/operation.ts";

@@ -1,0 +1,107 @@
+/**
+ * Reads that wait for their topic to change, thousands at once. Each is one object, which the registry and the
+ * deadlines share.
+ */
+import { type Clock, Deadlines, type Due } from "../../base/clock/index.ts";
+import type { Topic, Waiter } from "../../registry/index.ts";
+import type { RegistryProgress } from "../access/guarded-reads.ts";
+import type { ReadMode } from "./read-mode.ts";
+
+export const waitDefaultMs = 300_000;
+export const waitMaxMs = 600_000;
+
+/** Clients accept a wait up to a sixteenth longer than requested; the deadlines already use a 64th of it. */
+const jitterShare = 3 / 64;
+
+/** Returns the duration of a query with this `wait`; 0 means the default. */
+export function boundedWaitMs(waitMs: number | undefined): number {
+  return Math.min(waitMs || waitDefaultMs, waitMaxMs);
+}
+
+export class LongPolls {
+  readonly registry: RegistryProgress;
+  readonly deadlines: Deadlines;
+  readonly #random: () => number;
+
+  constructor(registry: RegistryProgress, clock: Clock, random: () => number) {
+    this.registry = registry;
+    this.deadlines = new Deadlines(clock);
+    this.#random = random;
+  }
+
+  /**
+   * Resolves when the topic's index exceeds `index` or the time is over; 0 ms means the default time. Rejects when
+   * the signal aborts, with REGISTRY_LIMIT and REGISTRY_CLOSED, and unless the read is stale with STORE_UNAVAILABLE.
+   */
+  wait(
+    topic: Topic,
+    index: number,
+    waitMs: number,
+    signal: AbortSignal | undefined,
+    mode: ReadMode,
+  ): Promise<void> {
+    const stretchedMs = boundedWaitMs(waitMs) * (1 + this.#random() * jitterShare);
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const read = new WaitingRead(this, topic, index, mode !== "stale", resolve, reject);
+      signal?.addEventListener("abort", () => read.cancel(signal.reason), { once: true });
+      read.begin(stretchedMs);
+    });
+  }
+}
+
+class WaitingRead implements Waiter, Due {
+  readonly topic: Topic;
+  readonly index: number;
+  readonly needsStore: boolean;
+  readonly #owner: LongPolls;
+  readonly #resolve: () => void;
+  readonly #reject: (reason: unknown) => void;
+  #dueMs = 0;
+
+  constructor(
+    owner: LongPolls,
+    topic: Topic,
+    index: number,
+    needsStore: boolean,
+    resolve: () => void,
+    reject: (reason: unknown) => void,
+  ) {
+    this.#owner = owner;
+    this.topic = topic;
+    this.index = index;
+    this.needsStore = needsStore;
+    this.#resolve = resolve;
+    this.#reject = reject;
+  }
+
+  /** @throws REGISTRY_LIMIT, REGISTRY_CLOSED, STORE_UNAVAILABLE */
+  begin(delayMs: number): void {
+    this.#owner.registry.park(this);
+    this.#dueMs = this.#owner.deadlines.add(this, delayMs);
+  }
+
+  moved(): void {
+    this.#owner.deadlines.remove(this, this.#dueMs);
+    this.#resolve();
+  }
+
+  ended(reason: unknown): void {
+    this.#owner.deadlines.remove(this, this.#dueMs);
+    this.#reject(reason);
+  }
+
+  /** The answer says that nothing has changed until now, which only the store can confirm. */
+  due(): void {
+    const { registry } = this.#owner;
+    registry.leave(this);
+    if (this.needsStore && !registry.isAlwaysCurrent) registry.barrier().then(this.#resolve, this.#reject);
+    else this.#resolve();
+  }
+
+  /** Does nothing after the end of the wait. */
+  cancel(reason: unknown): void {
+    this.#owner.registry.leave(this);
+    this.ended(reason);
+  }
+}

@@ -1,0 +1,369 @@
+/**
+ * Typed client of the HTTP API, for the command line and for tests. Uses one connection per request, over TCP, TLS or
+ * a unix socket, with a time limit. Errors are FabricErrors; those of `/v1/heddle/` keep the server's code.
+ */
+import {
+  request as httpRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+} from "node:http";
+import { pipeline } from "node:stream/promises";
+import { type ErrorCode, errorCodes, FabricError } from "../../base/errors/index.ts";
+import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
+import type {
+  AuthorityStatus,
+  FabricNode,
+  JoinTokenInfo,
+  NewJoinToken,
+  ProcessStatus,
+  RecoveryReport,
+  TrustBackend,
+} from "../heddle/fabric-backend.ts";
+import type { HttpAddress } from "../http/index.ts";
+import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
+
+export const clientTimeoutMs = 30_000;
+
+export interface ClientResponse {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
+  readonly body: Buffer;
+}
+
+/** A `tls` address needs `ClientTls`. */
+export type ApiAddress = HttpAddress | { readonly kind: "tls"; readonly host: string; readonly port: number };
+
+export interface ApiClientOptions {
+  readonly timeoutMs?: number;
+  readonly token?: string;
+  readonly tls?: ClientTls;
+  /** Adds `?stale` to every GET. */
+  readonly stale?: boolean;
+  /** Called for each response that lacks entries because of the token's rights. */
+  readonly onFiltered?: () => void;
+}
+
+export class ApiClient {
+  readonly #address: ApiAddress;
+  readonly #timeoutMs: number;
+  readonly #token: string | undefined;
+  readonly #tls: ClientTls;
+  readonly #isStale: boolean;
+  readonly #onFiltered: (() => void) | undefined;
+
+  constructor(address: ApiAddress, options: ApiClientOptions = {}) {
+    this.#token = options.token;
+    this.#address = address;
+    this.#timeoutMs = options.timeoutMs ?? clientTimeoutMs;
+    this.#tls = options.tls ?? {};
+    this.#isStale = options.stale ?? false;
+    this.#onFiltered = options.onFiltered;
+  }
+
+  status(): Promise<ProcessStatus> {
+    return this.json("GET", "/v1/heddle/status");
+  }
+
+  leases(): Promise<readonly AddressLease[]> {
+    return this.json("GET", "/v1/heddle/leases");
+  }
+
+  purgePlan(): Promise<readonly string[]> {
+    return this.json("GET", "/v1/heddle/purge-plan");
+  }
+
+  networks(): Promise<readonly NetworkRecord[]> {
+    return this.json("GET", "/v1/heddle/networks");
+  }
+
+  createNetwork(spec: NetworkSpec): Promise<NetworkRecord> {
+    return this.json("POST", "/v1/heddle/networks", spec);
+  }
+
+  labelNetwork(name: string, labels: LabelChanges): Promise<NetworkRecord> {
+    return this.json("PUT", `/v1/heddle/networks/${encodeURIComponent(name)}`, { labels });
+  }
+
+  async deleteNetwork(name: string, options: { readonly force?: boolean } = {}): Promise<void> {
+    await this.send(
+      "DELETE",
+      `/v1/heddle/networks/${encodeURIComponent(name)}${options.force ? "?force" : ""}`,
+    );
+  }
+
+  poolUse(network?: string): Promise<readonly PoolUse[]> {
+    return this.json("GET", `/v1/heddle/ipam${network ? `?network=${encodeURIComponent(network)}` : ""}`);
+  }
+
+  nodes(): Promise<readonly FabricNode[]> {
+    return this.json("GET", "/v1/heddle/nodes");
+  }
+
+  async forgetNode(name: string, options: { readonly force?: boolean } = {}): Promise<void> {
+    await this.send("DELETE", `/v1/heddle/nodes/${encodeURIComponent(name)}${options.force ? "?force" : ""}`);
+  }
+
+  authorities(): Promise<ConsulRoots> {
+    return this.json("GET", "/v1/connect/ca/roots");
+  }
+
+  recovery(): Promise<RecoveryReport> {
+    return this.json("GET", "/v1/heddle/recovery");
+  }
+
+  finishRecovery(gone: readonly string[]): Promise<RecoveryReport> {
+    return this.json("POST", "/v1/heddle/recovery", { gone });
+  }
+
+  async cancelRecovery(): Promise<void> {
+    await this.send("DELETE", "/v1/heddle/recovery");
+  }
+
+  authorityStatus(): Promise<AuthorityStatus> {
+    return this.json("GET", "/v1/heddle/authority");
+  }
+
+  async rotateAuthority(): Promise<void> {
+    await this.send("POST", "/v1/heddle/authority/rotation");
+  }
+
+  resetAuthority(): Promise<NewJoinToken> {
+    return this.json("POST", "/v1/heddle/authority/reset");
+  }
+
+  createToken(spec: Parameters<TrustBackend["createToken"]>[0]): Promise<NewJoinToken> {
+    return this.json("POST", "/v1/heddle/tokens", spec);
+  }
+
+  tokens(): Promise<readonly JoinTokenInfo[]> {
+    return this.json("GET", "/v1/heddle/tokens");
+  }
+
+  async removeToken(id: string): Promise<void> {
+    await this.send("DELETE", `/v1/heddle/tokens/${encodeURIComponent(id)}`);
+  }
+
+  async revokeNode(node: string): Promise<void> {
+    await this.send("POST", "/v1/heddle/revocations", JSON.stringify({ node }));
+  }
+
+  /** Returns undefined if the key does not exist. */
+  async kvGet(key: string): Promise<Buffer | undefined> {
+    return (await this.find("GET", `/v1/kv/${encodeURIComponent(key)}?raw`))?.body;
+  }
+
+  /** Returns false if `cas` did not match. */
+  async kvPut(
+    key: string,
+    value: Uint8Array | string,
+    options: { readonly cas?: number } = {},
+  ): Promise<boolean> {
+    const cas = options.cas === undefined ? "" : `?cas=${options.cas}`;
+    const response = await this.exchange("PUT", `/v1/kv/${encodeURIComponent(key)}${cas}`, value);
+    return assertDone(response).body.toString() === "true";
+  }
+
+  async kvDelete(key: string, options: { readonly recurse?: boolean } = {}): Promise<void> {
+    await this.send("DELETE", `/v1/kv/${encodeURIComponent(key)}${options.recurse ? "?recurse" : ""}`);
+  }
+
+  async kvKeys(prefix = ""): Promise<readonly string[]> {
+    const response = await this.find("GET", `/v1/kv/${encodeURIComponent(prefix)}?keys`);
+    return response ? parse(response) : [];
+  }
+
+  /** Returns the JSON response. @throws API_UNREACHABLE, API_TIMEOUT, API_RESPONSE, the server's code */
+  async json<T>(method: string, path: string, body?: unknown): Promise<T> {
+    return parse<T>(await this.send(method, path, body === undefined ? undefined : JSON.stringify(body)));
+  }
+
+  /** Like `json`, for responses without JSON. */
+  async send(method: string, path: string, body?: Uint8Array | string): Promise<ClientResponse> {
+    return assertDone(await this.exchange(method, path, body));
+  }
+
+  /** Like `send`, but returns undefined if the item does not exist. */
+  async find(method: string, path: string, body?: Uint8Array | string): Promise<ClientResponse | undefined> {
+    const response = await this.exchange(method, path, body);
+    return response.status === 404 ? undefined : assertDone(response);
+  }
+
+  /**
+   * Streams a long response to `take`. The time limit applies only until the response starts. @throws
+   * API_UNREACHABLE, API_TIMEOUT, the server's code
+   */
+  async download(path: string, take: (body: IncomingMessage) => Promise<void>): Promise<void> {
+    const response = await this.#open("GET", path);
+    if (response.statusCode === 200) return take(response);
+    assertDone(await whole(response));
+  }
+
+  /** Sends a long body as a stream. @throws as download */
+  async upload(method: string, path: string, body: AsyncIterable<Uint8Array>): Promise<ClientResponse> {
+    return assertDone(await whole(await this.#open(method, path, body)));
+  }
+
+  /** Resolves when the response headers have arrived. The time limit applies to periods without traffic. */
+  async #open(method: string, path: string, body?: AsyncIterable<Uint8Array>): Promise<IncomingMessage> {
+    const options = await this.#request(method, path);
+    return new Promise((resolve, reject) => {
+      const fail = (cause: unknown) =>
+        reject(cause instanceof FabricError ? cause : unreachable(this.#address, cause));
+      const request = httpRequest(options, resolve);
+      request.setTimeout(this.#timeoutMs, () => request.destroy(timedOut(method, path, this.#timeoutMs)));
+      request.on("error", fail);
+      if (body) pipeline(body, request).catch(fail);
+      else request.end();
+    });
+  }
+
+  async #request(method: string, path: string): Promise<RequestOptions> {
+    const address = this.#address;
+    const headers = this.#token ? { "X-Consul-Token": this.#token } : {};
+    const stale = this.#isStale && method === "GET" ? `${path.includes("?") ? "&" : "?"}stale` : "";
+    const request = { method, path: path + stale, headers };
+    if (address.kind === "unix") return { ...request, agent: false, socketPath: address.path };
+    const { kind, ...where } = address;
+    if (kind === "tcp") return { ...request, ...where, agent: false };
+    // Node uses `createConnection` only without an agent, even one for a single request.
+    const createConnection = await tlsConnector(where, this.#tls);
+    return { ...request, ...where, createConnection };
+  }
+
+  /** Returns every response, whatever its status. The signal ends the request. @throws API_UNREACHABLE, API_TIMEOUT */
+  async exchange(
+    method: string,
+    path: string,
+    body?: Uint8Array | string,
+    signal?: AbortSignal,
+  ): Promise<ClientResponse> {
+    const address = this.#address;
+    const options = await this.#request(method, path);
+    const length = body === undefined ? {} : { "Content-Length": Buffer.byteLength(body) };
+    const headers = { ...(options.headers as OutgoingHttpHeaders), ...length };
+    return new Promise((resolve, reject) => {
+      const request = httpRequest({ ...options, headers, ...(signal && { signal }) }, (response) => {
+        const chunks: Buffer[] = [];
+        response.on("data", (chunk: Buffer) => chunks.push(chunk));
+        response.on("error", fail);
+        response.on("end", () => {
+          clearTimeout(timer);
+          if (response.headers["x-consul-results-filtered-by-acls"] === "true") this.#onFiltered?.();
+          resolve({
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            body: Buffer.concat(chunks),
+          });
+        });
+      });
+      const fail = (cause: unknown) => {
+        clearTimeout(timer);
+        reject(cause instanceof FabricError ? cause : unreachable(address, cause));
+      };
+      const timer = setTimeout(
+        () => request.destroy(timedOut(method, path, this.#timeoutMs)),
+        this.#timeoutMs,
+      );
+      request.on("error", fail);
+      request.end(body);
+    });
+  }
+}
+
+/** `http://HOST:PORT`, `https://HOST:PORT` or `unix:PATH`. @throws API_BAD_REQUEST */
+export function parseApiAddress(text: string): ApiAddress {
+  if (text.startsWith("unix:")) return { kind: "unix", path: text.slice("unix:".length) };
+  const url = URL.parse(text);
+  const isWhole = url?.pathname === "/" && url.search === "";
+  if (isWhole && (url.protocol === "http:" || url.protocol === "https:")) {
+    const host = url.hostname.replace(/^\[|\]$/g, "");
+    return url.protocol === "http:"
+      ? { kind: "tcp", host, port: Number(url.port || 80) }
+      : { kind: "tls", host, port: Number(url.port || 443) };
+  }
+  throw new FabricError(
+    "API_BAD_REQUEST",
+    `use API address "${text}": the format is invalid; use http://HOST:PORT, https://HOST:PORT or unix:PATH`,
+  );
+}
+
+function parse<T>(response: ClientResponse): T {
+  try {
+    return JSON.parse(response.body.toString()) as T;
+  } catch (cause) {
+    throw new FabricError(
+      "API_RESPONSE",
+      "read the API's answer: the response is not JSON; check that the address is Heddle's",
+      { cause },
+    );
+  }
+}
+
+async function whole(response: IncomingMessage): Promise<ClientResponse> {
+  const parts: Buffer[] = [];
+  for await (const part of response as AsyncIterable<Buffer>) parts.push(part);
+  return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };
+}
+
+/** Returns a successful response. @throws API_RESPONSE, the server's code */
+export function assertDone(response: ClientResponse): ClientResponse {
+  if (response.status >= 200 && response.status < 300) return response;
+  const text = response.body.toString();
+  let failure: { code?: unknown; message?: unknown; details?: unknown } = {};
+  if (text.startsWith("{")) failure = parse(response);
+  const { code, message, details } = failure;
+  if (typeof code === "string" && Object.hasOwn(errorCodes, code) && typeof message === "string")
+    throw new FabricError(code as ErrorCode, message, {
+      details: (details ?? {}) as Record<string, unknown>,
+    });
+  // Heddle's own client asks only for paths that its release has.
+  const advice = text.startsWith("Invalid URL path")
+    ? "; the agent or its server runs an earlier release, upgrade it"
+    : "";
+  throw new FabricError(
+    "API_RESPONSE",
+    `the API returned status ${response.status}: ${text.slice(0, 500)}${advice}`,
+    {
+      details: { status: response.status },
+    },
+  );
+}
+
+function unreachable(address: ApiAddress, cause: unknown): FabricError {
+  const where = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
+  const errno = (cause as NodeJS.ErrnoException | undefined)?.code ?? "";
+  const why = errno === "" || isTlsFailure(errno) ? messageOf(cause) : errno;
+  return new FabricError(
+    "API_UNREACHABLE",
+    `reach the API at ${where}: ${why}; ${adviceOn(address, errno)}`,
+    {
+      cause,
+      details: { address: where, errno },
+    },
+  );
+}
+
+function adviceOn({ kind }: ApiAddress, errno: string): string {
+  if (errno === "EACCES") return "run the command as root";
+  if (kind === "tls" && isTlsFailure(errno))
+    return "set the CA with --ca-file (`heddle ca show` prints the fabric's), and the name in the certificate with --tls-server-name";
+  if (kind === "tls" && errno === "ECONNRESET")
+    return "check that the server uses HTTPS, and whether it requires a client certificate (--client-cert)";
+  return "if Heddle is not running, start it with `heddle up`";
+}
+
+function messageOf(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
+}
+
+function timedOut(method: string, path: string, timeoutMs: number): FabricError {
+  return new FabricError(
+    "API_TIMEOUT",
+    `${method} ${path}: no response within ${timeoutMs} ms; try again, or check \`heddle status\``,
+    {
+      details: { timeoutMs },
+    },
+  );
+}

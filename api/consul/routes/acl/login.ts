@@ -1,0 +1,70 @@
+/**
+ * A login exchanges the bearer token of an identity provider for an ACL token; a logout deletes that token.
+ *
+ * Always holds: nothing is written unless the bearer token is valid and a binding rule applies to it.
+ */
+import { FabricError } from "../../../../base/errors/index.ts";
+import type { AuthMethodEntry } from "../../../../registry/index.ts";
+import { secretOf } from "../../../access/access.ts";
+import { boundGrants } from "../../../access/login/bindings.ts";
+import { loginDenied, loginLimits } from "../../../access/login/verifier.ts";
+import { verifierOf } from "../../../access/login/verifiers.ts";
+import type { Route } from "../../../http/route.ts";
+import { tokenJson } from "../../json/acl-json.ts";
+import { type AclContext, withoutRights } from "./handlers.ts";
+
+/** Counted per method, so that a provider that hangs does not block logins with the others. */
+const inFlight = new WeakMap<AuthMethodEntry, { count: number }>();
+
+export function loginRoutes(context: AclContext): Route[] {
+  const { reads: acl, writer, rights } = context.acl;
+
+  const identify = async (method: AuthMethodEntry, bearerToken: string) => {
+    if (bearerToken === "" || Buffer.byteLength(bearerToken) > loginLimits.bearerBytesMax)
+      throw loginDenied("the BearerToken is missing or too long");
+    const logins = inFlight.get(method) ?? { count: 0 };
+    inFlight.set(method, logins);
+    if (logins.count >= loginLimits.loginsInFlightMax)
+      throw new FabricError("REGISTRY_LIMIT", "log in: too many logins are in progress; try again");
+    logins.count++;
+    try {
+      return await (await verifierOf(method)).verify(bearerToken, context.clock.wallMs());
+    } finally {
+      logins.count--;
+    }
+  };
+
+  const login = withoutRights(context, async (_call, body) => {
+    const name = body.text("authmethod") ?? "";
+    const meta = JSON.stringify(body.textMap("meta") ?? {});
+    const method = acl.authMethods.find(name);
+    if (!method)
+      throw new FabricError(
+        "REGISTRY_PERMISSION_DENIED",
+        `ACL not found: auth method ${JSON.stringify(name.slice(0, 128))} not found`,
+      );
+    const identity = await identify(method, body.text("bearertoken")?.trim() ?? "");
+    if (acl.authMethods.get(method.id) !== method)
+      throw new FabricError("REGISTRY_CONTENDED", "log in: the auth method has just changed; try again");
+    const token = await writer.createToken({
+      ...boundGrants(acl, method, identity, context.registry.datacenter),
+      description: `token created via login${meta === "{}" ? "" : `: ${meta}`}`,
+      local: method.tokenLocality !== "global",
+      authMethod: method.id,
+      ...(method.tokenTtlMs > 0 && { ttlMs: method.tokenTtlMs }),
+    });
+    return tokenJson(acl, token, true);
+  });
+
+  const logout = withoutRights(context, async ({ request, query }) => {
+    const token = rights.tokenOf(secretOf(request, query));
+    if (token.authMethod === undefined) throw loginDenied("token wasn't created via login");
+    await writer.deleteToken(token);
+    return true;
+  });
+
+  return [
+    { path: "/v1/acl/login", methods: { POST: login }, ignoresToken: true },
+    { path: "/v1/acl/logout", methods: { POST: logout } },
+  ];
+}

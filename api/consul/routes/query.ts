@@ -1,0 +1,103 @@
+/**
+ * `/v1/query…`: prepared queries, which store a query for a service under a name, so that it can be changed in one
+ * place.
+ */
+import { canonicalUuid, queryTopic, runQuery } from "../../../registry/index.ts";
+import { isNamed } from "../../access/guarded-reads.ts";
+import type { RouteBackends } from "../../access/route-backends.ts";
+import { blockingRead, marked, type ReadContext, readHeaders } from "../../blocking/blocking.ts";
+import { assertDatacenter, readMode, refuseUnsupported } from "../../blocking/read-mode.ts";
+import { BodyFields } from "../../http/body-fields.ts";
+import { type ApiResponse, empty, plainText } from "../../http/request.ts";
+import { type Call, json, type Route } from "../../http/route.ts";
+import { addressedInstance } from "../json/addressed.ts";
+import { instanceJson } from "../json/consul-json.ts";
+import { queryJson, readQuery } from "../json/query-json.ts";
+import { sourceOf } from "../near.ts";
+
+export function queryRoutes(context: ReadContext, backends: RouteBackends): readonly Route[] {
+  const { registry, random } = context;
+
+  const assertWrite = ({ query }: Call) => {
+    refuseUnsupported(query);
+    assertDatacenter(query, registry.datacenter);
+  };
+
+  const create = async (call: Call) => {
+    assertWrite(call);
+    return json(call, {
+      ID: await context.writes(call).createQuery(readQuery(BodyFields.parse(call.request.body))),
+    });
+  };
+
+  const list = (call: Call) =>
+    blockingRead(context, call, { kind: "queries" }, (headers, reads) =>
+      json(call, reads.queries().map(queryJson), headers),
+    );
+
+  const read = (call: Call) => {
+    const verb = /^(.*)\/(execute|explain)$/.exec(call.rest);
+    if (verb?.[2] === "execute") return execute(call, verb[1] ?? "");
+    if (verb) return explain(call, verb[1] ?? "");
+    return blockingRead(context, call, { kind: "queries" }, (headers, reads) => {
+      const found = reads.query(canonicalUuid(call.rest));
+      return found ? json(call, [queryJson(found)], headers) : plainText(404, "Query not found", headers);
+    });
+  };
+
+  const update = async (call: Call) => {
+    assertWrite(call);
+    await context
+      .writes(call)
+      .updateQuery(canonicalUuid(call.rest), readQuery(BodyFields.parse(call.request.body)));
+    return empty();
+  };
+
+  const remove = async (call: Call) => {
+    assertWrite(call);
+    await context.writes(call).deleteQuery(canonicalUuid(call.rest));
+    return empty();
+  };
+
+  const execute = (call: Call, nameOrId: string): ApiResponse => {
+    const mode = readMode(call.query, registry.datacenter);
+    const limit = Number(call.query.uint("limit", "Invalid limit") ?? 0n);
+    const connect = call.query.flag("connect", "Invalid value for ?connect");
+    const resolved = context.reads(call).resolveQuery(nameOrId);
+    if (!resolved) return plainText(404, "Query not found");
+    const asked = connect ? { ...resolved, connect } : resolved;
+    const { remote, query, failovers } = backends.targetOf(call, asked);
+    const reads = remote?.reads ?? context.reads(call);
+    const near = call.query.get("near");
+    const instances = runQuery(reads, query, {
+      near,
+      source: sourceOf(context, call),
+      random,
+    });
+    const headers = readHeaders(context, registry.indexOf(queryTopic(query)), mode);
+    const answer = {
+      Service: query.service,
+      Nodes: instances
+        .slice(0, limit || instances.length)
+        .map(addressedInstance(reads))
+        .map(instanceJson),
+      DNS: queryJson(query).DNS,
+      Datacenter: reads.datacenter,
+      Failovers: failovers,
+    };
+    return marked(json(call, answer, { ...headers, ...remote?.headers }), reads);
+  };
+
+  const explain = (call: Call, nameOrId: string) => {
+    const mode = readMode(call.query, registry.datacenter);
+    const headers = readHeaders(context, registry.indexOf({ kind: "queries" }), mode);
+    const query = context.reads(call).resolveQuery(nameOrId);
+    if (query && isNamed(query)) call.rights().assert("query", query.name, "read");
+    return query ? json(call, { Query: queryJson(query) }, headers) : plainText(404, "Query not found");
+  };
+
+  return [
+    { path: "/v1/query", methods: { GET: list, POST: create } },
+    { path: "/v1/query/*", methods: { GET: read, PUT: update, DELETE: remove } },
+  ];
+}

@@ -1,0 +1,71 @@
+/**
+ * `/v1/snapshot`: everything that people wrote, as one archive of a single revision.
+ */
+import { FabricError } from "../../../base/errors/index.ts";
+import { snapshotRecords } from "../../../registry/index.ts";
+import type { RouteBackends } from "../../access/route-backends.ts";
+import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
+import { assertDatacenter, readMode } from "../../blocking/read-mode.ts";
+import { badRequest } from "../../http/query.ts";
+import { type ApiResponse, empty } from "../../http/request.ts";
+import type { Call, Route } from "../../http/route.ts";
+import { packForConsul, packSnapshot, unpackSnapshot } from "../snapshot/archive.ts";
+
+/** The routes read and replace everything, so they use the unfiltered registry and check for that right. */
+export interface SnapshotContext
+  extends Pick<ReadContext, "registry" | "defaultPolicy" | "writes">,
+    Pick<RouteBackends, "unfiltered"> {
+  readonly wallMs: () => number;
+}
+
+export function snapshotRoute(context: SnapshotContext): Route {
+  const { registry, wallMs } = context;
+  const save = async (call: Call): Promise<ApiResponse> => {
+    const { query, request } = call;
+    const everything = context.unfiltered(call);
+    const mode = readMode(query, registry.datacenter);
+    const pack = packerOf(call);
+    // A snapshot contains all writes that were confirmed before the request, unless the client accepts stale data.
+    if (mode !== "stale") await registry.barrier();
+    const headers = { ...readHeaders(context, registry.index, mode), "Content-Type": "application/x-gzip" };
+    if (request.method === "HEAD") return empty(200, headers);
+    const { revision, records } = snapshotRecords(everything);
+    const at = new Date(wallMs()).toISOString();
+    return {
+      status: 200,
+      headers,
+      body: pack({ datacenter: registry.datacenter, revision, at }, records),
+    };
+  };
+
+  const restore = async (call: Call): Promise<ApiResponse> => {
+    const { query, request } = call;
+    call.rights().assert("acl", "", "write");
+    assertDatacenter(query, registry.datacenter);
+    const { head, records } = await unpackSnapshot(request.upload ?? whole(request.body));
+    if (head.version === 2) throw isWhole();
+    await context.writes(call).restoreSnapshot(records);
+    return empty();
+  };
+
+  return { path: "/v1/snapshot", methods: { GET: save, PUT: restore } };
+}
+
+function isWhole(): FabricError {
+  return new FabricError(
+    "REGISTRY_SNAPSHOT_INVALID",
+    "restore snapshot: the file holds a complete store; stop the servers and run `heddle snapshot restore FILE --store …`. Nothing was changed",
+  );
+}
+
+async function* whole(body: Uint8Array) {
+  yield body;
+}
+
+/** `heddle snapshot save` up to release 0.2 verifies only JSON lines. Unlike Consul's command, it sends no User-Agent. */
+function packerOf({ query, request }: Call): typeof packSnapshot {
+  const format = query.get("format") || (request.headers["user-agent"] === undefined ? "lines" : "consul");
+  if (format === "lines") return packSnapshot;
+  if (format === "consul") return packForConsul;
+  throw badRequest(`Invalid format ${JSON.stringify(format)}: expected "consul" or "lines"`);
+}

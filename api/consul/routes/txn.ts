@@ -1,0 +1,49 @@
+/**
+ * `/v1/txn`: several operations on keys and catalog, all or none. A failed operation causes 409 and is named in the
+ * response. With `?stale`, a transaction that only reads is answered from memory.
+ */
+import { isFabricError } from "../../../base/errors/index.ts";
+import { isReadOnlyTxn, type TxnAnswer } from "../../../registry/index.ts";
+import type { ReadContext } from "../../blocking/blocking.ts";
+import { readHeaders } from "../../blocking/blocking.ts";
+import { readMode } from "../../blocking/read-mode.ts";
+import { jsonText, plainText } from "../../http/request.ts";
+import type { Call, Route } from "../../http/route.ts";
+import { readTxn, txnJson } from "../body/txn-body.ts";
+
+/** Equal to Consul's default; base64 makes values a third longer. */
+export const txnBytesMax = 512 * 1024;
+
+export function txnRoute(context: ReadContext): Route {
+  const { registry } = context;
+  const run = async (call: Call) => {
+    const { query, request } = call;
+    const asked = readMode(query, registry.datacenter);
+    if (request.body.length > txnBytesMax) return tooLarge(request.body.length);
+    const operations = readTxn(request.body, context.reads(call));
+    const mode = isReadOnlyTxn(operations) ? asked : "leader";
+    // `?stale` has skipped the confirmation that the rights for a write need.
+    if (asked === "stale" && mode !== "stale") await registry.barrier();
+    const writes = context.writes(call);
+    const running = mode === "stale" ? writes.staleTxn(operations) : writes.txn(operations);
+    const answer = await refusedAsErrors(running, registry.index);
+    const headers = readHeaders(context, registry.index, mode);
+    if (answer.errors.length > 0) return jsonText(txnJson(answer), headers, 409);
+    return jsonText(txnJson(answer), { ...headers, ...context.warnings.onWrites(operations) });
+  };
+  return { path: "/v1/txn", methods: { PUT: run } };
+}
+
+/** As in Consul, a denied operation is reported like a failed one. */
+async function refusedAsErrors(answer: Promise<TxnAnswer>, revision: number): Promise<TxnAnswer> {
+  try {
+    return await answer;
+  } catch (error) {
+    if (!isFabricError(error, "REGISTRY_PERMISSION_DENIED")) throw error;
+    return { revision, outcomes: [], errors: [{ at: Number(error.details["at"]), what: error.message }] };
+  }
+}
+
+function tooLarge(bytes: number) {
+  return plainText(413, `Request body(${bytes} bytes) too large, max size: ${txnBytesMax} bytes.`);
+}

@@ -1,0 +1,80 @@
+/** The content of a snapshot and the errors of reading it, common to both archive formats. */
+import * as z from "zod";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { SnapshotRecord } from "../../../registry/index.ts";
+import type { ByteStream } from "../../http/request.ts";
+
+/** Records are written in parts of about this size. */
+export const partBytes = 64 * 1024;
+
+const about = { heddle: z.literal("snapshot"), datacenter: z.string(), revision: z.int(), at: z.string() };
+/** Version 2 contains the complete store. Programs that know only version 1 must not accept it. */
+const headSchema = z.union([
+  z.strictObject({ ...about, version: z.literal(1) }),
+  z.strictObject({ ...about, version: z.literal(2), content: z.literal("whole") }),
+]);
+const versionMax = 2;
+
+export type SnapshotHead = z.infer<typeof headSchema>;
+
+export interface AboutSnapshot {
+  readonly datacenter: string;
+  readonly revision: number;
+  readonly at: string;
+  /** `whole`: the complete store with its secrets; absent: what people wrote. */
+  readonly content?: "whole";
+}
+
+export interface Snapshot {
+  readonly head: SnapshotHead;
+  readonly records: readonly SnapshotRecord[];
+}
+
+export function headOf(about: AboutSnapshot): object {
+  return { heddle: "snapshot", version: about.content ? 2 : 1, ...about };
+}
+
+/** @throws API_SNAPSHOT_NEWER, API_SNAPSHOT_DAMAGED */
+export function readHead(json: unknown): SnapshotHead {
+  const { data } = headSchema.safeParse(json);
+  if (!data) throw newer(json) ?? damaged("the header is missing");
+  return data;
+}
+
+/** Passes the parts on. @throws API_SNAPSHOT_DAMAGED as soon as they exceed the size */
+export async function* atMost(bytesMax: number, parts: ByteStream): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const part of parts) {
+    bytes += part.length;
+    if (bytes > bytesMax) {
+      throw new FabricError(
+        "API_SNAPSHOT_DAMAGED",
+        `read snapshot: the content exceeds ${bytesMax} bytes; nothing was changed`,
+        { details: { limit: "snapshotBytesMax", max: bytesMax } },
+      );
+    }
+    yield part;
+  }
+}
+
+export function damaged(why: string, cause?: unknown): FabricError {
+  return new FabricError(
+    "API_SNAPSHOT_DAMAGED",
+    `read snapshot: ${why}; use another snapshot. Nothing was changed`,
+    { cause },
+  );
+}
+
+function newer(head: unknown): FabricError | undefined {
+  const known = z
+    .object({ heddle: z.literal("snapshot"), version: z.int().min(versionMax + 1) })
+    .safeParse(head).data;
+  return (
+    known &&
+    new FabricError(
+      "API_SNAPSHOT_NEWER",
+      `read snapshot: its version ${known.version} is newer than ${versionMax}; use the release that wrote it, or a later one. Nothing was changed`,
+      { details: { version: known.version, known: versionMax } },
+    )
+  );
+}

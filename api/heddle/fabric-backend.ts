@@ -1,0 +1,183 @@
+/**
+ * Interfaces for the routes under `/v1/heddle/`. The daemon implements them with the address plan, the leases and its
+ * own state.
+ */
+import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
+import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { SnapshotRecord } from "../../registry/index.ts";
+import type { Trace, TraceRequest } from "./trace.ts";
+
+/** Address plan and fabric nodes; present on servers. */
+export interface FabricBackend {
+  networks(): Promise<readonly NetworkRecord[]>;
+  /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS */
+  createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
+  /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
+  labelNetwork(name: string, changes: LabelChanges): Promise<NetworkRecord>;
+  /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE */
+  deleteNetwork(name: string, options: { readonly force: boolean }): Promise<void>;
+  /** Usage of one network's pools, or of all. @throws IPAM_NETWORK_NOT_FOUND */
+  poolUse(network: string | undefined): Promise<readonly PoolUse[]>;
+  nodes(): Promise<readonly FabricNode[]>;
+  /** @throws IPAM_NODE_NOT_FOUND */
+  forgetNode(name: string, options: { readonly force: boolean }): Promise<void>;
+}
+
+export interface FabricNode {
+  readonly name: string;
+  readonly id: string;
+  readonly address: string;
+  readonly alive: boolean;
+  readonly zone?: string;
+  readonly underlay: readonly string[];
+  readonly epoch?: number;
+  readonly version?: string;
+  readonly capabilities?: readonly string[];
+  readonly meta: Readonly<Record<string, string>>;
+}
+
+/** Certificate authorities of the fabric; present on servers. */
+export interface AuthorityBackend {
+  /** Returns the store revision of the last change. @throws STORE_UNAVAILABLE */
+  revision(): Promise<number>;
+  /** Notifies the listener after each change. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void;
+  /** @throws STORE_UNAVAILABLE */
+  authorities(): Promise<{
+    readonly fabric: string;
+    /** PEM; one of them is the current signer. */
+    readonly authorities: readonly { readonly certificate: string; readonly signs: boolean }[];
+  }>;
+}
+
+/** Membership of nodes; present on servers, for their own host only. */
+export interface Relays {
+  /** Absent if every node may be a relay. */
+  readonly allowed?: readonly string[];
+  readonly relays: readonly string[];
+  /** Nodes that offer to be relays and are not allowed. */
+  readonly refused: readonly string[];
+}
+
+export interface TrustBackend {
+  /** The token's text is returned only once. @throws CONTROL_TOKEN_INVALID, CONTROL_LIMIT */
+  createToken(spec: {
+    readonly node?: string;
+    readonly datacenter?: string;
+    readonly readmits?: boolean;
+    readonly uses?: number;
+    readonly ttlMs?: number;
+  }): Promise<NewJoinToken>;
+  tokens(): Promise<readonly JoinTokenInfo[]>;
+  /** @throws CONTROL_TOKEN_NOT_FOUND */
+  removeToken(id: string): Promise<void>;
+  revokeNode(node: string): Promise<void>;
+  relays(): Promise<Relays>;
+  /** Undefined allows every node. @throws CONTROL_CAPABILITY_MISSING, CONTROL_INVALID_NODE */
+  allowRelays(nodes: readonly string[] | undefined): Promise<Relays>;
+  /** Returns everything that turns another store into the same fabric, including its secrets. */
+  backup(): Promise<{ readonly revision: number; readonly records: Iterable<SnapshotRecord> }>;
+  /** @throws CONTROL_AUTHORITY_LOST */
+  authorityStatus(): Promise<AuthorityStatus>;
+  /**
+   * Starts to replace the authority without disconnecting nodes. @throws CONTROL_ROTATION_UNDER_WAY,
+   * CONTROL_AUTHORITY_LOST
+   */
+  rotateAuthority(): Promise<void>;
+  /**
+   * Replaces the authority at once, whatever its state. All earlier certificates become invalid. Returns a token with
+   * which the known nodes can join again.
+   */
+  resetAuthority(): Promise<NewJoinToken>;
+}
+
+export interface AuthorityStatus {
+  readonly fabric: string;
+  readonly step: "steady" | "distributing" | "moving";
+  readonly authorities: readonly {
+    /** SHA-256 of its public key as base64url, as in join tokens. */
+    readonly fingerprint: string;
+    readonly role: "signs" | "next" | "former";
+    readonly untilMs: number;
+  }[];
+  /** Number of nodes with a currently valid certificate. */
+  readonly nodes: number;
+  /** Number of those nodes that are not ready for the next step. */
+  readonly waitsFor: number;
+  /** At this time the next step starts regardless. */
+  readonly stepUntilMs?: number;
+}
+
+/** Recovery of the address plan from the nodes; present on servers. */
+export interface RecoveryBackend {
+  status(): Promise<RecoveryReport>;
+  /** @throws IPAM_RECOVERY_STATE, IPAM_RECOVERY_CONFLICT */
+  finish(gone: readonly string[]): Promise<RecoveryReport>;
+  /** @throws IPAM_RECOVERY_STATE */
+  cancel(): Promise<void>;
+}
+
+export interface RecoveryReport {
+  readonly phase: "none" | "gathering" | "done";
+  readonly nodes: readonly {
+    readonly node: string;
+    readonly atMs: number;
+    readonly hasLeft: boolean;
+    readonly blocks: readonly string[];
+    readonly statics: readonly string[];
+  }[];
+  readonly missing: readonly string[];
+  readonly conflicts: readonly {
+    readonly about: string;
+    readonly nodes: readonly string[];
+    readonly why: string;
+  }[];
+  readonly networks: readonly string[];
+}
+
+export interface JoinTokenInfo {
+  readonly id: string;
+  readonly node?: string;
+  readonly datacenter?: string;
+  /** Nodes of the catalog can join with it even without the key of their last certificate. */
+  readonly readmits?: boolean;
+  readonly usesLeft: number;
+  readonly createdAtMs: number;
+  readonly expiresAtMs: number;
+}
+
+export interface NewJoinToken extends JoinTokenInfo {
+  readonly token: string;
+}
+
+/** State of this process; present on every process. */
+export interface LocalBackend {
+  status(): Promise<ProcessStatus>;
+  /** Addresses of containers on this node; empty for a process without an agent. */
+  leases(): Promise<readonly AddressLease[]>;
+  /** Returns what a purge would remove from the kernel, one line per step in the format of ip(8). */
+  purgePlan(): Promise<readonly string[]>;
+  /** Explains the answer of this node's DNS to a question; absent on a process without DNS. @throws DNS_INVALID_NAME */
+  explain?(question: ExplainQuestion): Promise<Explanation>;
+  /** Follows a connection between two ends; absent on a process without a network. @throws DAEMON_TRACE_END */
+  trace?(request: TraceRequest, caller: { readonly mayProbeHosts: boolean }): Promise<Trace>;
+}
+
+export interface ProcessStatus {
+  readonly mode: "up" | "server" | "agent";
+  readonly version: string;
+  readonly node: string;
+  readonly datacenter: string;
+  readonly startedAtMs: number;
+  readonly components: readonly ComponentStatus[];
+}
+
+export interface ComponentStatus {
+  /** `store`, `registry`, `control`, `dns`, `health`, `overlay`, `ipam`, `cni`, … */
+  readonly name: string;
+  readonly state: "ok" | "starting" | "degraded" | "failed";
+  /** One sentence for operators. */
+  readonly summary: string;
+  /** Counters and details. JSON-safe. */
+  readonly details?: Readonly<Record<string, unknown>>;
+}

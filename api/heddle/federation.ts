@@ -1,0 +1,132 @@
+/** `/v1/heddle/links`, `admitted` and `exports`: which datacenters this one reads, which read it, and what they see. */
+import * as z from "zod";
+import type { LinkBook } from "../../control/index.ts";
+import { empty } from "../http/request.ts";
+import { json } from "../http/route.ts";
+import { type Operation, operation } from "./operation.ts";
+import { models } from "./shapes.ts";
+
+const texts = z.array(z.string());
+
+const spec = z
+  .strictObject({
+    name: z.string().describe("Name of the other datacenter in this one."),
+    servers: texts.min(1).describe("HOST:PORT of its servers."),
+    token: z.string().describe("From `heddle token create --datacenter` there."),
+  })
+  .register(models, { id: "LinkSpec" });
+
+const link = z
+  .strictObject({
+    name: z.string(),
+    state: z.enum(["connected", "stale", "unreachable", "refused"]),
+    servers: texts,
+    roundTripMs: z.number().exactOptional(),
+    ageMs: z.int().exactOptional().describe("Maximum age of the copy; absent before the first contact."),
+    services: z.int(),
+    leftOutCount: z.int().describe("Number of instances without an address that can be used here."),
+    leftOut: texts.describe("The first of them, with the reason."),
+    overlaps: texts.describe("Pools there that overlap a range here."),
+    certificateUntilMs: z.int(),
+    error: z.string().exactOptional(),
+  })
+  .register(models, { id: "Link" });
+
+const admitted = z
+  .strictObject({ name: z.string(), revoked: z.boolean(), certificateUntilMs: z.int() })
+  .register(models, { id: "AdmittedDatacenter" });
+
+const exported = z
+  .strictObject({ service: z.string(), instances: z.int() })
+  .register(models, { id: "Export" });
+
+const done = { 204: { description: "Done." } };
+const allExports = { 200: { description: "All exports.", schema: z.array(exported) } };
+
+export function linkOperations(book: LinkBook): readonly Operation[] {
+  return [
+    operation({
+      id: "listLinks",
+      needs: "operator:read",
+      method: "GET",
+      path: "/v1/heddle/links",
+      summary: "The links to other datacenters, as the responding server sees them.",
+      answers: { 200: { description: "Nearest first.", schema: z.array(link) } },
+      handle: async (call) => json(call, await book.links()),
+    }),
+    operation({
+      id: "addLink",
+      needs: "operator:write",
+      method: "POST",
+      path: "/v1/heddle/links",
+      summary: "Adds a link to another datacenter.",
+      body: spec,
+      answers: { 201: { description: "The link.", schema: link } },
+      handle: async (call, { body }) => json(call, await book.addLink(body), {}, 201),
+    }),
+    operation({
+      id: "removeLink",
+      needs: "operator:write",
+      method: "DELETE",
+      path: "/v1/heddle/links/{name}",
+      summary: "Removes a link and its key.",
+      argument: { description: "Name of the link." },
+      answers: done,
+      handle: ({ rest }) => book.removeLink(rest).then(() => empty(204)),
+    }),
+    operation({
+      id: "listAdmitted",
+      needs: "operator:read",
+      method: "GET",
+      path: "/v1/heddle/admitted",
+      summary: "The datacenters that have a link to this one.",
+      answers: { 200: { description: "By name.", schema: z.array(admitted) } },
+      handle: async (call) => json(call, await book.admitted()),
+    }),
+    operation({
+      id: "revokeAdmitted",
+      needs: "operator:write",
+      method: "DELETE",
+      path: "/v1/heddle/admitted/{name}",
+      summary: "Revokes the certificate of another datacenter's link to this one.",
+      argument: { description: "The name for which its token was created." },
+      answers: done,
+      handle: ({ rest }) => book.revoke(rest).then(() => empty(204)),
+    }),
+  ];
+}
+
+export function exportOperations(book: LinkBook): readonly Operation[] {
+  const path = "/v1/heddle/exports";
+  return [
+    operation({
+      id: "listExports",
+      needs: "operator:read",
+      method: "GET",
+      path,
+      summary: "The services that linked datacenters can read.",
+      answers: allExports,
+      handle: (call) => json(call, book.exports()),
+    }),
+    operation({
+      id: "addExports",
+      needs: "operator:write",
+      method: "POST",
+      path,
+      summary: "Exports services; `*` exports all.",
+      body: z.strictObject({ services: texts.min(1) }).register(models, { id: "ExportSpec" }),
+      answers: allExports,
+      handle: (call, { body }) => book.addExports(body.services).then(() => json(call, book.exports())),
+    }),
+    operation({
+      id: "removeExports",
+      needs: "operator:write",
+      method: "DELETE",
+      path: `${path}/{services}`,
+      summary: "Stops exporting services.",
+      argument: { description: "Names, separated by commas." },
+      answers: allExports,
+      handle: (call) => book.removeExports(call.rest.split(",")).then(() => json(call, book.exports())),
+    }),
+  ];
+}

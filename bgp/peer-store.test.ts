@@ -1,0 +1,27 @@
+import { expect, it } from "vitest";
+import { MemoryStore } from "../store/index.ts";
+import { ManualClock } from "../test/fakes/manual-clock.ts";
+import { PeerBook } from "./peer-store.ts";
+
+const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
+
+function book(): PeerBook {
+  return new PeerBook(new MemoryStore({ clock: new ManualClock() }));
+}
+
+it("a peer is listed until it is removed", async () => {
+  const peers = book();
+  const added = await peers.add(tor);
+  expect(await peers.list()).toEqual([added]);
+  await peers.remove("tor1");
+  expect(await peers.list()).toEqual([]);
+  await expect(peers.remove("tor1")).rejects.toMatchObject({ code: "BGP_PEER_NOT_FOUND" });
+});
+
+it("a name, and an address on one node, belong to one peer", async () => {
+  const peers = book();
+  await peers.add({ ...tor, zones: ["rack1"] });
+  await expect(peers.add({ ...tor, address: "10.1.0.9" })).rejects.toThrow("the name is already in use");
+  await expect(peers.add({ ...tor, name: "tor2" })).rejects.toThrow('10.1.0.1 is already peer "tor1"');
+  await peers.add({ ...tor, name: "tor2", zones: ["rack2"] });
+});

@@ -1,0 +1,245 @@
+/**
+ * ACL rights on an agent without a local server. The agent asks its servers once per token, and caches the result for a
+ * while. The rights of its own token (or of the anonymous one), used for DNS and for requests without a token, are kept
+ * up to date.
+ *
+ * Always holds: while no server responds, the last known rights apply, even after a restart (Consul's down policy
+ * `extend-cache`); an unknown or expired token is refused then. An agent that never reached a server does not know
+ * whether ACLs are enabled, and returns no data.
+ */
+import { hash } from "node:crypto";
+import type { ApiHandler, ApiResponse, RightsAnswer } from "../../../api/index.ts";
+import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../../registry/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { LiveSetting } from "../../process/live-setting.ts";
+import { readJson, writeJson } from "../node/agent-journal.ts";
+
+/** Same default as Consul's `acl_token_ttl`. */
+export const tokenTtlMs = 30_000;
+/** Maximum number of tokens whose rights an agent caches. */
+export const agentTokensMax = 1024;
+
+const journalKey = "acl-rights";
+const [retryMinMs, retryMaxMs] = [250, 5000];
+const firstAnswerMs = 2000;
+/** Stale, so that rights outlast the store. A server still asks the store before it refuses an unknown token. */
+const path = "/v1/heddle/acl/rights?stale";
+
+export interface NodeRightsOptions {
+  readonly ask: ApiHandler;
+  /**
+   * Notifies the listener when a server is reached, because its rights may have changed. Returns a function that
+   * unsubscribes.
+   */
+  onConnected(listener: () => void): () => void;
+  readonly clock: Clock;
+  readonly journal: Store;
+  /** Empty for the anonymous token. */
+  readonly ownToken: LiveSetting<string>;
+  readonly log: (error: unknown) => void;
+}
+
+interface Held {
+  readonly rights: Rights;
+  readonly atMs: number;
+}
+
+export class NodeRights {
+  readonly #options: NodeRightsOptions;
+  readonly #held = new Map<string, Held>();
+  /** Open questions by secret. A change of any right discards them, because their answers may predate it. */
+  readonly #asking = new Map<string, Promise<Rights>>();
+  #changes = 0;
+  readonly #ending = new AbortController();
+  readonly #listeners = new Set<() => void>();
+  readonly #known = Promise.withResolvers<void>();
+  #own: Rights | undefined;
+  /** The token to which `#own` belongs. It differs from the current one until a server has responded. */
+  #ownSecret: string | undefined;
+  #expiry: Timer | undefined;
+
+  static async open(options: NodeRightsOptions): Promise<NodeRights> {
+    const rights = new NodeRights(options);
+    const stored = await readJson<RightsAnswer & { digest?: string }>(options.journal, journalKey);
+    if (!stored) return rights;
+    const { digest, ...answer } = stored;
+    const secret = options.ownToken.current;
+    rights.#set(answer, digest === undefined || digest === hash("sha256", secret) ? secret : undefined);
+    return rights;
+  }
+
+  private constructor(options: NodeRightsOptions) {
+    this.#options = options;
+  }
+
+  /** Rights of the agent's own token. While they are unknown, a promise that may reject with API_NO_SERVER. */
+  get own(): Rights | Promise<Rights> {
+    return this.#own ?? this.#first(this.#options.ownToken.current);
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** @throws REGISTRY_TOKEN_UNKNOWN, API_NO_SERVER when no server can be asked */
+  of(given: string): Rights | Promise<Rights> {
+    if (this.#own === allRights) return allRights;
+    const { ownToken, clock } = this.#options;
+    const secret = given || ownToken.current;
+    if (secret === ownToken.current) {
+      if (!this.#own) return this.#first(secret);
+      if (secret === this.#ownSecret) return hasExpired(this.#own.spec, clock) ? noRights : this.#own;
+    }
+    const held = this.#held.get(secret);
+    if (held && hasExpired(held.rights.spec, clock)) {
+      // The servers refuse it too, unless the secret now belongs to a new token.
+      this.#held.delete(secret);
+      throw unknownSecret();
+    }
+    if (held && clock.monotonicMs() - held.atMs < tokenTtlMs) return held.rights;
+    const asking =
+      this.#asking.get(secret) ?? this.#ask(secret, held).finally(() => this.#asking.delete(secret));
+    this.#asking.set(secret, asking);
+    return asking;
+  }
+
+  /** Keeps the rights up to date until `close`; never rejects. */
+  async follow(): Promise<void> {
+    const { signal } = this.#ending;
+    const { ownToken, log } = this.#options;
+    let [index, retryMs] = [0, retryMinMs];
+    while (!signal.aborted) {
+      const renewal = new AbortController();
+      const stop = ownToken.onChange(() => renewal.abort());
+      const until = AbortSignal.any([signal, renewal.signal]);
+      try {
+        const query = index === 0 ? "" : `&index=${index}&wait=5m`;
+        const secret = ownToken.current;
+        const response = await this.#request(secret, query, until);
+        if (response.status !== 200 && response.status !== 403) throw unexpected(response);
+        const answer = response.status === 200 ? parse(response) : refusing;
+        index = response.status === 200 ? Number(response.headers["x-consul-index"] ?? 0) : 0;
+        this.#set(answer, secret);
+        await writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
+        if (index > 0) retryMs = retryMinMs;
+      } catch (error) {
+        index = 0;
+        if (!isFabricError(error, "CONTROL_UNAVAILABLE") && !until.aborted) log(error);
+      } finally {
+        stop();
+      }
+      if (renewal.signal.aborted) {
+        index = 0;
+        continue;
+      }
+      if (index > 0) continue;
+      await this.#pause(retryMs);
+      retryMs = Math.min(retryMs * 2, retryMaxMs);
+    }
+  }
+
+  /** Waits for the given time, or until a server is reached or the token changes. */
+  async #pause(ms: number): Promise<void> {
+    const over = new AbortController();
+    const { onConnected, ownToken, clock } = this.#options;
+    const stops = [onConnected(() => over.abort()), ownToken.onChange(() => over.abort())];
+    const until = AbortSignal.any([over.signal, this.#ending.signal]);
+    await clock.sleep(ms, until).catch(() => undefined);
+    for (const stop of stops) stop();
+  }
+
+  close(): void {
+    this.#ending.abort();
+    this.#expiry?.cancel();
+  }
+
+  async #first(secret: string): Promise<Rights> {
+    await waitAtMost(this.#options.clock, firstAnswerMs, this.#known.promise);
+    if (this.#own) return this.of(secret);
+    throw unknownYet();
+  }
+
+  async #ask(secret: string, held: Held | undefined): Promise<Rights> {
+    const changes = this.#changes;
+    let response: ApiResponse;
+    try {
+      response = await this.#request(secret, "", AbortSignal.timeout(firstAnswerMs));
+      if (response.status !== 200 && response.status !== 403) throw unexpected(response);
+    } catch {
+      if (held && !hasExpired(held.rights.spec, this.#options.clock)) return held.rights;
+      throw unknownYet();
+    }
+    this.#held.delete(secret);
+    if (response.status === 403) throw unknownSecret();
+    const rights = rightsOf(parse(response));
+    if (this.#held.size >= agentTokensMax) {
+      const [oldest = ""] = this.#held.keys();
+      this.#held.delete(oldest);
+    }
+    const atMs = changes === this.#changes ? this.#options.clock.monotonicMs() : Number.NEGATIVE_INFINITY;
+    this.#held.set(secret, { rights, atMs });
+    return rights;
+  }
+
+  #request(secret: string, query: string, signal: AbortSignal): Promise<ApiResponse> {
+    const headers = secret === "" ? {} : { "x-consul-token": secret };
+    return this.#options.ask({
+      method: "GET",
+      target: path + query,
+      headers,
+      body: new Uint8Array(0),
+      signal,
+    });
+  }
+
+  /** Stores the own rights and expires the cached ones, because the change may affect other tokens. */
+  #set(answer: RightsAnswer, secret: string | undefined): void {
+    this.#own = rightsOf(answer);
+    this.#ownSecret = secret;
+    this.#expireOwn(answer);
+    this.#known.resolve();
+    this.#changes += 1;
+    this.#asking.clear();
+    for (const [secret, held] of this.#held)
+      this.#held.set(secret, { ...held, atMs: Number.NEGATIVE_INFINITY });
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Ends the own rights without a server. Reads the time at least every `tokenTtlMs`, because it may jump. */
+  #expireOwn(answer: RightsAnswer): void {
+    const { clock } = this.#options;
+    this.#expiry?.cancel();
+    if (answer.expiresAtMs === undefined) return;
+    const leftMs = answer.expiresAtMs - clock.wallMs();
+    if (leftMs <= 0) this.#set(refusing, this.#ownSecret);
+    else this.#expiry = clock.setTimer(Math.min(leftMs, tokenTtlMs), () => this.#expireOwn(answer));
+  }
+}
+
+/** Rights of an own token that does not exist. */
+const refusing: RightsAnswer = { enabled: true, accessor: "", defaultAccess: "deny", rules: [] };
+
+function rightsOf({ enabled, ...spec }: RightsAnswer): Rights {
+  return enabled ? new Rights(spec) : allRights;
+}
+
+function parse({ body }: ApiResponse): RightsAnswer {
+  return JSON.parse(Buffer.from(body as string | Uint8Array).toString()) as RightsAnswer;
+}
+
+function unexpected({ status }: ApiResponse): FabricError {
+  return new FabricError(
+    "CONTROL_PROTOCOL",
+    `ask a server for rights: the server responded with status ${status}; check its log`,
+    {
+      details: { status },
+    },
+  );
+}
+
+function unknownYet(): FabricError {
+  return new FabricError("API_NO_SERVER", "no server responds; check `heddle status` and try again");
+}

@@ -1,0 +1,109 @@
+/**
+ * The agent's model of the fabric, read from the `fabric` view: networks, prefixes by node, and reachable nodes. It is
+ * parsed once per change. An invalid record is skipped and counted, so that one damaged record never stops a node's
+ * routes.
+ */
+import { type Cidr, hostCidr } from "../../../base/addr/index.ts";
+import { type BgpPeer, peersPrefix } from "../../../bgp/index.ts";
+import { offers, releaseOfNode } from "../../../control/index.ts";
+import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
+import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../../overlay/index.ts";
+import { type NodeRecord, nodesPrefix } from "../../../registry/index.ts";
+import { tunnelPortsOf } from "./tunnel-ports.ts";
+
+export interface FabricView {
+  readonly networks: ReadonlyMap<string, NetworkRecord>;
+  /** Pools of all networks. */
+  readonly pools: readonly Cidr[];
+  /** Node → its prefixes. */
+  readonly prefixes: ReadonlyMap<string, readonly RemotePrefix[]>;
+  readonly nodes: ReadonlyMap<string, NodeRecord>;
+  readonly peers: readonly BgpPeer[];
+  readonly damaged: number;
+}
+
+export const emptyFabricView: FabricView = {
+  networks: new Map(),
+  pools: [],
+  prefixes: new Map(),
+  nodes: new Map(),
+  peers: [],
+  damaged: 0,
+};
+
+/** `items`: store key → record. */
+export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView {
+  const networks = new Map<string, NetworkRecord>();
+  const prefixes = new Map<string, RemotePrefix[]>();
+  const nodes = new Map<string, NodeRecord>();
+  const peers: BgpPeer[] = [];
+  let damaged = 0;
+  const hold = (node: string, network: string, cidr: Cidr) => {
+    const held = prefixes.get(node);
+    if (held) held.push({ network, cidr });
+    else prefixes.set(node, [{ network, cidr }]);
+  };
+  for (const [key, record] of items) {
+    if (typeof record !== "object" || record === null) damaged++;
+    else if (key.startsWith("ipam/networks/"))
+      networks.set((record as NetworkRecord).name, record as NetworkRecord);
+    else if (key.startsWith("ipam/blocks/"))
+      hold((record as BlockClaim).node, (record as BlockClaim).network, (record as BlockClaim).cidr);
+    else if (key.startsWith("ipam/statics/"))
+      hold(
+        (record as StaticClaim).node,
+        (record as StaticClaim).network,
+        hostCidr((record as StaticClaim).ip),
+      );
+    else if (key.startsWith(nodesPrefix)) nodes.set((record as NodeRecord).name, record as NodeRecord);
+    else if (key.startsWith(peersPrefix)) peers.push(record as BgpPeer);
+  }
+  const pools = [...networks.values()].flatMap((network) => network.pools.map(({ cidr }) => cidr));
+  return { networks, pools, prefixes, nodes, peers, damaged };
+}
+
+/**
+ * Returns true when another node's VXLAN device has the MAC of this one, and this node must change it. This happens on
+ * cloned machines whose data directory does not identify the machine. The node that joined later changes its MAC, so of
+ * two nodes exactly one does.
+ */
+export function mustChangeMac({ nodes }: FabricView, self: Pick<FabricSelf, "name" | "vtepMac">): boolean {
+  const own = nodes.get(self.name)?.fabric;
+  if (!own) return false;
+  for (const { name, fabric } of nodes.values()) {
+    if (name === self.name || fabric?.vtepMac !== self.vtepMac) continue;
+    if (own.epoch > fabric.epoch || (own.epoch === fabric.epoch && self.name > name)) return true;
+  }
+  return false;
+}
+
+/** Returns the desired kernel state of this node; endpoints come from the node itself. */
+export function desiredOf(
+  view: FabricView,
+  self: FabricSelf,
+  endpoints: NodeDesired["endpoints"],
+): NodeDesired {
+  const networks = [...view.networks.values()].map(({ name, pools, backend, masquerade, policy }) => ({
+    name,
+    pools: pools.map(({ cidr }) => cidr),
+    backend,
+    masquerade,
+    policy,
+  }));
+  const remotes: RemoteNode[] = [];
+  for (const [name, prefixes] of view.prefixes) {
+    const fabric = view.nodes.get(name)?.fabric;
+    if (name === self.name || !fabric) continue;
+    const { underlay, vtepMac, vxlanPort, zone } = fabric;
+    const lacksProbes = !offers(releaseOfNode(fabric), "path-probes");
+    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...(lacksProbes && { lacksProbes }) });
+  }
+  const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
+  return {
+    self: { ...self, blocks },
+    networks,
+    remotes,
+    endpoints,
+    tunnelPorts: tunnelPortsOf(view, self.name),
+  };
+}

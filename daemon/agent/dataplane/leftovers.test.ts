@@ -1,0 +1,63 @@
+import { describe, expect, it } from "vitest";
+import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
+import type { Endpoint } from "../../../plugins/index.ts";
+import { leftovers, type Surroundings } from "./leftovers.ts";
+
+const request = {
+  containerId: "c1",
+  ifname: "eth0",
+  network: "web",
+  origin: { plugin: "cni", name: "web" },
+  form: { kind: "interface", netns: "/run/netns/c1" },
+  addresses: [],
+} as const;
+const attached: Endpoint = {
+  phase: "attached",
+  request,
+  createdAtMs: 0,
+  addresses: [{ ip: parseIp("10.1.0.5"), pool: parseCidr("10.1.0.0/16") }],
+  link: {
+    containerId: "c1",
+    ifname: "eth0",
+    netns: "/run/netns/c1",
+    hostIfname: "hd0123456789ab",
+    mac: parseMac("02:00:00:00:00:01"),
+    hostMac: parseMac("02:00:00:00:00:02"),
+    mtu: 1450,
+    addresses: [parseIp("10.1.0.5")],
+    gateways: [],
+  },
+};
+const alive: Surroundings = {
+  isLeased: () => true,
+  linkNames: new Set(["hd0123456789ab"]),
+  netnsExists: () => true,
+};
+
+describe("leftovers()", () => {
+  it.each<[string, Endpoint, Partial<Surroundings>, number]>([
+    ["keeps a running container", attached, {}, 0],
+    [
+      "keeps one whose link was lost, because the overlay or a repeated ADD repairs it",
+      attached,
+      { linkNames: new Set() },
+      0,
+    ],
+    ["keeps one whose namespace has a new path", attached, { netnsExists: () => false }, 0],
+    [
+      "returns one whose namespace and link are gone",
+      attached,
+      { netnsExists: () => false, linkNames: new Set() },
+      1,
+    ],
+    ["returns one whose lease ended with an earlier node lease", attached, { isLeased: () => false }, 1],
+    [
+      "keeps an interrupted attach, which the runtime retries or deletes",
+      { phase: "attaching", request, createdAtMs: 0 },
+      {},
+      0,
+    ],
+  ])("%s", (_what, endpoint, changed, count) => {
+    expect(leftovers([endpoint], { ...alive, ...changed })).toHaveLength(count);
+  });
+});

@@ -1,0 +1,55 @@
+/**
+ * Finds the endpoints in the journal that must be detached at startup. One kind belongs to containers that ended while
+ * the agent was stopped, for example in a reboot: both the namespace and the host link are gone. The other lost its
+ * lease under an earlier node lease before it could be detached; its address may already belong to another node.
+ *
+ * It also deletes host links without an endpoint.
+ */
+import type { Kernel } from "../../../kernel/index.ts";
+import { hostInterfaceName, isHostEnd } from "../../../overlay/index.ts";
+import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
+import type { Log } from "../../process/log.ts";
+
+export interface Surroundings {
+  /** Returns true if the owner still has leases for all its addresses. */
+  readonly isLeased: (endpoint: Extract<Endpoint, { phase: "attached" }>) => boolean;
+  readonly linkNames: ReadonlySet<string>;
+  readonly netnsExists: (path: string) => boolean;
+}
+
+export function leftovers(endpoints: readonly Endpoint[], around: Surroundings): readonly EndpointRef[] {
+  return endpoints.filter((endpoint) => isLeftover(endpoint, around)).map(({ request }) => request);
+}
+
+function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: Surroundings): boolean {
+  switch (endpoint.phase) {
+    // The runtime retries or deletes an unfinished attach; the endpoint service completes an unfinished detach.
+    case "attaching":
+    case "detaching":
+      return false;
+    case "attached": {
+      const { link } = endpoint;
+      const isGone = link !== undefined && !netnsExists(link.netns) && !linkNames.has(link.hostIfname);
+      return isGone || !isLeased(endpoint);
+    }
+    default:
+      return endpoint satisfies never;
+  }
+}
+
+/**
+ * Deletes host interfaces that are not in the journal. An endpoint is journaled before its interface is created, so
+ * these were to be deleted.
+ */
+export async function deleteUnusedLinks(
+  kernel: Kernel,
+  endpoints: readonly Endpoint[],
+  log: Pick<Log, "warn">,
+): Promise<void> {
+  const named = new Set(
+    endpoints.map(({ request }) => hostInterfaceName(request.containerId, request.ifname)),
+  );
+  const unused = (await kernel.links()).filter((link) => isHostEnd(link) && !named.has(link.name));
+  const errors = await kernel.apply(unused.map(({ index }) => ({ op: "link.delete", link: index })));
+  for (const error of errors) if (error) log.warn({ error }, "delete an unused link");
+}

@@ -1,0 +1,172 @@
+/**
+ * A node's DNS. One listener serves the host. Another serves containers on their gateway address, which is the same on
+ * every node, and exists once the overlay has added it to loopback. The second listener may fail at first, because the
+ * address is missing or port 53 is in use. It is then retried, and never prevents the node from working.
+ */
+
+import type { ComponentStatus, Metric } from "../../../api/index.ts";
+import { type Cidr, cidrContains, type Ip, isLoopback } from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import {
+  type CatalogReader,
+  type ClientLocation,
+  type DnsServer,
+  dnsServer,
+  type ExplainQuestion,
+  type Explanation,
+  type FabricServer,
+  type ForwardOptions,
+  LoopWatch,
+  type NameServer,
+  type TlsOptions,
+} from "../../../dns/index.ts";
+import { gateway4 } from "../../../overlay/index.ts";
+import { type HostPort, printHostPort } from "../../process/host-port.ts";
+import type { Log } from "../../process/log.ts";
+import type { AnswerOptions } from "../../process/options.ts";
+import type { Teardown } from "../../process/teardown.ts";
+import { dnsMetrics } from "./dns-meter.ts";
+
+export interface DnsServiceOptions {
+  readonly catalog: CatalogReader;
+  /** Number of names that the node follows. */
+  readonly heldNames: () => number;
+  /** Returns the reason while ACLs hide the names of all services. */
+  readonly whyAllHidden: () => string | undefined;
+  readonly node: string;
+  readonly answers: AnswerOptions;
+  /** Servers of the fabric, the connected one first. */
+  readonly servers: () => readonly FabricServer[];
+  readonly clock: Clock;
+  readonly datacenter: string;
+  readonly listen: HostPort;
+  /** Default: the name servers in /etc/resolv.conf. */
+  readonly upstream?: readonly NameServer[];
+  readonly forwardZones: NonNullable<ForwardOptions["zones"]>;
+  /** For the host's listener and, on port 853, for the containers' one. If absent, DNS over TLS is off. */
+  readonly dnsTls?: TlsOptions;
+  /** Pools of the fabric, whose clients may also resolve other names. */
+  readonly pools: () => readonly Cidr[];
+  /** Returns the networks of the client with this address. */
+  readonly networksOf: (client: Ip) => readonly string[];
+  /** Returns the location of the clients in a subnet. */
+  readonly whereIs: (subnet: Cidr) => ClientLocation | undefined;
+  readonly log: Log;
+}
+
+const gatewayListen = { ip: gateway4, port: 53 } as const;
+const retryMs = 2000;
+
+export class DnsService {
+  readonly #options: DnsServiceOptions;
+  readonly #watch = new LoopWatch();
+  readonly #host: DnsServer;
+  #gateway: DnsServer | undefined;
+  #gatewayProblem = "not yet tried";
+  #retry: Timer | undefined;
+  #stopped = false;
+
+  static async start(options: DnsServiceOptions, teardown: Teardown): Promise<DnsService> {
+    const names = new DnsService(options);
+    await names.#host.start();
+    teardown.add("DNS", () => names.#stop());
+    return names;
+  }
+
+  private constructor(options: DnsServiceOptions) {
+    this.#options = options;
+    this.#host = this.#server(options.listen);
+  }
+
+  /** Explains an answer of the host's listener; the containers' one answers the same. */
+  explain(question: ExplainQuestion): Promise<Explanation> {
+    return this.#host.explain(question);
+  }
+
+  components(): readonly ComponentStatus[] {
+    const { listen, heldNames } = this.#options;
+    const host = this.#host.stats();
+    const { upstreams } = host.forward;
+    const circle = upstreams.length > 0 && upstreams.every(({ loops }) => loops);
+    const others = circle
+      ? `; other names fail: ${upstreams[0]?.server} forwards them back to this server`
+      : "";
+    const hidden = this.#options.whyAllHidden();
+    const gateway = this.#gateway ? `, ${printHostPort(gatewayListen)} for containers` : "";
+    return [
+      {
+        name: "dns",
+        state: this.#gateway && !circle ? "ok" : "degraded",
+        summary: `${printHostPort(listen)}${gateway}${this.#gateway ? "" : `; not for containers: ${this.#gatewayProblem}`}${others}`,
+        details: { names: heldNames(), host, containers: this.#gateway?.stats() },
+      },
+      // A component of its own, because the node is ready for containers all the same.
+      ...(hidden
+        ? [{ name: "names", state: "degraded" as const, summary: `no service has a name: ${hidden}` }]
+        : []),
+    ];
+  }
+
+  metrics(): readonly Metric[] {
+    return dnsMetrics({ host: this.#host, containers: this.#gateway });
+  }
+
+  #server(listen: HostPort): DnsServer {
+    const {
+      catalog,
+      clock,
+      datacenter,
+      node,
+      answers,
+      servers,
+      upstream,
+      forwardZones,
+      dnsTls,
+      pools,
+      networksOf,
+      whereIs,
+      log,
+    } = this.#options;
+    return dnsServer({
+      listen: [{ address: listen.ip, port: listen.port }],
+      catalog,
+      datacenter,
+      clock,
+      reversePools: pools,
+      networksOf,
+      whereIs,
+      health: { panicThreshold: answers.panicThreshold },
+      namingSchemes: answers.namingSchemes,
+      servers,
+      subset: { instancesMax: answers.subsetMax, node },
+      unlimited: pools,
+      ...(dnsTls && { tls: dnsTls }),
+      forward: {
+        allowed: (client) => isLoopback(client) || pools().some((pool) => cidrContains(pool, client)),
+        zones: forwardZones,
+        watch: this.#watch,
+        ...(upstream && { servers: upstream }),
+      },
+      log: (level, message, details) => log[level](details, `dns: ${message}`),
+    });
+  }
+
+  /** Listens on the containers' gateway address, now or as soon as it is available. */
+  async serveContainers(): Promise<void> {
+    const server = this.#server(gatewayListen);
+    try {
+      await server.start();
+      if (this.#stopped) return await server.stop();
+      this.#gateway = server;
+    } catch (error) {
+      this.#gatewayProblem = error instanceof Error ? error.message : String(error);
+      this.#retry = this.#options.clock.setTimer(retryMs, () => void this.serveContainers());
+    }
+  }
+
+  async #stop(): Promise<void> {
+    this.#stopped = true;
+    this.#retry?.cancel();
+    await Promise.all([this.#host.stop(), this.#gateway?.stop()]);
+  }
+}

@@ -1,0 +1,323 @@
+/**
+ * The catalog on an agent, as DNS reads it. There is one view per name. The first query for a name opens the view, and
+ * the server pushes all later changes, so that later answers come from memory. Names without recent queries are
+ * released, the longest unused first when there are too many. A release is announced like a change, because cached
+ * responses must not outlive their view.
+ *
+ * Content from an earlier run is used only without a server. With one, the response waits for the server's content.
+ */
+import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import {
+  datacenterViews,
+  type KeyViewItem,
+  type LinkSummary,
+  type NodeListItem,
+  overflowKey,
+  type QueryViewItem,
+  type RemoteViewItem,
+  type ReverseViewItem,
+  type ServiceViewItem,
+  serviceAddressView,
+  type ViewHandle,
+} from "../../../control/index.ts";
+import type {
+  CatalogChange,
+  CatalogReader,
+  KeyTree,
+  MaybePromise,
+  NodeAnswer,
+  QueryAnswer,
+  ReverseTarget,
+  ServiceInstance,
+} from "../../../dns/index.ts";
+import { containerNameKind, containerServiceName, parseContainerService } from "../../../registry/index.ts";
+import { instancesOf, isUp, nodeOf } from "../../process/view-answers.ts";
+import type { UnreachableNodes } from "../service-addresses/unreachable-nodes.ts";
+import { CatalogAge, type ServerContact } from "./catalog-age.ts";
+import { LinkedViews } from "./federated-views.ts";
+
+/** The part of the control client that this module uses. */
+export interface ViewOpener extends ServerContact {
+  subscribe(view: string): ViewHandle;
+}
+
+export interface ViewCatalogLimits {
+  /** Maximum number of open names. */
+  readonly viewsMax: number;
+  /** A name without queries for this time is released. */
+  readonly idleMs: number;
+  /** Maximum wait for the first content of a name; afterwards the query fails. */
+  readonly firstAnswerMs: number;
+  /** After this time without a server, answers are marked as possibly out of date. */
+  readonly staleAfterMs: number;
+}
+
+export const viewCatalogLimits: ViewCatalogLimits = {
+  viewsMax: 4096,
+  idleMs: 600_000,
+  firstAnswerMs: 2000,
+  staleAfterMs: 5000,
+};
+
+interface OpenView {
+  readonly handle: ViewHandle;
+  readonly change: CatalogChange;
+  askedAtMs: number;
+}
+
+export class ViewCatalog implements CatalogReader {
+  readonly #opener: ViewOpener;
+  readonly #clock: Clock;
+  readonly #datacenter: string;
+  readonly #limits: ViewCatalogLimits;
+  /** In order of the last query, the oldest first. */
+  readonly #views = new Map<string, OpenView>();
+  readonly #listeners = new Set<(change: CatalogChange) => void>();
+  readonly #age: CatalogAge;
+  #links: LinkedViews | undefined;
+  #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
+  #sweep: Timer | undefined;
+
+  constructor(opener: ViewOpener, clock: Clock, datacenter: string, limits: Partial<ViewCatalogLimits> = {}) {
+    this.#opener = opener;
+    this.#clock = clock;
+    this.#datacenter = datacenter.toLowerCase();
+    this.#limits = { ...viewCatalogLimits, ...limits };
+    this.#age = new CatalogAge(opener, clock, this.#limits.staleAfterMs, () =>
+      this.#announce({ kind: "all" }),
+    );
+    this.#armSweep();
+  }
+
+  /** Starts to follow the links of this datacenter. */
+  withLinks(): this {
+    this.#links ??= new LinkedViews({
+      list: this.#opener.subscribe(datacenterViews.list),
+      clock: this.#clock,
+      read: (view, change, read) => this.#read(view, change, read),
+      announce: (change) => this.#announce(change),
+    });
+    return this;
+  }
+
+  /** Marks the instances at addresses that this node cannot reach. */
+  without(unreachable: Pick<UnreachableNodes, "addressesOf" | "onChange">): this {
+    this.#unreachableAt = (node) => unreachable.addressesOf(node);
+    unreachable.onChange(() => this.#announce({ kind: "all" }));
+    return this;
+  }
+
+  get linked(): CatalogReader["linked"] {
+    return this.#links?.catalog;
+  }
+
+  links(): readonly LinkSummary[] {
+    return this.#links?.summaries() ?? [];
+  }
+
+  get size(): number {
+    return this.#views.size;
+  }
+
+  service(name: string): MaybePromise<readonly ServiceInstance[] | undefined> {
+    return this.#read(`service/${name}`, { kind: "service", name }, (items) =>
+      items.size === 0 ? undefined : instancesOf(items, this.#unreachableAt),
+    );
+  }
+
+  node(name: string): MaybePromise<NodeAnswer | undefined> {
+    return this.#read(`node/${name}`, { kind: "node", name }, nodeOf);
+  }
+
+  query(name: string): MaybePromise<QueryAnswer | undefined> {
+    return this.#read(`query/${name}`, { kind: "query", name }, (items) => {
+      const item = items.get("query") as QueryViewItem | undefined;
+      const found = new Map([...items].filter(([key]) => key !== "query"));
+      return item && { ...item, instances: instancesOf(found, this.#unreachableAt) };
+    });
+  }
+
+  serviceAddresses(name: string): MaybePromise<readonly Ip[]> {
+    return this.#read(`${serviceAddressView}${name}`, { kind: "service-address", name }, (items) =>
+      [...items.values()].flatMap((item) => item as readonly Ip[]),
+    );
+  }
+
+  nodes(): MaybePromise<readonly NodeAnswer[]> {
+    return this.#read("nodes", { kind: "nodes" }, (items) =>
+      [...items].map(([name, item]) => ({
+        name,
+        up: (item as NodeListItem).up,
+        addresses: (item as NodeListItem).addresses,
+        meta: {},
+      })),
+    );
+  }
+
+  container(name: string, network: string): MaybePromise<readonly Ip[]> {
+    const view = `service/${containerServiceName(name, network)}`;
+    return this.#read(view, { kind: "container", name, network }, (items) =>
+      [...items.values()].flatMap((item) => {
+        const { service, checks } = item as ServiceViewItem;
+        const named = service.kind === containerNameKind && isUp({ checks });
+        return named && isIp(service.address) ? [parseIp(service.address)] : [];
+      }),
+    );
+  }
+
+  reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]> {
+    const datacenter = this.#datacenter;
+    return this.#read(`reverse/${ip}`, { kind: "reverse", ip }, (items) =>
+      [...items.values()].map((item) => {
+        const { kind, name } = item as ReverseViewItem;
+        return { kind, name: kind === "container" ? name.replace(/\.docker$/, "") : name, datacenter };
+      }),
+    );
+  }
+
+  /** Opens the views of an earlier run, as if they had just been queried. */
+  warm(views: readonly string[]): void {
+    for (const view of views) {
+      const change = changeOf(view);
+      if (change && this.#views.size < this.#limits.viewsMax) this.#use(view, change);
+    }
+  }
+
+  keys(path: string): MaybePromise<KeyTree> {
+    return this.#read(`keys/${path}`, { kind: "keys", path }, (items) => {
+      const complete = !items.has(overflowKey);
+      const values = [...items].map(([key, item]) => [key, (item as KeyViewItem).value] as const);
+      return { values: new Map(complete ? values : []), complete };
+    });
+  }
+
+  ageMs(source: string): number | undefined {
+    const [kind, network = "", name = ""] = source.split("/");
+    const view = kind === "container" ? `service/${containerServiceName(name, network)}` : source;
+    const handle = this.#views.get(view)?.handle;
+    const link = kind === "remote" ? handle?.items.get(datacenterViews.linkItem) : undefined;
+    const { staleSinceMs } = (link ?? {}) as RemoteViewItem;
+    return staleSinceMs === undefined ? handle?.ageMs() : this.#clock.wallMs() - staleSinceMs;
+  }
+
+  datacenters(): readonly string[] {
+    return [this.#datacenter];
+  }
+
+  staleSinceMs(): number | undefined {
+    return this.#age.sinceMs;
+  }
+
+  onChange(listener: (change: CatalogChange) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  close(): void {
+    this.#sweep?.cancel();
+    this.#age.close();
+    this.#links?.close();
+    for (const { handle } of this.#views.values()) handle.close();
+    this.#views.clear();
+    this.#listeners.clear();
+  }
+
+  #read<T>(
+    view: string,
+    change: CatalogChange,
+    read: (items: ReadonlyMap<string, unknown>) => T,
+  ): MaybePromise<T> {
+    const handle = this.#use(view, change);
+    if (handle.ready && (handle.told || !this.#opener.state.connected)) {
+      if (!handle.told) this.#age.noteAge(handle.ageMs());
+      return read(handle.items);
+    }
+    return this.#firstContent(handle).then(
+      () => read(handle.items),
+      (error: unknown) => {
+        // A refused view stays empty, so the next query must ask the server again.
+        if (!handle.ready && this.#views.get(view)?.handle === handle) this.#letGo(view);
+        throw error;
+      },
+    );
+  }
+
+  /** Returns the view, opened if necessary, and marks it as the last used. */
+  #use(view: string, change: CatalogChange): ViewHandle {
+    const open = this.#views.get(view) ?? this.#open(view, change);
+    open.askedAtMs = this.#clock.monotonicMs();
+    this.#views.delete(view);
+    this.#views.set(view, open);
+    return open.handle;
+  }
+
+  #open(view: string, content: CatalogChange): OpenView {
+    if (this.#views.size >= this.#limits.viewsMax) {
+      const [oldest] = this.#views.keys();
+      if (oldest !== undefined) this.#letGo(oldest);
+    }
+    const handle = this.#opener.subscribe(view);
+    const change =
+      content.kind === "service" ? { ...content, instances: () => instancesOf(handle.items) } : content;
+    handle.onChange(() => this.#announce(change));
+    return { handle, change: content, askedAtMs: 0 };
+  }
+
+  async #firstContent(handle: ViewHandle): Promise<void> {
+    const giveUp = new AbortController();
+    const timer = this.#clock.setTimer(this.#limits.firstAnswerMs, () =>
+      giveUp.abort(
+        new FabricError(
+          "DAEMON_NAME_UNAVAILABLE",
+          `look up ${handle.view}: no server responded within ${this.#limits.firstAnswerMs} ms; check \`heddle status\``,
+        ),
+      ),
+    );
+    try {
+      await (this.#opener.state.connected ? handle.whenConfirmed : handle.whenReady)(giveUp.signal);
+    } catch (error) {
+      if (!handle.ready) throw error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  #letGo(view: string): void {
+    const open = this.#views.get(view);
+    if (!open) return;
+    this.#views.delete(view);
+    open.handle.forget();
+    this.#announce(open.change);
+  }
+
+  #armSweep(): void {
+    this.#sweep = this.#clock.setTimer(this.#limits.idleMs / 4, () => {
+      const beforeMs = this.#clock.monotonicMs() - this.#limits.idleMs;
+      for (const [view, { askedAtMs }] of [...this.#views]) {
+        if (askedAtMs > beforeMs) break;
+        this.#letGo(view);
+      }
+      this.#armSweep();
+    });
+  }
+
+  #announce(change: CatalogChange): void {
+    for (const listener of this.#listeners) listener(change);
+  }
+}
+
+/** Returns the change for a view that `warm` may open. */
+function changeOf(view: string): CatalogChange | undefined {
+  if (view === "nodes") return { kind: "nodes" };
+  const slash = view.indexOf("/");
+  const [kind, name] = [view.slice(0, slash), view.slice(slash + 1)];
+  if (kind === "node" || kind === "query" || kind === "service-address" || kind === "remote")
+    return { kind, name };
+  if (kind === "reverse" && isIp(name)) return { kind, ip: parseIp(name) };
+  if (kind === "keys") return { kind, path: name };
+  if (kind !== "service") return undefined;
+  const container = parseContainerService(name);
+  return container ? { kind: "container", ...container } : { kind, name };
+}

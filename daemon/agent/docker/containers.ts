@@ -1,0 +1,73 @@
+/**
+ * Registers the containers of this node's Docker Engine in the catalog, through the agent's own registrations. It
+ * starts before the first connection to a server, so that registrations left by a crash are checked before any server
+ * receives them.
+ */
+
+import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import type { NodeIpam } from "../../../ipam/index.ts";
+import { type EngineClient, Registrar } from "../../../plugins/index.ts";
+import type { Log } from "../../process/log.ts";
+import type { Teardown } from "../../process/teardown.ts";
+import type { DockerLabels } from "../policy/docker-labels.ts";
+
+export interface ContainersOptions {
+  readonly engine: EngineClient;
+  readonly node: string;
+  readonly nodeAddress: () => Ip;
+  readonly registry: AgentBackend;
+  readonly ipam: NodeIpam;
+  readonly clock: Clock;
+  /** Learns the labels of the containers, for network policies. */
+  readonly labels: DockerLabels;
+  readonly log: Log;
+}
+
+/** Returns the function that reports its state in `status`. */
+export async function followContainers(
+  { engine, node, nodeAddress, registry, ipam, clock, labels, log }: ContainersOptions,
+  teardown: Teardown,
+): Promise<() => ComponentStatus> {
+  const registrar = new Registrar({
+    engine,
+    registry: {
+      services: () => registry.services(),
+      registerService: (definition, options) => registry.registerService(definition, options),
+      deregisterService: (id) => registry.deregisterService(id),
+      setCheck: (id, status, output) => registry.setCheck(id, status, output),
+    },
+    networkOf: (ip) => ipam.leaseAt(ip)?.network,
+    node,
+    get nodeAddress() {
+      return nodeAddress();
+    },
+    clock,
+    onFacts: (facts) => labels.learn(facts),
+    log: (level, message, details) => log[level](details, `docker: ${message}`),
+  });
+  teardown.add("containers", () => registrar.stop());
+  await registrar.start();
+  return () => containersComponent(registrar);
+}
+
+function containersComponent(registrar: Registrar): ComponentStatus {
+  const status = registrar.status();
+  const { engine, socketPath, containers, leftOut, registrations, problems, problemCount, problem } = status;
+  const counted = `${containers} containers, ${registrations} services and names`;
+  const [first] = problems;
+  const flaws = first ? `; ${problemCount} problems, first: ${first.container}: ${first.problem}` : "";
+  const summary = {
+    connected: `${socketPath}: ${counted}${flaws}`,
+    lost: `${socketPath} does not respond (${problem ?? "no response"}); kept: ${counted}`,
+    absent: `no engine at ${socketPath}`,
+  }[engine];
+  const degraded = engine === "lost" || problemCount > 0 || leftOut > 0;
+  return {
+    name: "docker",
+    state: degraded ? "degraded" : "ok",
+    summary,
+    details: { engine, containers, leftOut, registrations, problems, problem },
+  };
+}

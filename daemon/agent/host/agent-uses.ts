@@ -1,0 +1,56 @@
+/** Derives the host resources that a running agent uses from its options and its view of the fabric. */
+import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import { bgpPort, birdPid, isPeerOf } from "../../../bgp/index.ts";
+import type { SharedRange } from "../../../host/index.ts";
+import { containerDns, type HostUses, type ListenAddress } from "../../../host/index.ts";
+import type { HostPort } from "../../process/host-port.ts";
+import type { AgentOptions } from "../../process/options.ts";
+import type { FabricView } from "../dataplane/fabric-view.ts";
+
+export interface AgentFacts {
+  readonly options: Pick<
+    AgentOptions,
+    "servers" | "http" | "dns" | "vxlanPort" | "dataDir" | "runDir" | "zone"
+  >;
+  readonly node: string;
+  readonly underlay: readonly Ip[];
+  readonly view: FabricView;
+  readonly sharedRanges: readonly SharedRange[];
+  /** Address for agents of other hosts, if this process is also a server. */
+  readonly grpc?: HostPort | undefined;
+  readonly wireguard?: HostUses["wireguard"];
+}
+
+const bgpListener: ListenAddress = { ip: parseIp("0.0.0.0"), port: bgpPort, protocols: ["tcp"] };
+
+export function agentUses(facts: AgentFacts): HostUses {
+  const { options, node, underlay, view, sharedRanges, grpc, wireguard } = facts;
+  const { servers, http, dns, vxlanPort, dataDir, runDir, zone } = options;
+  const peers = [...view.nodes.values()].flatMap(({ name, fabric }) =>
+    fabric && name !== node ? fabric.underlay : [],
+  );
+  const isAlone =
+    grpc === undefined && peers.length === 0 && servers.every((each) => each.startsWith("unix:"));
+  const speaksBgp = view.peers.some((peer) => isPeerOf(peer, { name: node, zone }));
+  const bird = speaksBgp ? birdPid(runDir) : undefined;
+  return {
+    isRunning: true,
+    pools: [...view.networks.values()].flatMap(({ name: network, pools }) =>
+      pools.map(({ cidr }) => ({ network, cidr })),
+    ),
+    sharedRanges,
+    underlay,
+    peers,
+    ...(!isAlone && { vxlanPort }),
+    ...(wireguard && { wireguard }),
+    ...(grpc && { controlPort: grpc.port }),
+    listens: [
+      { ...http, protocols: ["tcp"], option: "--http" },
+      { ...dns, protocols: ["tcp", "udp"], option: "--dns" },
+      containerDns,
+      ...(speaksBgp ? [bgpListener] : []),
+    ],
+    dataDir,
+    pids: [process.pid, ...(bird === undefined ? [] : [bird])],
+  };
+}

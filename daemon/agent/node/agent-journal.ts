@@ -1,0 +1,72 @@
+/**
+ * The agent's own store file: leases, endpoints, registrations, cached views, and the host's original settings. It uses
+ * the same engine as the fabric's store, so durability has to be proved only once.
+ */
+import { join } from "node:path";
+import type { Clock } from "../../../base/clock/index.ts";
+import { storeLeaseJournal } from "../../../ipam/index.ts";
+import type { HostState, HostStateJournal } from "../../../overlay/index.ts";
+import { openStore, type Store } from "../../../store/index.ts";
+
+const fileName = "agent.sqlite";
+const hostStateKey = "host-state";
+const planKey = "address-plan";
+/** Prefix of the node allocator's leases. */
+export const leasesPrefix = "leases/";
+
+export function journalPath(dataDir: string): string {
+  return join(dataDir, fileName);
+}
+
+/** @throws STORE_LOCKED when another agent has it, STORE_CORRUPT */
+export function openAgentJournal(dataDir: string, clock: Clock): Promise<Store> {
+  // Nothing watches the journal, so a history for watches would only take memory.
+  const limits = { historyEventsMax: 1 };
+  return openStore(`sqlite:${journalPath(dataDir)}`, { clock, limits, commitsEagerly: true });
+}
+
+export function hostStateJournal(store: Store): HostStateJournal {
+  return {
+    load: () => readJson<HostState>(store, hostStateKey),
+    save: (state) => writeJson(store, hostStateKey, state),
+  };
+}
+
+/** Returns the id of the store whose address plan the journal's leases belong to. */
+export function knownPlan(store: Store): Promise<string | undefined> {
+  return readJson<string>(store, planKey);
+}
+
+export function rememberPlan(store: Store, storeId: string): Promise<void> {
+  return writeJson(store, planKey, storeId);
+}
+
+/** Returns undefined when the key does not exist. */
+export async function readJson<T>(store: Store, key: string): Promise<T | undefined> {
+  const { results } = await store.txn({ success: [{ op: "get", key }] });
+  const [found] = results;
+  return found?.op === "get" && found.item
+    ? (JSON.parse(Buffer.from(found.item.value).toString()) as T)
+    : undefined;
+}
+
+export async function writeJson(store: Store, key: string, value: unknown): Promise<void> {
+  await store.txn({ success: [{ op: "put", key, value: Buffer.from(JSON.stringify(value)) }] });
+}
+
+/** Returns the node that claimed the journal's blocks and addresses; undefined when there are none. */
+export async function nodeOfLease(store: Store): Promise<string | undefined> {
+  for (const record of await storeLeaseJournal(store, leasesPrefix).load())
+    if (record.kind === "block" || record.kind === "static") return record.claim.node;
+  return undefined;
+}
+
+/** Deletes the node lease with all its blocks and leases, in one transaction. Endpoints without leases are detached at startup. */
+export async function forgetNodeLease(store: Store): Promise<void> {
+  await store.txn({
+    success: [
+      { op: "deletePrefix", prefix: leasesPrefix },
+      { op: "delete", key: planKey },
+    ],
+  });
+}

@@ -1,0 +1,113 @@
+/**
+ * The node lease, from one welcome to the next. A welcome under another node lease invalidates all addresses
+ * of the earlier one. The node first stops allocating, then detaches the endpoints with those addresses, then enters
+ * the new node lease. Failed detaches are retried until all are done. The servers may assign the old blocks to other nodes
+ * only some time after that. If the agent crashes in between, the blocks are freed after `reclaimAfter`.
+ *
+ * When a new store takes over the node lease from another one, the node lease continues and nothing is released.
+ *
+ * Always holds: welcomes are processed one at a time, in order of arrival, so that store and epoch belong together.
+ */
+import type { Clock } from "../../../base/clock/index.ts";
+import type { ServerWelcome } from "../../../control/index.ts";
+import type { NodeIpam } from "../../../ipam/index.ts";
+import type { EndpointService } from "../../../plugins/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { Log } from "../../process/log.ts";
+import { knownPlan, rememberPlan } from "./agent-journal.ts";
+
+/**
+ * Quarantine of an earlier node lease's addresses before other nodes may get them; also the delay between attempts to release
+ * them.
+ */
+const quarantineMs = 30_000;
+const detachRetryMs = 2000;
+
+export interface NodeLeaseHolderOptions {
+  readonly journal: Store;
+  readonly clock: Clock;
+  readonly ipam: NodeIpam;
+  readonly endpoints: EndpointService;
+  /** Notifies the servers that this node uses nothing from an earlier node lease. */
+  readonly relinquish: (epoch: number) => Promise<void>;
+  readonly log: Log;
+}
+
+export class NodeLeaseHolder {
+  readonly #options: NodeLeaseHolderOptions;
+  #plan: string | undefined;
+  #following: Promise<void> = Promise.resolve();
+  /** Earlier node leases of the current plan whose blocks are still claimed. */
+  readonly #owed = new Set<number>();
+  #retrying = false;
+
+  static async open(options: NodeLeaseHolderOptions): Promise<NodeLeaseHolder> {
+    return new NodeLeaseHolder(options, await knownPlan(options.journal));
+  }
+
+  private constructor(options: NodeLeaseHolderOptions, plan: string | undefined) {
+    this.#options = options;
+    this.#plan = plan;
+  }
+
+  /** The node lease that the node asks a server to continue. */
+  get held(): { readonly storeId: string; readonly epoch: number } | undefined {
+    const epoch = this.#options.ipam.epoch();
+    return epoch === undefined || this.#plan === undefined ? undefined : { storeId: this.#plan, epoch };
+  }
+
+  /** Resolves when the node has entered the node lease of the welcome. @throws IPAM_UNAVAILABLE */
+  joined(welcome: ServerWelcome): Promise<void> {
+    const entering = this.#following.then(() => this.#enter(welcome));
+    this.#following = entering.catch(() => undefined);
+    return entering;
+  }
+
+  async #enter({ storeId, epoch, reclaimAfterMs, sentAtMs, takenOver }: ServerWelcome): Promise<void> {
+    const { journal, ipam } = this.#options;
+    if (this.#plan !== storeId) {
+      const goesOn = takenOver && ipam.epoch() === epoch;
+      // Epochs of two stores cannot be compared; no store uses 0.
+      if (this.#plan !== undefined && !goesOn) await ipam.fence(0, reclaimAfterMs);
+      await rememberPlan(journal, storeId);
+      this.#plan = storeId;
+      this.#owed.clear();
+    }
+    const earlier = ipam.epoch();
+    await ipam.fence(epoch, reclaimAfterMs);
+    if (earlier) this.#owed.add(earlier);
+    this.#owed.delete(epoch);
+    if (earlier !== epoch) await this.clear();
+    await ipam.renewed(sentAtMs, epoch, reclaimAfterMs);
+  }
+
+  /** Detaches endpoints without a lease, and retries until all are detached. */
+  async clear(): Promise<void> {
+    const { endpoints, log, clock } = this.#options;
+    const errors = await endpoints.detachVoid();
+    for (const error of errors) log.error({ error }, "detach an endpoint with invalid addresses; retrying");
+    if (errors.length === 0) {
+      for (const epoch of this.#owed) this.#relinquishLater(epoch);
+      this.#owed.clear();
+    } else if (!this.#retrying) {
+      this.#retrying = true;
+      clock.setTimer(detachRetryMs, () => {
+        this.#retrying = false;
+        void this.clear();
+      });
+    }
+  }
+
+  /** Releases the blocks after a quarantine, because other nodes may still send to the old addresses. */
+  #relinquishLater(epoch: number): void {
+    const { clock, relinquish, log } = this.#options;
+    const plan = this.#plan;
+    clock.setTimer(quarantineMs, () => {
+      if (this.#plan !== plan) return;
+      relinquish(epoch).catch((error: unknown) => {
+        log.warn({ error, epoch }, "release the blocks of an earlier node lease; retrying");
+        this.#relinquishLater(epoch);
+      });
+    });
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Selects the host's addresses at which other nodes reach it, at most one per address family. Pure.
+ *
+ * The node uses the addresses of the link with the default route, and keeps them while the link has them: a new IPv6
+ * privacy address or a second address does not change them. Neither does a VPN that takes over all traffic, because the
+ * other nodes are seldom behind it. Without a default route the node keeps its previous address, or else uses any
+ * address that does not belong to a container network.
+ */
+import {
+  cidrContains,
+  cidrFromIp,
+  type Family,
+  familyOf,
+  type Ip,
+  isLinkLocal,
+  isLoopback,
+} from "../../../base/addr/index.ts";
+import type { Address, Link, Route, RoutePath } from "../../../kernel/index.ts";
+import { aliasMark } from "../../../overlay/index.ts";
+
+export interface HostNetwork {
+  readonly links: readonly Link[];
+  readonly addresses: readonly Address[];
+  /** Routes of the main table; only default routes are used, and only if `paths` lead into a tunnel. */
+  readonly routes: readonly Route[];
+  /** The kernel's route to an arbitrary external address, including policy routing. */
+  readonly paths: Readonly<Partial<Record<Family, RoutePath>>>;
+}
+
+const families = [4, 6] as const;
+const tunnels: readonly string[] = ["tun", "wireguard"];
+const defaultRoutes = { 4: "0.0.0.0/0", 6: "::/0" } as const;
+
+export interface UnderlayChoice {
+  /** Empty when the host has only loopback addresses. */
+  readonly addresses: readonly Ip[];
+  /** True if the address is new and was chosen without a default route. */
+  readonly isGuess: boolean;
+}
+
+export function chooseUnderlay(host: HostNetwork, current: readonly Ip[]): UnderlayChoice {
+  const found = families.flatMap((family) => uplinkAddress(family, host, current) ?? []);
+  if (found.length > 0) return { addresses: found, isGuess: false };
+  const [other] = usable(host).toSorted((a, b) => rank(host, a) - rank(host, b));
+  return { addresses: other ? [other.ip] : [], isGuess: true };
+}
+
+function uplinkAddress(family: Family, host: HostNetwork, current: readonly Ip[]): Ip | undefined {
+  const held = current.find((ip) => familyOf(ip) === family && !isLoopback(ip));
+  const isHeld = ({ ip }: Address) => ip === held;
+  const path = host.paths[family];
+  const route = defaultRoute(family, host);
+  const linkIndex = route?.linkIndex ?? path?.linkIndex;
+  if (linkIndex === undefined) return usable(host).find(isHeld)?.ip;
+  const on = usable(host).filter((each) => each.linkIndex === linkIndex && familyOf(each.ip) === family);
+  if (on.some(isHeld)) return held;
+  const source = usable(host).find(({ ip }) => ip === path?.source);
+  if (source?.linkIndex === linkIndex) return source.ip;
+  // Hosts that run BGP have their address on loopback. Other links without an address only borrow their source address.
+  if (on.length === 0) return isLocalLink(host, source) ? source?.ip : undefined;
+  const via = route?.via;
+  const beside = on.find(({ ip, prefix }) => via !== undefined && cidrContains(cidrFromIp(ip, prefix), via));
+  return route?.source ?? (beside ?? on[0])?.ip;
+}
+
+/** Returns the default route with the lowest metric; that of a tunnel only if there is no other. */
+function defaultRoute(family: Family, { links, routes }: HostNetwork): Route | undefined {
+  const byIndex = new Map(links.map((link) => [link.index, link]));
+  const weight = ({ linkIndex = 0, metric = 0 }: Route) =>
+    metric + (isTunnel(byIndex.get(linkIndex)) ? 2 ** 32 : 0);
+  return routes
+    .filter(({ to, type, linkIndex }) => to === defaultRoutes[family] && type === "unicast" && linkIndex)
+    .toSorted((a, b) => weight(a) - weight(b))[0];
+}
+
+export function isTunnel(link: Link | undefined): boolean {
+  return link?.detail.kind === "other" && tunnels.includes(link.detail.type);
+}
+
+function isLocalLink({ links }: HostNetwork, address: Address | undefined): boolean {
+  const link = links.find(({ index }) => index === address?.linkIndex);
+  return link?.name === "lo" || (link?.detail.kind === "other" && link.detail.type === "dummy");
+}
+
+/** Returns the addresses that other hosts may reach, except the fabric's own. */
+function usable({ links, addresses }: HostNetwork): readonly Address[] {
+  const own = new Set(links.filter(({ alias }) => alias?.startsWith(aliasMark)).map(({ index }) => index));
+  return addresses.filter(({ ip, linkIndex }) => !isLoopback(ip) && !isLinkLocal(ip) && !own.has(linkIndex));
+}
+
+/** Ranks bridges last, because most belong to container systems. */
+function rank({ links }: HostNetwork, { linkIndex }: Address): number {
+  return links.find(({ index }) => index === linkIndex)?.detail.kind === "bridge" ? 1 : 0;
+}

@@ -1,0 +1,65 @@
+/**
+ * Publishes to which peer groups the endpoints of this node belong, as service records beside the agent's own
+ * registrations. So servers keep them as long as the node exists, and lists of services omit them. They follow from the
+ * policies and the endpoints, so the agent does not store them.
+ */
+import type { Ip } from "../../../base/addr/index.ts";
+import type { RegistrationSource } from "../../../control/index.ts";
+import { containerNameKind, peerGroupService, type ServiceRecord } from "../../../registry/index.ts";
+
+export class PeerRegistrations {
+  readonly #node: string;
+  readonly #listeners = new Set<() => void>();
+  #records: ReadonlyMap<string, ServiceRecord> = new Map();
+
+  constructor(node: string) {
+    this.#node = node;
+  }
+
+  /** Adds the members to the registrations of another source. */
+  beside(source: RegistrationSource): RegistrationSource {
+    return {
+      registrations: () => {
+        const { services, checks } = source.registrations();
+        return { services: [...services, ...this.#records.values()], checks };
+      },
+      onChange: (listener) => {
+        const unsubscribe = source.onChange(listener);
+        this.#listeners.add(listener);
+        return () => {
+          unsubscribe();
+          this.#listeners.delete(listener);
+        };
+      },
+    };
+  }
+
+  /** Records that stay keep their identity, by which the control client knows them. */
+  set(members: Iterable<readonly [group: string, ip: Ip]>): void {
+    const records = new Map<string, ServiceRecord>();
+    for (const [group, ip] of members) {
+      const id = `policy-peers:${group}:${ip}`;
+      records.set(id, this.#records.get(id) ?? this.#record(id, group, ip));
+    }
+    const isSame = records.size === this.#records.size && records.keys().every((id) => this.#records.has(id));
+    if (isSame) return;
+    this.#records = records;
+    for (const listener of this.#listeners) listener();
+  }
+
+  #record(id: string, group: string, address: Ip): ServiceRecord {
+    return {
+      node: this.#node,
+      id,
+      name: peerGroupService(group),
+      kind: containerNameKind,
+      tags: [],
+      address,
+      port: 0,
+      meta: {},
+      weights: { passing: 1, warning: 1 },
+      enableTagOverride: false,
+      taggedAddresses: {},
+    };
+  }
+}

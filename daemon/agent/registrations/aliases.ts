@@ -1,0 +1,174 @@
+/**
+ * The status of alias checks. For an alias on this node, the agent's own checks apply immediately. For an alias of
+ * another node, one blocking query per node follows that node's checks at a server, whatever the number of aliases.
+ * While no server can be reached, an alias keeps its status.
+ *
+ * A check of the node counts for all its services, because its failure makes all of them unavailable. The worst status
+ * applies.
+ */
+import { text } from "node:stream/consumers";
+import { type ApiHandler, isByteStream } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import type { AliasSource } from "../../../health/index.ts";
+import { type AgentState, type CheckStatus, worstStatus } from "../../../registry/index.ts";
+
+export interface AliasOptions {
+  readonly node: string;
+  readonly state: AgentState;
+  readonly clock: Clock;
+  /** The API of this process or of a server. */
+  readonly ask: ApiHandler;
+}
+
+/** Maximum number of other nodes that are followed; an alias of any further node is critical. */
+export const aliasNodesMax = 64;
+const waitText = "60s";
+const retryMs = 5000;
+
+interface SeenCheck {
+  readonly id: string;
+  readonly name: string;
+  readonly status: CheckStatus;
+  readonly output: string;
+  /** Empty for a check of the node. */
+  readonly serviceId: string;
+}
+
+interface Seen {
+  readonly checks: readonly SeenCheck[];
+  /** Undefined if the node is not in the catalog, or the agent's token may not read it. */
+  readonly serviceIds: readonly string[] | undefined;
+}
+
+interface Follower {
+  /** Includes the alias's own id, because it must not follow itself. */
+  update(seen: Seen): void;
+}
+
+interface RemoteNode {
+  readonly followers: Set<Follower>;
+  readonly stop: AbortController;
+  seen: Seen | undefined;
+}
+
+export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions): AliasSource {
+  const remotes = new Map<string, RemoteNode>();
+
+  const followRemote = (node: string, follower: Follower): (() => void) => {
+    const remote = remotes.get(node) ?? {
+      followers: new Set(),
+      stop: new AbortController(),
+      seen: undefined,
+    };
+    if (!remotes.has(node)) {
+      remotes.set(node, remote);
+      void watchNode(node, remote, ask, clock);
+    }
+    remote.followers.add(follower);
+    if (remote.seen) follower.update(remote.seen);
+    return () => {
+      remote.followers.delete(follower);
+      if (remote.followers.size > 0) return;
+      remote.stop.abort();
+      remotes.delete(node);
+    };
+  };
+
+  const followLocal = (follower: Follower): (() => void) => {
+    const look = () =>
+      follower.update({
+        checks: state.checks().map(({ record }) => record),
+        serviceIds: state.services().map(({ id }) => id),
+      });
+    look();
+    return state.onChange(look);
+  };
+
+  return (checkId, alias, report) => {
+    let last: Verdict | undefined;
+    const update = (seen: Seen) => {
+      const others = { ...seen, checks: seen.checks.filter(({ id }) => id !== checkId) };
+      const verdict = judge(others, alias.node ?? ownNode, alias.service);
+      if (verdict.status === last?.status && verdict.output === last.output) return;
+      last = verdict;
+      report(verdict.status, verdict.output);
+    };
+    const isLocal = alias.node === undefined || alias.node.toLowerCase() === ownNode.toLowerCase();
+    if (isLocal) return followLocal({ update });
+    const node = alias.node?.toLowerCase() ?? "";
+    if (remotes.size >= aliasNodesMax && !remotes.has(node)) {
+      report("critical", `this agent already watches ${aliasNodesMax} other nodes; use fewer`);
+      return () => undefined;
+    }
+    return followRemote(node, { update });
+  };
+}
+
+interface Verdict {
+  readonly status: CheckStatus;
+  readonly output: string;
+}
+
+/** Returns the status, with Consul's texts as output. */
+export function judge({ checks, serviceIds }: Seen, node: string, service: string | undefined): Verdict {
+  if (!serviceIds)
+    return {
+      status: "critical",
+      output: `Node ${node} does not exist, or the agent's token may not read it`,
+    };
+  const counted = checks.filter(({ serviceId }) => serviceId === "" || serviceId === service);
+  if (service !== undefined && !serviceIds.includes(service))
+    return { status: "critical", output: `Service ${service} could not be found on node ${node}` };
+  const status = worstStatus(counted);
+  const failing = counted.find((check) => check.status === status && status !== "passing");
+  if (failing) return { status, output: `Aliased check "${failing.name}" failing: ${failing.output}` };
+  return { status, output: counted.length === 0 ? "No checks found." : "All checks passing." };
+}
+
+/** Follows the node until it has no more aliases; never rejects. */
+async function watchNode(node: string, remote: RemoteNode, ask: ApiHandler, clock: Clock): Promise<void> {
+  const { signal } = remote.stop;
+  const name = encodeURIComponent(node);
+  const get = async (target: string) => {
+    const answer = await ask({ method: "GET", target, headers: {}, body: new Uint8Array(0), signal });
+    if (answer.status !== 200) return undefined;
+    // Forwarded responses have header names in lower case.
+    const index = answer.headers["X-Consul-Index"] ?? answer.headers["x-consul-index"];
+    const body = isByteStream(answer.body) ? await text(answer.body) : String(answer.body);
+    return { json: JSON.parse(body) as unknown, index };
+  };
+  let index = "0";
+  while (!signal.aborted) {
+    try {
+      const services = await get(`/v1/catalog/node-services/${name}?index=${index}&wait=${waitText}`);
+      const checks = services && (await get(`/v1/health/node/${name}`));
+      if (services && checks) {
+        index = services.index ?? "0";
+        remote.seen = { serviceIds: readServices(services.json), checks: readChecks(checks.json) };
+        for (const { update } of remote.followers) update(remote.seen);
+        continue;
+      }
+    } catch {
+      // No server can be reached, so the last status stays.
+    }
+    await clock.sleep(retryMs, signal).catch(() => undefined);
+  }
+}
+
+function readServices(json: unknown): string[] | undefined {
+  const { Services } = json as { readonly Services: readonly { readonly ID: string }[] | null };
+  return Services?.map(({ ID }) => ID);
+}
+
+function readChecks(json: unknown): SeenCheck[] {
+  const checks = json as readonly Readonly<
+    Record<"CheckID" | "Name" | "Output" | "ServiceID" | "Status", string>
+  >[];
+  return checks.map(({ CheckID, Name, Output, ServiceID, Status }) => ({
+    id: CheckID,
+    name: Name,
+    output: Output,
+    serviceId: ServiceID,
+    status: Status as CheckStatus,
+  }));
+}

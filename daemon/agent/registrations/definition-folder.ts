@@ -1,0 +1,266 @@
+/**
+ * Registers the services and checks that the definition files of a folder declare, and follows the folder. A change
+ * applies when the folder has stayed the same for one interval, so that half-written files are not read. SIGHUP and
+ * `/v1/agent/reload` read it at once.
+ *
+ * The agent's journal holds the file of each registration. It is written before the registrations change, so a file
+ * that was deleted while the agent was stopped is noticed at the next start.
+ */
+import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
+import { locatedError } from "../../../api/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { KeyedQueue } from "../../../base/queue/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { Log } from "../../process/log.ts";
+import { readJson, writeJson } from "../node/agent-journal.ts";
+import {
+  type Origin,
+  type Origins,
+  type PlannedDefinition,
+  planDefinitions,
+  type Subject,
+} from "./plan-definitions.ts";
+import { type ReadFile, readFolder, signatureOf } from "./read-folder.ts";
+
+/** Interval at which the folder is checked for changes. */
+export const definitionLookMs = 1000;
+
+const originsKey = "definition-files";
+
+export interface DefinitionFolderOptions {
+  readonly folder: string;
+  readonly registrations: AgentBackend;
+  /** The agent's journal. */
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class DefinitionFolder {
+  readonly #options: DefinitionFolderOptions;
+  readonly #queue = new KeyedQueue();
+  #origins: Origins;
+  /** The origins in the journal. */
+  #kept = "[]";
+  #files: readonly ReadFile[] = [];
+  /** Signature of the folder when it was read, and at the last look. */
+  #read = "";
+  #seen = "";
+  #problems: readonly unknown[] = [];
+  #isBlocked = false;
+  /** Registrations have changed since the last plan. */
+  #isStale = false;
+  #timer: Timer | undefined;
+  #unsubscribe: (() => void) | undefined;
+
+  /** Reads the folder once, and then follows it. */
+  static async open(options: DefinitionFolderOptions): Promise<DefinitionFolder> {
+    const held = await readJson<readonly (readonly [Subject, Origin])[]>(options.store, originsKey);
+    const folder = new DefinitionFolder(options, new Map(held));
+    await folder.#readAll();
+    folder.#follow();
+    return folder;
+  }
+
+  private constructor(options: DefinitionFolderOptions, origins: Origins) {
+    this.#options = options;
+    this.#origins = origins;
+    this.#kept = JSON.stringify([...origins]);
+  }
+
+  /** Returns the file that a service or check comes from. */
+  fileOf(subject: Subject): string | undefined {
+    return this.#origins.get(subject)?.path;
+  }
+
+  get isEmpty(): boolean {
+    return this.#origins.size === 0;
+  }
+
+  /** Reads the folder now. @throws FILES_READ_FAILED if a definition cannot be used; the others apply */
+  async reload(): Promise<void> {
+    await this.#readAll();
+    const [first] = this.#problems;
+    if (first === undefined) return;
+    const more = this.#problems.length - 1;
+    const rest = more > 0 ? `; ${more} more problems are in the log` : "";
+    throw new FabricError("FILES_READ_FAILED", `${textOf(first)}${rest}`, { cause: first });
+  }
+
+  /** Returns an empty list if there are no definition files. */
+  components(): readonly ComponentStatus[] {
+    const [first] = this.#problems;
+    if (first === undefined && this.#files.length === 0) return [];
+    const services = [...this.#origins.keys()].filter((subject) => subject.startsWith("service ")).length;
+    const checks = this.#origins.size - services;
+    const counted = `services: ${services}, checks: ${checks}, from ${this.#options.folder}`;
+    const flaws = first === undefined ? "" : `; ${this.#problems.length} problems, first: ${textOf(first)}`;
+    const problems = this.#problems.map(textOf);
+    const state = first === undefined ? "ok" : "degraded";
+    const warnings = warningsOf(this.#files);
+    const notes = warnings.length === 0 ? "" : `; ${warnings.length} warnings, first: ${warnings[0]}`;
+    const details = { folder: this.#options.folder, services, checks, problems, warnings };
+    return [{ name: "definitions", state, summary: `${counted}${flaws || notes}`, details }];
+  }
+
+  async close(): Promise<void> {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    process.off("SIGHUP", this.#onHangup);
+    this.#unsubscribe?.();
+    await this.#queue.idle();
+  }
+
+  readonly #onHangup = () => void this.#readAll();
+
+  #follow(): void {
+    process.on("SIGHUP", this.#onHangup);
+    this.#unsubscribe = this.#options.registrations.onChange(() => {
+      this.#isStale = true;
+    });
+    this.#arm();
+  }
+
+  #arm(): void {
+    this.#timer = this.#options.clock.setTimer(definitionLookMs, () => {
+      void this.#look().finally(() => this.#timer && this.#arm());
+    });
+  }
+
+  async #look(): Promise<void> {
+    const now = await signatureOf(this.#options.folder).catch(String);
+    const isSettled = now === this.#seen;
+    this.#seen = now;
+    if (isSettled && now !== this.#read) await this.#readAll();
+    else if (this.#isBlocked && this.#isStale) await this.#queue.run("", () => this.#apply(false));
+  }
+
+  #readAll(): Promise<void> {
+    return this.#queue.run("", async () => {
+      const { folder } = this.#options;
+      try {
+        // Taken before the files are read, so that a later change is seen.
+        this.#read = await signatureOf(folder).catch(String);
+        const files = await readFolder(folder);
+        this.#reportSettings(files);
+        this.#reportWarnings(files);
+        this.#files = files;
+      } catch (error) {
+        this.#report([error]);
+        return;
+      }
+      await this.#apply(true);
+    });
+  }
+
+  async #apply(restoresMissing: boolean): Promise<void> {
+    const { registrations, log } = this.#options;
+    this.#isStale = false;
+    const ids = new Set([
+      ...registrations.services().map(({ id }): Subject => `service ${id}`),
+      ...registrations.checks().map(({ id }): Subject => `check ${id}`),
+    ]);
+    const plan = planDefinitions({
+      files: this.#files,
+      origins: this.#origins,
+      isRegistered: (subject) => ids.has(subject),
+      restoresMissing,
+    });
+    const problems = [...plan.problems];
+    const origins = new Map(plan.origins);
+    // Without a digest, the next start registers it again if this one does not finish.
+    const begun = plan.register.flatMap(({ definition: { path }, subjects }) =>
+      subjects.map((subject): [Subject, Origin] => [subject, { path, digest: "" }]),
+    );
+    try {
+      await this.#keep(new Map([...this.#origins, ...origins, ...begun]));
+      for (const { definition, subjects } of plan.register) {
+        try {
+          await this.#releaseChecks({ definition, subjects });
+          if (definition.kind === "service")
+            await registrations.registerService(definition.service, { replaceChecks: false });
+          else await registrations.registerCheck(definition.check, definition.serviceId);
+        } catch (error) {
+          problems.push(locatedError(error, definition));
+          for (const subject of subjects) {
+            if (ids.has(subject)) origins.set(subject, { path: definition.path, digest: "" });
+            else origins.delete(subject);
+          }
+        }
+      }
+      // After the new ones, so that a service with a new ID is never without an instance.
+      for (const subject of plan.deregister) await this.#deregister(subject);
+      await this.#keep(origins);
+      const changed = { registered: plan.register.length, removed: plan.deregister.length };
+      if (changed.registered + changed.removed > 0) log.info(changed, "definition files applied");
+    } catch (error) {
+      // Read again at the next look.
+      this.#read = "";
+      problems.push(error);
+    }
+    this.#isBlocked = plan.isBlocked;
+    this.#report(problems);
+  }
+
+  async #keep(origins: Origins): Promise<void> {
+    this.#origins = origins;
+    const text = JSON.stringify([...origins]);
+    if (text === this.#kept) return;
+    await writeJson(this.#options.store, originsKey, [...origins]);
+    this.#kept = text;
+  }
+
+  /** Removes checks that the files have moved from another service, because the agent refuses to take them over. */
+  async #releaseChecks({ definition, subjects }: Omit<PlannedDefinition, "origin">): Promise<void> {
+    const { registrations } = this.#options;
+    const owner =
+      definition.kind === "service"
+        ? (definition.service.id ?? definition.service.name)
+        : definition.serviceId;
+    for (const { id, serviceId } of registrations.checks())
+      if (serviceId !== owner && subjects.includes(`check ${id}`)) await registrations.deregisterCheck(id);
+  }
+
+  /** A service takes its checks with it. */
+  async #deregister(subject: Subject): Promise<void> {
+    const { registrations } = this.#options;
+    const [kind, id] = [subject.slice(0, subject.indexOf(" ")), subject.slice(subject.indexOf(" ") + 1)];
+    if (kind === "service" && registrations.services().some((service) => service.id === id))
+      await registrations.deregisterService(id);
+    if (kind === "check" && registrations.checks().some((check) => check.id === id))
+      await registrations.deregisterCheck(id);
+  }
+
+  /** Logs the settings of a file once, and again when their names change. */
+  #reportSettings(files: readonly ReadFile[]): void {
+    const known = new Map(this.#files.map(({ path, settings }) => [path, settings.join()]));
+    for (const { path, settings } of files)
+      if (settings.length > 0 && known.get(path) !== settings.join())
+        this.#options.log.warn({ path, settings }, "settings of Consul are ignored; use heddle.yaml");
+  }
+
+  /** Logs each warning once, while its definition stays. */
+  #reportWarnings(files: readonly ReadFile[]): void {
+    const known = new Set(warningsOf(this.#files));
+    for (const warning of warningsOf(files)) if (!known.has(warning)) this.#options.log.warn({}, warning);
+  }
+
+  /** Logs each problem once, until it is solved. */
+  #report(problems: readonly unknown[]): void {
+    const known = new Set(this.#problems.map(textOf));
+    this.#problems = problems;
+    for (const error of problems)
+      if (!known.has(textOf(error))) this.#options.log.warn({ error }, "a service definition is not used");
+  }
+}
+
+function warningsOf(files: readonly ReadFile[]): readonly string[] {
+  return files.flatMap(({ path, definitions }) =>
+    definitions.flatMap(({ warnings }) => warnings.map((warning) => `${path}: ${warning}`)),
+  );
+}
+
+function textOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

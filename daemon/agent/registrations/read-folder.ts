@@ -1,0 +1,64 @@
+/**
+ * Reads the definition files of a folder: `*.json` and `*.hcl`, in lexical order, without hidden files and subfolders.
+ * A missing folder has no files.
+ */
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { type DefinitionFile, readDefinitions } from "../../../api/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { readText, systemReason } from "../../../base/files/index.ts";
+import { defaultAgentLimits } from "../../../registry/index.ts";
+
+export const definitionFilesMax = 4096;
+
+export interface ReadFile extends DefinitionFile {
+  readonly path: string;
+}
+
+/** Changes whenever a file is added, removed or written. @throws FILES_READ_FAILED */
+export async function signatureOf(folder: string): Promise<string> {
+  const found = await Promise.all(
+    (await pathsIn(folder)).map(async (path) => {
+      const { mtimeMs, ctimeMs, size, ino } = await stat(path).catch(() => ({}) as Record<string, undefined>);
+      return [path, mtimeMs, ctimeMs, size, ino];
+    }),
+  );
+  return JSON.stringify(found);
+}
+
+/** A file that cannot be read, or that takes the node beyond its limits, has an error and no definitions. @throws FILES_READ_FAILED */
+export async function readFolder(folder: string): Promise<readonly ReadFile[]> {
+  const files: ReadFile[] = [];
+  for (const path of await pathsIn(folder))
+    files.push({ path, ...(await readFile(path, files.at(-1)?.room ?? defaultAgentLimits)) });
+  return files;
+}
+
+async function readFile(path: string, room: DefinitionFile["room"]): Promise<DefinitionFile> {
+  try {
+    // Opening a pipe would wait for its writer.
+    if (!(await stat(path)).isFile()) throw unreadable(path, "it is not a file; remove it from the folder");
+    return readDefinitions(path, readText("", path), room);
+  } catch (cause) {
+    const error = isFabricError(cause) ? cause : unreadable(path, `${systemReason(cause)}`, cause);
+    return { definitions: [], errors: [error], settings: [], room };
+  }
+}
+
+async function pathsIn(folder: string): Promise<readonly string[]> {
+  let names: readonly string[];
+  try {
+    names = await readdir(folder);
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw unreadable(folder, `${systemReason(cause)}; check --services-dir`, cause);
+  }
+  const chosen = names.filter((name) => /^[^.].*\.(?:json|hcl)$/.test(name)).toSorted();
+  if (chosen.length > definitionFilesMax)
+    throw unreadable(folder, `it has more than ${definitionFilesMax} definition files; merge some of them`);
+  return chosen.map((name) => join(folder, name));
+}
+
+function unreadable(path: string, why: string, cause?: unknown): FabricError {
+  return new FabricError("FILES_READ_FAILED", `read ${path}: ${why}`, { cause, details: { path } });
+}

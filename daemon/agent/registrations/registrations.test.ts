@@ -1,0 +1,89 @@
+/** Checks after a restart of the agent, with the journal of the same or an earlier release. */
+import { expect, onTestFinished, test } from "vitest";
+import { MemoryStore } from "../../../store/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import type { Log } from "../../process/log.ts";
+import { openRegistrations } from "./registrations.ts";
+
+const log = { debug: () => undefined, error: () => undefined, warn: () => undefined } as unknown as Log;
+const ttlCheck = { id: "beat", probe: { kind: "ttl", ttlMs: 10_000 } } as const;
+
+async function agent(store: MemoryStore, clock: ManualClock) {
+  const ask = () => Promise.reject(new Error("no server"));
+  const opened = await openRegistrations({ node: "n1", store, clock, enableScripts: false, ask, log });
+  onTestFinished(() => opened.close());
+  return { ...opened, status: () => opened.state.check("beat")?.record };
+}
+
+async function beaten() {
+  const [store, clock] = [new MemoryStore(), new ManualClock()];
+  const first = await agent(store, clock);
+  await first.backend.registerCheck(ttlCheck, "");
+  await clock.advance(8000);
+  await first.backend.setCheck("beat", "passing", "ok");
+  await clock.advance(8000);
+  await first.backend.setCheck("beat", "passing", "ok");
+  await clock.advance(0);
+  await first.close();
+  return { store, clock };
+}
+
+test("a TTL check expires 10 s after its last update, whether the agent ran or not", async () => {
+  const { store, clock } = await beaten();
+  await clock.advance(4000);
+  const { status } = await agent(store, clock);
+  await clock.advance(5999);
+  expect(status()).toMatchObject({ status: "passing" });
+  await clock.advance(1);
+  expect(status()).toMatchObject({ status: "critical" });
+});
+
+test("a TTL check that expired while the agent was stopped is critical from the start", async () => {
+  const { store, clock } = await beaten();
+  await clock.advance(14_000);
+  const output = "TTL expired (last output before timeout follows): ok";
+  expect((await agent(store, clock)).status()).toMatchObject({ status: "critical", output });
+});
+
+test("a wall clock that was set back does not extend a TTL", async () => {
+  const { store, clock } = await beaten();
+  clock.jumpWall(-86_400_000);
+  const { status } = await agent(store, clock);
+  await clock.advance(10_000);
+  expect(status()).toMatchObject({ status: "critical" });
+});
+
+test("a status without a time in the journal, as from older releases, is kept for one TTL", async () => {
+  const { store, clock } = await beaten();
+  const key = "registration/checks/beat";
+  const { items } = await store.range(key);
+  const { ttlFromMs, ...old } = JSON.parse(Buffer.from(items[0]?.value ?? []).toString());
+  expect(ttlFromMs).toBeGreaterThan(0);
+  await store.txn({
+    compare: [],
+    success: [{ op: "put", key, value: Buffer.from(JSON.stringify(old)) }],
+    failure: [],
+  });
+  await clock.advance(14_000);
+  const { status } = await agent(store, clock);
+  expect(status()).toMatchObject({ status: "passing" });
+  await clock.advance(10_000);
+  expect(status()).toMatchObject({ status: "critical" });
+});
+
+test("a check in the journal of the first release runs, and its entry keeps its form", async () => {
+  const [store, clock, key] = [new MemoryStore(), new ManualClock(), "registration/checks/up"];
+  const entry =
+    '{"record":{"node":"n1","id":"up","name":"up","status":"passing","notes":"","output":"","serviceId":"","serviceName":"","serviceTags":[],"type":"tcp","interval":"10s","timeout":""},' +
+    '"definition":{"name":"up","probe":{"kind":"tcp","host":"127.0.0.1","port":1,"tls":false,"intervalMs":10000},"id":"up"}}';
+  await store.txn({ compare: [], success: [{ op: "put", key, value: Buffer.from(entry) }], failure: [] });
+  const { state, backend } = await agent(store, clock);
+  await clock.advance(10_000);
+  await expect.poll(() => state.check("up")?.record.status).toBe("critical");
+  await backend.registerCheck(
+    { name: "up", probe: { kind: "tcp", host: "127.0.0.1", port: 1, tls: false, intervalMs: 10_000 } },
+    "",
+  );
+  const written = JSON.parse(Buffer.from((await store.range(key)).items[0]?.value ?? []).toString());
+  expect(written.definition).toEqual(JSON.parse(entry).definition);
+});

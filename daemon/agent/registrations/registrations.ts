@@ -1,0 +1,173 @@
+/**
+ * The services of this node: the registrations of its workloads and of definition files, their checks, and the backend
+ * of the API's agent routes. A registration is confirmed only after it is in the journal and its checks are accepted. If this node refuses
+ * a check, the registration stays unchanged.
+ */
+import type { AgentBackend, ApiHandler, ComponentStatus } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import {
+  type CheckDefinition,
+  type ContainerExec,
+  HealthRunner,
+  type StatusSink,
+} from "../../../health/index.ts";
+import { AgentState, type RegisteredCheck } from "../../../registry/index.ts";
+import type { Store } from "../../../store/index.ts";
+import type { Log } from "../../process/log.ts";
+import { aliasSource } from "./aliases.ts";
+import { defendedRegistrations } from "./defended-registrations.ts";
+import { DefinitionFolder } from "./definition-folder.ts";
+import { removePlantedRecords } from "./planted-records.ts";
+
+export interface RegistrationsOptions {
+  readonly node: string;
+  /** The agent's journal. */
+  readonly store: Store;
+  readonly clock: Clock;
+  /** Uniform in [0, 1): spreads the first runs of checks. */
+  readonly random?: () => number;
+  readonly enableScripts: boolean;
+  /** Folder with definition files. */
+  readonly servicesDir?: string;
+  /** The API, from which alias checks get the status of other nodes. */
+  readonly ask: ApiHandler;
+  /** The container engine of this node. */
+  readonly exec?: ContainerExec;
+  readonly log: Log;
+}
+
+export interface Registrations {
+  readonly state: AgentState;
+  readonly backend: AgentBackend;
+  /** Records the result of sending the registrations to a server, for the status. */
+  readonly onSynced: (failure: FabricError | undefined) => void;
+  components(): readonly ComponentStatus[];
+  close(): Promise<void>;
+}
+
+export async function openRegistrations(options: RegistrationsOptions): Promise<Registrations> {
+  const { node, store, clock, random = Math.random, enableScripts, servicesDir, ask, exec, log } = options;
+  const state = await AgentState.open({
+    store,
+    node,
+    clock,
+    onJournalError: (error) => log.error({ error }, "write the status of a check to the journal"),
+  });
+  for (const { summary } of unusableComponents(state)) log.error({}, summary);
+  await removePlantedRecords(state, log).catch((error: unknown) =>
+    log.error({ error }, "remove reserved registrations"),
+  );
+  const sink: StatusSink = {
+    report: (checkId, status, output) => state.setStatus(checkId, status, output),
+    deregister: (serviceId) => {
+      log.warn({ serviceId }, "deregistered a service that was critical for too long");
+      state
+        .deregisterService(serviceId)
+        .catch((error: unknown) => log.error({ error, serviceId }, "deregister service"));
+    },
+  };
+  const runner = new HealthRunner({
+    clock,
+    random,
+    sink,
+    enableScripts,
+    aliases: aliasSource({ node, state, clock, ask }),
+    ...(exec && { exec }),
+  });
+  const start = ({ record, definition, ttlFromMs }: RegisteredCheck, isResumed = false) => {
+    const { id, serviceId, status } = record;
+    const check = { ...definition, id, serviceId, status };
+    // Prevents a negative time after the wall clock was set back.
+    const setAgoMs = ttlFromMs === undefined ? 0 : Math.max(0, clock.wallMs() - ttlFromMs);
+    try {
+      runner.put(check, isResumed ? { setAgoMs, output: record.output } : undefined);
+    } catch (error) {
+      log.error({ error, check: record.id }, "check cannot run; its last status stays");
+    }
+  };
+  for (const check of state.checks()) start(check, true);
+  const unsubscribe = state.onChange(({ started, stopped, sync }) => {
+    for (const { id } of sync.services) log.debug({ service: id }, "service registered");
+    for (const id of sync.removedServices ?? []) log.debug({ service: id }, "service deregistered");
+    for (const { id, status } of sync.checks) log.debug({ check: id, status }, "check updated");
+    for (const id of stopped) runner.remove(id);
+    for (const check of started) start(check);
+  });
+  const own = agentBackend(state, runner);
+  const files =
+    servicesDir === undefined
+      ? undefined
+      : await DefinitionFolder.open({ folder: servicesDir, registrations: own, store, clock, log });
+  let syncFailure: FabricError | undefined;
+  return {
+    state,
+    backend: files ? defendedRegistrations(own, files) : own,
+    onSynced: (failure) => {
+      syncFailure = failure;
+    },
+    components: () => [
+      ...syncComponents(syncFailure),
+      ...unusableComponents(state),
+      ...(files?.components() ?? []),
+    ],
+    close: async () => {
+      await files?.close();
+      unsubscribe();
+      await runner.close();
+    },
+  };
+}
+
+/** Nothing if the whole journal was restored. */
+function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[] {
+  const [services, checks] = [[...unusable.services], [...unusable.checks]];
+  const [first, ...more] = [
+    ...services.map((id) => `service ${JSON.stringify(id)}`),
+    ...checks.map((id) => `check ${JSON.stringify(id)}`),
+  ];
+  if (first === undefined) return [];
+  const entries = more.length > 0 ? `${first} and ${more.length} more` : first;
+  const summary = `restore ${entries}: the journal entry is damaged or nested too deeply; register it again or deregister it`;
+  return [{ name: "registrations", state: "degraded", summary, details: { services, checks } }];
+}
+
+/** Nothing unless the last attempt to send the registrations to a server has failed. */
+function syncComponents(failure: FabricError | undefined): readonly ComponentStatus[] {
+  if (!failure) return [];
+  const summary = `the catalog lacks changes of this node: ${failure.message}`;
+  return [{ name: "catalog-sync", state: "degraded", summary, details: { code: failure.code } }];
+}
+
+function agentBackend(state: AgentState, runner: HealthRunner): AgentBackend {
+  const accept = (check: CheckDefinition, serviceId: string) =>
+    runner.assertAccepts({ ...check, id: check.id || check.name || `service:${serviceId}`, serviceId });
+  return {
+    services: () => state.services(),
+    checks: () => state.checks().map(({ record }) => record),
+    onChange: (listener) => state.onChange(() => listener()),
+    async registerService(definition, { replaceChecks }) {
+      for (const check of definition.checks ?? []) accept(check, definition.id ?? definition.name);
+      await state.registerService(definition, replaceChecks);
+    },
+    deregisterService: (id) => state.deregisterService(id),
+    async registerCheck(definition, serviceId) {
+      accept(definition, serviceId);
+      await state.registerCheck(definition, serviceId);
+    },
+    deregisterCheck: (id) => state.deregisterCheck(id),
+    async setCheck(id, status, output) {
+      if (!state.check(id)) {
+        throw new FabricError(
+          "REGISTRY_CHECK_NOT_FOUND",
+          `set check "${id}": no such check on this agent; list them with /v1/agent/checks`,
+          {
+            details: { id },
+          },
+        );
+      }
+      runner.setTtl(id, status, output);
+      state.renewTtl(id);
+    },
+  };
+}

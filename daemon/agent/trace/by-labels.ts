@@ -1,0 +1,106 @@
+/**
+ * The fabric's network policies. Each node decides for its own end, because labels do not leave their node: the egress
+ * policies on the sender's node, the ingress policies on the receiver's.
+ */
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import { hasSegment, type PolicyEndpoint } from "../../../overlay/index.ts";
+import {
+  decide,
+  matchesLabels,
+  type NetworkPolicy,
+  nodesLabel,
+  type PolicyEnd,
+  peerGroupsOf,
+} from "../../../policy/index.ts";
+import { bridgeNetfilterOff, hasBridgeNetfilter } from "../policy/bridge-netfilter.ts";
+import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
+
+export interface LabelPolicies {
+  readonly policies: readonly NetworkPolicy[];
+  /** Endpoints of this node. */
+  readonly endpoints: readonly PolicyEndpoint[];
+  /** Members of a peer group on other nodes; known for the policies that select an endpoint of this node. */
+  readonly remoteMembers: (group: string) => readonly Ip[];
+  /** Why the packet filter is not up to date. */
+  readonly problem?: string | undefined;
+}
+
+export function byLabels(read: () => LabelPolicies): PolicyJudge {
+  return ({ side, from, to, port }) => {
+    const { policies, endpoints, remoteMembers, problem } = read();
+    const [own, other] = side === "sender" ? [from, to] : [to, from];
+    const endpoint = endpoints.find(({ ips }) => ips.includes(own.ip));
+    // A container and its own node always reach each other.
+    if (!endpoint || (other.kind === "node" && other.node === own.node)) return undefined;
+    const { network, networkLabels, labels = {} } = endpoint;
+    const direction = side === "sender" ? "egress" : "ingress";
+    const selectsByLabels = (policy: NetworkPolicy) =>
+      policy.network === network && policy[direction] && policy.endpoints.length > 0;
+    if (!endpoint.labels && policies.some(selectsByLabels))
+      return {
+        rule: `${own.ip} is closed until its labels are known`,
+        cure: "see the row docker of `heddle status`",
+      };
+    const groups = policies
+      .filter((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
+      .flatMap(peerGroupsOf)
+      .filter(({ id }) => remoteMembers(id).includes(other.ip));
+    const ends = [
+      { ip: own.ip, network, networkLabels, labels },
+      peerOf(other, endpoints, new Set(groups.map(({ id }) => id))),
+    ] as const;
+    const [source, target] = side === "sender" ? ends : ends.toReversed();
+    const protocol = port === undefined ? "other" : "tcp";
+    const connection = { from: source ?? ends[0], to: target ?? ends[1], protocol, port: port ?? 0 } as const;
+    const decision = decide(policies, connection, direction);
+    switch (decision.kind) {
+      case "open":
+        return problem === undefined
+          ? undefined
+          : { rule: `no policy restricts ${direction} of ${own.ip}`, problem };
+      case "allowed":
+        return {
+          rule: `${direction} rule ${decision.rule + 1} of policy ${nameOf(decision.policy)} allows it`,
+          ...(problem !== undefined && { problem }),
+        };
+      case "refused":
+        return {
+          rule: `no ${direction} rule allows ${other.ip}; ${decision.policies.map(nameOf).join(", ")} close ${own.ip}`,
+          cure:
+            other.kind === "node"
+              ? `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"`
+              : `add a rule for ${other.ip} with \`heddle policy apply\``,
+        };
+      default:
+        return decision satisfies never;
+    }
+  };
+}
+
+/** Within a layer-2 network, a rule can allow a connection only if the node has br_netfilter. */
+export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl">): AsyncPolicyJudge {
+  return async (question) => {
+    const decision = judge(question);
+    const { name, backend = "" } = question.from.network ?? {};
+    const isBridged = name === question.to.network?.name && hasSegment({ backend });
+    if (!decision || decision.cure !== undefined || !isBridged || (await hasBridgeNetfilter(kernel)))
+      return decision;
+    return { rule: bridgeNetfilterOff.cause, cure: bridgeNetfilterOff.cure };
+  };
+}
+
+function peerOf(
+  { ip, network }: PolicyParty,
+  endpoints: readonly PolicyEndpoint[],
+  groups: ReadonlySet<string>,
+): PolicyEnd {
+  const here = endpoints.find(({ ips }) => ips.includes(ip));
+  if (here)
+    return { ip, network: here.network, networkLabels: here.networkLabels, labels: here.labels ?? {} };
+  return { ip, ...(network && { network: network.name, networkLabels: network.labels }), groups };
+}
+
+function nameOf({ network, name }: NetworkPolicy): string {
+  return `${network}/${name}`;
+}

@@ -1,0 +1,97 @@
+/** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
+import type { ExplainedInstance } from "../../../../dns/index.ts";
+import type { TraceEnd } from "../facts.ts";
+import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
+
+export const interfaceHop: HopKind = {
+  hop: "interface",
+  judge: ({ own, interface: facts }) => {
+    if (own.kind !== "container") return undefined;
+    if (own.container === undefined)
+      return failed(
+        `no container of this node has the address ${own.address}`,
+        "start the container, or look up its current address",
+      );
+    if (!facts)
+      return unchecked(
+        `another plugin created the interface of ${showEnd(own)}`,
+        "check it with `ip address` in the container",
+      );
+    if (facts.isGone)
+      return failed(
+        `${own.container} does not run: its network namespace is gone`,
+        "start the container again",
+      );
+    const [first] = facts.missing;
+    return first === undefined
+      ? passed(`${facts.ifname} of ${showEnd(own)} is complete`)
+      : failed(
+          `${facts.ifname} of ${own.container} is incomplete; missing ${facts.missing.join("; ")}`,
+          "restart the container; its program or another one on the host changed the interface",
+        );
+  },
+};
+
+export const name: HopKind = {
+  hop: "name",
+  judge: ({ name: facts }) => {
+    if (!facts) return undefined;
+    const { name: asked, addresses, instances, meaning } = facts;
+    if (addresses.length > 0) return passed(`${asked} is ${addresses.join(", ")}`);
+    if (instances.length > 0) return passed(`${asked} has ${count(instances.length)}`);
+    return failed(`${asked}: ${meaning}`, `see \`heddle explain ${asked}\``);
+  },
+};
+
+/** Cures by the reason for which DNS leaves an instance out. */
+const cures: Readonly<Partial<Record<ExplainedInstance["verdict"], string>>> = {
+  critical: "repair the service, or the check itself",
+  warning: "repair the service, or the check itself",
+  "node-down": "start the node and its agent",
+  maintenance: "end the maintenance of the instance",
+  damped: "wait until the instance has been stable for some minutes",
+  "other-tag": "register the instance with the tag",
+  "other-port": "register the instance with the named port",
+};
+
+export const health: HopKind = {
+  hop: "health",
+  judge: ({ name: facts }) => {
+    if (!facts || facts.instances.length === 0) return undefined;
+    const { name: asked, addresses, instances } = facts;
+    const [worst] = instances.filter(({ verdict }) => verdict in cures);
+    if (addresses.length > 0 || !worst) {
+      const named = instances.filter(({ verdict }) => !(verdict in cures));
+      return passed(`${named.length} of ${instances.length} instances available`);
+    }
+    const checks = worst.failing.map(({ name: check, status }) => `check "${check}" is ${status}`).join(", ");
+    return failed(
+      `no instance of ${asked} is available: ${worst.id} on ${worst.node} (${checks || worst.verdict})`,
+      cures[worst.verdict] ?? `see \`heddle explain ${asked}\``,
+    );
+  },
+};
+
+export const policy: HopKind = {
+  hop: "policy",
+  judge: ({ policies }) => {
+    if (policies.length === 0) return undefined;
+    for (const { rule, cure } of policies) if (cure !== undefined) return failed(rule, cure);
+    const doubt = policies.find(({ problem }) => problem !== undefined);
+    if (doubt)
+      return warning(
+        `${doubt.rule}, but the packet filter is not up to date: ${doubt.problem}`,
+        "see `heddle status`",
+      );
+    return passed(policies.map(({ rule }) => rule).join("; "));
+  },
+};
+
+export function showEnd({ address, container, kind, node }: TraceEnd): string {
+  const called = container ?? (kind === "node" ? `node ${node}` : undefined);
+  return called === undefined ? address : `${called} (${address})`;
+}
+
+function count(instances: number): string {
+  return instances === 1 ? "1 instance" : `${instances} instances`;
+}

@@ -1,0 +1,32 @@
+/**
+ * Every kind of hop, in the order in which a packet passes it. The nodes of both ends judge the same list, each from its
+ * own facts. A further kind is one entry here.
+ */
+import type { HopKind } from "../hop.ts";
+import { bgp, learnedRoute } from "./bgp.ts";
+import { health, interfaceHop, name, policy } from "./ends.ts";
+import { answer, container, firewall, size, underlay } from "./packets.ts";
+import { fdb, mtu, nat, neighbour, path, route } from "./path.ts";
+import { service, serviceAnswer } from "./service.ts";
+
+export const hopKinds: readonly HopKind[] = [
+  interfaceHop,
+  name,
+  health,
+  service,
+  policy,
+  path,
+  bgp,
+  learnedRoute,
+  route,
+  neighbour,
+  fdb,
+  mtu,
+  nat,
+  firewall,
+  underlay,
+  container,
+];
+
+/** The sender judges these last, after the hops of the receiver. */
+export const probeKinds: readonly HopKind[] = [answer, serviceAnswer, size];

@@ -1,0 +1,49 @@
+/** The questions that nodes ask each other for a trace, and their answers. Both are checked, and unknown fields ignored. */
+import * as z from "zod";
+import { traceEndShape, traceHopShape } from "../../../api/index.ts";
+import { isIp, parseIp } from "../../../base/addr/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+
+const port = z.int().min(1).max(65_535).exactOptional();
+const end = z.object({ ...traceEndShape.shape, address: z.string().refine(isIp).transform(parseIp) });
+const hops = z.array(z.object(traceHopShape.shape)).max(100);
+
+export const nodeQuestion = z.discriminatedUnion("kind", [
+  /** `from`: an address of this node's containers, or its name. */
+  z.object({
+    kind: z.literal("send"),
+    from: z.string().max(253),
+    to: z.string().max(253),
+    port,
+    askedBy: z.string().max(255).exactOptional(),
+  }),
+  z.object({ kind: z.literal("receive"), own: end, other: end, port, isSilent: z.boolean() }),
+]);
+export type NodeQuestion = z.infer<typeof nodeQuestion>;
+
+export const sendAnswer = z.object({
+  own: end,
+  other: end.exactOptional(),
+  port,
+  isSilent: z.boolean(),
+  hops,
+  /** Judged last, after the hops of the receiver. */
+  probes: hops,
+});
+export type SendAnswer = z.infer<typeof sendAnswer>;
+
+export const receiveAnswer = z.object({ own: end, hops });
+export type ReceiveAnswer = z.infer<typeof receiveAnswer>;
+
+/** @throws CONTROL_PROTOCOL */
+export function readMessage<T>(shape: z.ZodType<T>, text: string): T {
+  try {
+    return shape.parse(JSON.parse(text));
+  } catch (cause) {
+    throw new FabricError(
+      "CONTROL_PROTOCOL",
+      "read a trace of another node: its release has another form; install the same release on all nodes",
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,129 @@
+/**
+ * The HTTPS certificate of this process, and the authorities that verify its clients. The operator's files are used if
+ * configured, otherwise a certificate of the fabric's authority. Both may change at any time; existing connections stay
+ * open.
+ */
+import { hostname, networkInterfaces } from "node:os";
+import type { CertificateSource, ServingCertificate } from "../../../api/index.ts";
+import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import { systemClock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import {
+  type CertificateIssuer,
+  namesOfServer,
+  ServingCertificateRenewal,
+  type ServingCertificateRenewalOptions,
+  type ServingNames,
+} from "../../../control/index.ts";
+import type { HttpsOptions, ProcessOptions } from "../options.ts";
+import type { Teardown } from "../teardown.ts";
+import { PemFiles } from "./pem-files.ts";
+
+/** Issues the fabric's certificates: on a server its own authority, on an agent its servers. */
+export interface FabricIssuer
+  extends Pick<ServingCertificateRenewalOptions, "issue" | "directory" | "mustName"> {
+  /** Notifies the listener when another authority signs, so that a new certificate is requested. */
+  onAuthority(listener: () => void): () => void;
+}
+
+interface Part {
+  readonly current: Partial<ServingCertificate> | undefined;
+  onChange(listener: () => void): () => void;
+}
+
+/** @throws DAEMON_TLS_FAILED, DAEMON_OPTION_INVALID if there is neither a file nor an authority */
+export async function openHttpsCertificate(
+  { certFile, keyFile, clientCaFile }: HttpsOptions,
+  fabric: FabricIssuer | undefined,
+  { log }: Pick<ProcessOptions, "log">,
+  teardown: Teardown,
+): Promise<CertificateSource> {
+  const parts: Part[] = [];
+  const hasOwn = certFile !== undefined && keyFile !== undefined;
+  if (hasOwn || clientCaFile !== undefined) {
+    const paths = {
+      ...(hasOwn && { cert: certFile, key: keyFile }),
+      ...(clientCaFile !== undefined && { clientAuthority: clientCaFile }),
+    };
+    const files = new PemFiles(paths, systemClock, (error) =>
+      log.error({ error }, "HTTPS certificate files are invalid; the previous ones stay in use"),
+    );
+    const reload = () => files.reload();
+    process.on("SIGHUP", reload);
+    teardown.add("files of HTTPS", () => {
+      process.off("SIGHUP", reload);
+      files.close();
+    });
+    parts.push(files);
+  }
+  if (!hasOwn) {
+    if (!fabric) throw withoutAuthority();
+    const keeper = await ServingCertificateRenewal.open({
+      ...fabric,
+      clock: systemClock,
+      onFailure: (error) => log.warn({ error }, "get a certificate for HTTPS; retrying"),
+    });
+    const stop = fabric.onAuthority(() => void keeper.renew());
+    teardown.add("certificate of HTTPS", () => {
+      stop();
+      keeper.close();
+    });
+    parts.push(keeper);
+  }
+  return together(parts);
+}
+
+function together(parts: readonly Part[]): CertificateSource {
+  return {
+    follow: (apply) => {
+      const now = () => {
+        const { cert, key, ...rest } = Object.assign(
+          {},
+          ...parts.map(({ current }) => current),
+        ) as Partial<ServingCertificate>;
+        if (cert !== undefined && key !== undefined) apply({ cert, key, ...rest });
+      };
+      const stops = parts.map((part) => part.onChange(now));
+      now();
+      return () => {
+        for (const stop of stops) stop();
+      };
+    },
+  };
+}
+
+const unspecified: readonly string[] = ["0.0.0.0", "::"];
+
+export function serverIssuer(
+  issuer: Pick<CertificateIssuer, "issueServing" | "authorities">,
+  names: () => ServingNames,
+): FabricIssuer {
+  return {
+    issue: (request) => issuer.issueServing(names(), request),
+    mustName: [],
+    onAuthority: (listener) => issuer.authorities.onChange(listener),
+  };
+}
+
+/** Returns the names of a server: those that the operator configured, and the addresses on which it listens. */
+export function serverNames({ datacenter, httpHosts = [], https }: ProcessOptions): ServingNames {
+  const names = [hostname(), ...httpHosts.filter((name) => name !== "any")].map((name) => name.toLowerCase());
+  const ip = https?.listen.ip;
+  const addresses = ip === undefined || unspecified.includes(ip) ? hostAddresses() : [ip];
+  return namesOfServer(datacenter, [...new Set(names)], addresses);
+}
+
+function hostAddresses(): readonly Ip[] {
+  return Object.values(networkInterfaces()).flatMap((entries) =>
+    (entries ?? []).flatMap(({ address, internal }) =>
+      internal || address.includes("%") || address.startsWith("fe80:") ? [] : [parseIp(address)],
+    ),
+  );
+}
+
+function withoutAuthority(): FabricError {
+  return new FabricError(
+    "DAEMON_OPTION_INVALID",
+    "serve --https: an agent with --insecure or a server socket has no certificate authority; add --https-cert and --https-key",
+  );
+}

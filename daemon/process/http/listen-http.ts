@@ -1,0 +1,107 @@
+/** The listeners of a process's API: a Unix socket for local commands, plain TCP on loopback, and TLS for other hosts. */
+import { hostname } from "node:os";
+import { join } from "node:path";
+import {
+  type ApiHandler,
+  type ApiOptions,
+  createApi,
+  everybody,
+  guardHost,
+  HttpServer,
+  ResponseTimes,
+  type TrustBackend,
+} from "../../../api/index.ts";
+import { isLoopback } from "../../../base/addr/index.ts";
+import { systemClock } from "../../../base/clock/index.ts";
+import { type HostPort, requireLoopback } from "../host-port.ts";
+import { apiSockets, type ServerOptions } from "../options.ts";
+import type { Teardown } from "../teardown.ts";
+import { type FabricIssuer, openHttpsCertificate } from "./https-certificate.ts";
+import { SharedPorts } from "./shared-ports.ts";
+
+export interface ApiHandlers {
+  readonly tcp: ApiHandler;
+  /** Handler for the Unix socket, which only its owner may use. */
+  readonly socket: ApiHandler;
+  /** Request durations of all listeners. */
+  readonly times: ResponseTimes;
+}
+
+/**
+ * The socket requires no token, because its users can already access the store's file or control the node. On a server
+ * it also manages which nodes may join. Requests that an agent forwards are authorized by its server as usual.
+ */
+export function apiHandlers(options: ApiOptions, trust: TrustBackend | undefined): ApiHandlers {
+  const { server } = options;
+  const times = new ResponseTimes();
+  const measured = { ...options, meters: [...(options.meters ?? []), () => [times.read()]] };
+  const owned = { ...measured, rightsOf: everybody };
+  return {
+    times,
+    tcp: createApi(measured),
+    socket: createApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
+  };
+}
+
+type ListenOptions = Pick<ServerOptions, "http" | "https" | "httpHosts" | "runDir" | "insecure" | "log">;
+
+export interface ListenAs {
+  /** Accepted host names, in addition to the host's own and those of `httpHosts`. */
+  readonly names: readonly string[];
+  /** File names in `runDir`. */
+  readonly sockets: readonly string[];
+  readonly fabric: FabricIssuer | undefined;
+}
+
+/**
+ * Starts the listeners. Without `httpHosts`, a listener that other hosts can reach accepts any host name: its names
+ * cannot be known here, and its clients are trusted anyway.
+ */
+export async function listenHttp(
+  { tcp: handle, socket: own, times }: ApiHandlers,
+  options: ListenOptions,
+  { names, sockets, fabric }: ListenAs,
+  teardown: Teardown,
+): Promise<void> {
+  const { http, https, httpHosts, runDir, insecure, log } = options;
+  requireLoopback("--http", http, insecure);
+  const certificate = https && (await openHttpsCertificate(https, fabric, options, teardown));
+  for (const socket of sockets) {
+    const local = await HttpServer.listen({
+      handle: own,
+      times,
+      listen: { kind: "unix", path: join(runDir, socket) },
+    });
+    teardown.add("HTTP socket", () => local.close());
+  }
+  const guarded = guardHost(handle, [hostname(), ...names, ...(httpHosts ?? [])]);
+  const handlerAt = ({ ip }: HostPort) => {
+    const isOpen = httpHosts === undefined ? !isLoopback(ip) : httpHosts.includes("any");
+    return isOpen ? handle : guarded;
+  };
+  const ports = new SharedPorts({ runDir, clock: systemClock, log });
+  teardown.add("HTTP and HTTPS", () => ports.close());
+  const hasAgent = sockets.includes(apiSockets.agent);
+  const listen = (address: HostPort, open: () => Promise<HttpServer>) =>
+    hasAgent ? ports.take(address, open) : ports.borrow(address, open);
+  await listen(http, () =>
+    HttpServer.listen({
+      handle: handlerAt(http),
+      times,
+      listen: { kind: "tcp", host: http.ip, port: http.port },
+    }),
+  );
+  if (!https || !certificate) return;
+  await listen(https.listen, () =>
+    HttpServer.listen({
+      handle: handlerAt(https.listen),
+      times,
+      listen: { kind: "tcp", host: https.listen.ip, port: https.listen.port },
+      tls: {
+        certificate,
+        demandsClientCertificate: https.clientCaFile !== undefined,
+        onRefused: (address, why) => log.debug({ address, why }, "HTTPS: a handshake failed"),
+      },
+    }),
+  );
+}

@@ -1,0 +1,122 @@
+/**
+ * Certificates in the operator's files. The files are read again periodically and on request, so a renewed certificate
+ * is used without a restart. An invalid file is reported once, and the previous certificate stays in use.
+ */
+import { createSecureContext } from "node:tls";
+import type { ServingCertificate } from "../../../api/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { readPem } from "../../../base/files/index.ts";
+
+/** Paths of the files. */
+export interface PemPaths {
+  readonly cert?: string;
+  readonly key?: string;
+  readonly clientAuthority?: string;
+}
+
+/** Interval at which the files are read. */
+export const httpsRefreshMs = 10_000;
+
+export class PemFiles {
+  readonly #paths: PemPaths;
+  readonly #clock: Clock;
+  readonly #onFailure: (error: unknown) => void;
+  readonly #listeners = new Set<() => void>();
+  #used: Partial<ServingCertificate>;
+  #failure = "";
+  #timer: Timer | undefined;
+
+  /** @throws DAEMON_TLS_FAILED */
+  constructor(paths: PemPaths, clock: Clock, onFailure: (error: unknown) => void) {
+    this.#paths = paths;
+    this.#clock = clock;
+    this.#onFailure = onFailure;
+    this.#used = read(paths);
+    this.#arm();
+  }
+
+  get current(): Partial<ServingCertificate> {
+    return this.#used;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Reads the files now. */
+  reload(): void {
+    try {
+      const found = read(this.#paths);
+      this.#failure = "";
+      if (JSON.stringify(found) === JSON.stringify(this.#used)) return;
+      this.#used = found;
+      for (const listener of this.#listeners) listener();
+    } catch (error) {
+      const failure = String(error);
+      if (failure !== this.#failure) this.#onFailure(error);
+      this.#failure = failure;
+    }
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#listeners.clear();
+  }
+
+  #arm(): void {
+    this.#timer = this.#clock.setTimer(httpsRefreshMs, () => {
+      this.reload();
+      this.#arm();
+    });
+  }
+}
+
+/** Reads all files or none, because a certificate without its key is useless. @throws DAEMON_TLS_FAILED */
+function read({ cert, key, clientAuthority }: PemPaths): Partial<ServingCertificate> {
+  const own = cert !== undefined &&
+    key !== undefined && {
+      cert: pemOf("--https-cert", cert, "certificate"),
+      key: pemOf("--https-key", key, "key"),
+    };
+  if (own)
+    check(
+      `${cert} and ${key}`,
+      own,
+      "provide a PEM certificate and the key that belongs to it, without a passphrase",
+    );
+  if (clientAuthority === undefined) return { ...own };
+  const ca = pemOf("--https-client-ca", clientAuthority, "certificate");
+  check(clientAuthority, { ca }, "provide certificates in PEM format");
+  return { ...own, clientAuthority: ca };
+}
+
+/**
+ * Rejects files without PEM data: OpenSSL accepts an empty certificate, and uses the system's authorities for an empty
+ * list.
+ */
+function pemOf(option: string, path: string, kind: "certificate" | "key"): string {
+  try {
+    return readPem(option, path, kind);
+  } catch (cause) {
+    const message = cause instanceof Error ? cause.message : String(cause);
+    throw new FabricError("DAEMON_TLS_FAILED", message, { cause, details: { file: path } });
+  }
+}
+
+/** Lets OpenSSL check that the files can be parsed, and that key and certificate match. */
+function check(what: string, pem: Parameters<typeof createSecureContext>[0], advice: string): void {
+  try {
+    createSecureContext(pem);
+  } catch (cause) {
+    throw unusable(what, cause instanceof Error ? cause.message : String(cause), advice, cause);
+  }
+}
+
+function unusable(what: string, why: string, advice: string, cause?: unknown): FabricError {
+  return new FabricError("DAEMON_TLS_FAILED", `use ${what} for HTTPS: ${why}; ${advice}`, {
+    cause,
+    details: { file: what },
+  });
+}

@@ -1,0 +1,88 @@
+/**
+ * A backup of everything in a store that must outlast it: the contents of a snapshot, and also ACLs, the fabric's
+ * authority with its key, revocations, networks, the address plan, and the addresses of services. It turns another store
+ * into the same fabric, so anyone who has it can impersonate any node.
+ *
+ * It excludes data that would be wrong or dangerous later: sessions and other data with leases, data that agents report
+ * again, join tokens (a used one would become valid again), and history.
+ *
+ * Always holds: a backup is restored only into an empty store. The servers then recover the address plan from the nodes
+ * before they admit one (docs/decisions/019-recovery.md), because the plan in the backup may be older than the nodes'
+ * blocks.
+ */
+
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { peersPrefix } from "../../bgp/index.ts";
+import { federationPrefix } from "../../control/index.ts";
+import { gatheringMark, ipamKeys } from "../../ipam/index.ts";
+import {
+  isSnapshotRecord,
+  type Registry,
+  type SnapshotRecord,
+  serviceAddressPrefix,
+  snapshotRecords,
+  withNames,
+} from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
+
+const prefixes = ["acl/", "trust/", "ipam/", peersPrefix, serviceAddressPrefix, federationPrefix];
+const leftOut = ["trust/tokens/", ipamKeys.recovery, ipamKeys.restated];
+const pageItems = 1000;
+
+export interface WholeBackup {
+  readonly revision: number;
+  readonly records: Iterable<SnapshotRecord>;
+}
+
+/** @throws STORE_UNAVAILABLE */
+export async function wholeBackup(store: Store, registry: Registry): Promise<WholeBackup> {
+  const own: SnapshotRecord[] = [];
+  for (const prefix of prefixes) {
+    let from: string | undefined;
+    do {
+      const page = await store.range(prefix, { limit: pageItems, ...(from !== undefined && { from }) });
+      for (const { key, value, lease } of page.items)
+        if (lease === undefined && isOwn(key)) own.push({ key, value });
+      const last = page.items.at(-1);
+      from = page.more && last ? `${last.key}\0` : undefined;
+    } while (from !== undefined);
+  }
+  await registry.barrier();
+  const { revision, records } = snapshotRecords(registry);
+  function* all(): Generator<SnapshotRecord> {
+    yield* own;
+    yield* records;
+  }
+  return { revision, records: all() };
+}
+
+/** Restores the backup in one revision. @throws DAEMON_STORE_IN_USE, REGISTRY_SNAPSHOT_INVALID, STORE_LIMIT */
+export async function restoreWhole(
+  store: Store,
+  clock: Clock,
+  records: readonly SnapshotRecord[],
+): Promise<void> {
+  const strange = records.find((record) => !isOwn(record.key) && !isSnapshotRecord(record));
+  if (strange) {
+    throw new FabricError(
+      "REGISTRY_SNAPSHOT_INVALID",
+      `restore a complete store: the archive has an invalid entry ${JSON.stringify(strange.key.slice(0, 80))}; use another archive. Nothing was changed`,
+      { details: { key: strange.key.slice(0, 200) } },
+    );
+  }
+  if ((await store.range("", { limit: 1, keysOnly: true })).items.length > 0) {
+    throw new FabricError(
+      "DAEMON_STORE_IN_USE",
+      "restore a complete store: the target is not empty; use a new file or another --store-prefix. Nothing was changed",
+    );
+  }
+  const items = [...withNames(records), gatheringMark(clock.wallMs())];
+  await store.replace({ items, replaces: () => true });
+}
+
+function isOwn(key: string): boolean {
+  return (
+    prefixes.some((prefix) => key.startsWith(prefix)) && !leftOut.some((prefix) => key.startsWith(prefix))
+  );
+}

@@ -1,0 +1,115 @@
+/**
+ * Recovery of the address plan on the servers. When a recovery starts, connected nodes are disconnected, so that they
+ * reconnect and report their inventory. When it finishes, all nodes are in the catalog before any of them joins, so
+ * that no node drops its routes to one that joins a little later.
+ */
+import type { ComponentStatus, RecoveryBackend } from "../../api/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import type { ControlServer } from "../../control/index.ts";
+import { ipamKeys, isGathering, type Recovery, type ReportedInventory } from "../../ipam/index.ts";
+import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
+
+const retryMs = 1000;
+
+export interface RecoveryWatch {
+  /** Returns undefined while no recovery is in progress. */
+  component(): ComponentStatus | undefined;
+  close(): void;
+}
+
+export async function watchRecovery(
+  store: Store,
+  clock: Clock,
+  control: Pick<ControlServer, "endSessions">,
+): Promise<RecoveryWatch> {
+  const ending = new AbortController();
+  let gathering = false;
+  const look = async () => {
+    gathering = await isGathering(store);
+    if (gathering) control.endSessions(recovering());
+  };
+  const follow = async (from: number) => {
+    let next = from;
+    while (!ending.signal.aborted) {
+      try {
+        for await (const { revision } of store.watch(ipamKeys.recovery, next, ending.signal)) {
+          next = revision + 1;
+          await look();
+        }
+      } catch (error) {
+        if (isFabricError(error, "STORE_CLOSED")) return;
+        await clock.sleep(retryMs, ending.signal).catch(() => undefined);
+        if (!isFabricError(error, "STORE_COMPACTED")) continue;
+        next = await store.range(ipamKeys.recovery).then(
+          async ({ revision }) => {
+            await look();
+            return revision + 1;
+          },
+          () => next,
+        );
+      }
+    }
+  };
+  const { revision } = await store.range(ipamKeys.recovery);
+  await look();
+  void follow(revision + 1);
+  return {
+    component: () =>
+      gathering
+        ? {
+            name: "recovery",
+            state: "degraded",
+            summary:
+              "recovery of the address plan in progress, nodes cannot join: see `heddle recover status`, then `heddle recover finish`",
+          }
+        : undefined,
+    close: () => ending.abort(),
+  };
+}
+
+export function recoveryBackend(
+  recovery: Recovery,
+  writer: Pick<RegistryWrites, "upsertNode">,
+): RecoveryBackend {
+  const enroll = async (nodes: readonly ReportedInventory[]) => {
+    for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
+  };
+  const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
+    phase: status.phase,
+    nodes: status.restated.map(({ node, atMs, hasLeft, blocks, statics }) => ({
+      node,
+      atMs,
+      hasLeft,
+      blocks: blocks.map(({ cidr }) => cidr),
+      statics: statics.map(({ ip }) => ip),
+    })),
+    missing: status.rebuilt?.missing ?? [],
+    conflicts: status.rebuilt?.conflicts ?? [],
+    networks: (status.rebuilt?.plan.networks ?? []).map(({ name }) => name),
+  });
+  return {
+    status: async () => shown(await recovery.status()),
+    finish: async (gone) => shown(await recovery.finish(gone, enroll)),
+    cancel: () => recovery.cancel(),
+  };
+}
+
+/** A WireGuard key that two nodes report must not stop the recovery. The second node is refused when it joins. */
+async function restoreNode(writer: Pick<RegistryWrites, "upsertNode">, node: NodeRecord): Promise<void> {
+  try {
+    await writer.upsertNode(node);
+  } catch (error) {
+    if (!node.fabric || refusedWireguardKey(error) === undefined) throw error;
+    const { wireguard: _taken, ...fabric } = node.fabric;
+    await writer.upsertNode({ ...node, fabric });
+  }
+}
+
+function recovering(): FabricError {
+  return new FabricError(
+    "IPAM_RECOVERING",
+    "keep session: a recovery of the address plan is in progress; nodes report their addresses automatically",
+  );
+}

@@ -1,0 +1,109 @@
+/** The server's checks of releases: refuses what some node or server cannot do, and reports those that fall behind. */
+import type { BgpBackend, ComponentStatus } from "../../api/index.ts";
+import { type Clock, waitAtMost } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import {
+  assertOffered,
+  capabilities,
+  describeShortfall,
+  type FabricUse,
+  type Federation,
+  findShortfalls,
+  membersOf,
+  offers,
+  type PoolService,
+} from "../../control/index.ts";
+import type { PoolAuthority } from "../../ipam/index.ts";
+import { policyOf } from "../../policy/index.ts";
+import type { RegistryReads, RegistryWriter } from "../../registry/index.ts";
+import { releaseComponent } from "../process/release-component.ts";
+
+export interface FabricParts {
+  readonly registry: RegistryReads;
+  readonly writer: Pick<RegistryWriter, "relayList">;
+  readonly pools: Pick<PoolAuthority, "networks">;
+  readonly bgp: Pick<BgpBackend, "list">;
+  readonly federation: Pick<Federation, "linked">;
+  readonly clock: Clock;
+}
+
+/** Maximum time that the status waits for the store. */
+const storeWaitMs = 1000;
+
+/** @throws CONTROL_CAPABILITY_MISSING */
+export function assertFabricOffers(registry: RegistryReads, action: string, use: FabricUse): void {
+  assertOffered(action, use, membersOf(registry.nodes(), registry.servers()));
+}
+
+export function guardedBgp(peers: BgpBackend, registry: RegistryReads): BgpBackend {
+  return {
+    list: () => peers.list(),
+    async add(spec) {
+      assertFabricOffers(registry, `add BGP peer "${spec.name}"`, { hasBgpPeers: true });
+      return peers.add(spec);
+    },
+    remove: (name) => peers.remove(name),
+  };
+}
+
+/**
+ * Gives a node no address in a network whose backend it lacks. Such a node may join after the network was created, and
+ * its containers would send the packets of an encrypted network in clear.
+ */
+export function guardedPools(pools: PoolAuthority, registry: RegistryReads): PoolService {
+  const assertCarries = async (name: string, network: string) => {
+    const node = registry.node(name);
+    const release = node?.fabric?.release;
+    if (!release || capabilities.every((capability) => offers(release, capability))) return;
+    const backend = (await pools.networks()).find((each) => each.name === network)?.backend;
+    const [shortfall] = backend ? findShortfalls({ networks: [{ backend }] }, membersOf([node])) : [];
+    if (!shortfall) return;
+    // An earlier agent reports any other code as a lost connection.
+    throw new FabricError(
+      "IPAM_REQUEST_INVALID",
+      `claim addresses of network "${network}": ${describeShortfall(shortfall)}; upgrade its agent`,
+    );
+  };
+  return {
+    async claimBlock(node, epoch, request) {
+      await assertCarries(node, request.network);
+      return pools.claimBlock(node, epoch, request);
+    },
+    async claimStatic(node, epoch, request) {
+      await assertCarries(node, request.network);
+      return pools.claimStatic(node, epoch, request);
+    },
+    joinNode: pools.joinNode.bind(pools),
+    renewNode: pools.renewNode.bind(pools),
+    confirmTerm: pools.confirmTerm.bind(pools),
+    releaseBlock: pools.releaseBlock.bind(pools),
+    releaseStatic: pools.releaseStatic.bind(pools),
+    relinquish: pools.relinquish.bind(pools),
+    restate: pools.restate.bind(pools),
+  };
+}
+
+/** Empty while the store does not respond, which the row `store` reports. */
+export async function serverReleaseComponents(parts: FabricParts): Promise<readonly ComponentStatus[]> {
+  const { registry, clock } = parts;
+  const components: ComponentStatus[] = [];
+  const reading = readUse(parts).then(
+    (use) => components.push(releaseComponent(use, membersOf(registry.nodes(), registry.servers()))),
+    () => undefined,
+  );
+  await waitAtMost(clock, storeWaitMs, reading);
+  return [...components];
+}
+
+async function readUse({ registry, writer, pools, bgp, federation }: FabricParts): Promise<FabricUse> {
+  const [networks, peers, relays] = await Promise.all([pools.networks(), bgp.list(), writer.relayList()]);
+  return {
+    networks,
+    policies: registry.networkPolicies().map(policyOf),
+    nodes: registry.nodes(),
+    hasBgpPeers: peers.length > 0,
+    hasServiceAddresses: registry.addressedServices().length > 0,
+    hasRelayList: relays !== undefined,
+    hasLinks: federation.linked().length > 0,
+  };
+}

@@ -1,0 +1,94 @@
+/**
+ * The ranges of service addresses. A new fabric gets ranges that neither its networks nor this host use. They are then
+ * in the store, so service addresses stay the same whatever else appears. The operator can set others.
+ */
+import { type Cidr, cidrFamily, cidrOverlaps, cidrPrefix, familyBits } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { usedRanges } from "../../host/index.ts";
+import {
+  defineNetwork,
+  type NetworkRecord,
+  type NetworkSpec,
+  type PoolAuthority,
+  reservedRanges,
+  type UsedRange,
+  usesOf,
+} from "../../ipam/index.ts";
+import { drawServiceRanges } from "../../registry/index.ts";
+
+export interface ServiceRangesOptions {
+  readonly pools: Pick<PoolAuthority, "networks">;
+  /** Set by the operator. */
+  readonly wanted: readonly Cidr[] | undefined;
+  /** Those in the store; empty for a new fabric. */
+  readonly current: readonly Cidr[];
+  /** Default: the ranges used by this host. */
+  readonly used?: () => readonly UsedRange[];
+}
+
+/** @throws DAEMON_OPTION_INVALID */
+export async function chooseServiceRanges(options: ServiceRangesOptions): Promise<readonly Cidr[]> {
+  const { pools, wanted, current, used = usedRanges } = options;
+  if (current.length > 0 && (wanted === undefined || wanted.join() === current.join())) return current;
+  const networks = await pools.networks();
+  if (wanted === undefined) return drawn(networks, used());
+  const problem = faultOf(wanted) ?? conflictOf(wanted, networks, used());
+  if (problem === undefined) return wanted;
+  throw new FabricError("DAEMON_OPTION_INVALID", `read --service-range ${wanted.join(" ")}: ${problem}`, {
+    details: { wanted },
+  });
+}
+
+/** @throws IPAM_NETWORK_INVALID */
+export function assertNoServiceRange(spec: NetworkSpec, ranges: readonly Cidr[]): void {
+  const { name, pools } = defineNetwork(spec, 0);
+  for (const { cidr: pool } of pools) {
+    const range = ranges.find((each) => cidrOverlaps(each, pool));
+    if (range)
+      throw new FabricError(
+        "IPAM_NETWORK_INVALID",
+        `create network ${JSON.stringify(name)}: pool ${pool} overlaps ${range}, the range of service addresses; choose another range`,
+      );
+  }
+}
+
+function drawn(networks: readonly NetworkRecord[], used: readonly UsedRange[]): readonly Cidr[] {
+  const pools = networks.flatMap((network) => network.pools);
+  return drawServiceRanges(
+    (range) =>
+      !pools.some(({ cidr }) => cidrOverlaps(cidr, range)) &&
+      // A route to exactly this range remains from an earlier run of Heddle on this host.
+      usesOf(range, used).every(({ cidr }) => cidr === range),
+  );
+}
+
+/** Pools may not be in it, but service addresses are by default. */
+const futureUse = "240.0.0.0/4";
+/** 14 usable addresses. */
+const rangeBitsMin = 4;
+
+function faultOf(wanted: readonly Cidr[]): string | undefined {
+  if (new Set(wanted.map(cidrFamily)).size < wanted.length)
+    return "give at most one range per address family";
+  for (const range of wanted) {
+    const prefixMax = familyBits(cidrFamily(range)) - rangeBitsMin;
+    if (cidrPrefix(range) > prefixMax) return `${range} is too small; choose a /${prefixMax} or larger`;
+    const reserved = reservedRanges.find(([each]) => each !== futureUse && cidrOverlaps(each, range));
+    if (reserved) return `${range} touches ${reserved[0]}: ${reserved[1]}; choose another range`;
+  }
+  return undefined;
+}
+
+function conflictOf(
+  wanted: readonly Cidr[],
+  networks: readonly NetworkRecord[],
+  used: readonly UsedRange[],
+): string | undefined {
+  for (const range of wanted) {
+    const network = networks.find(({ pools }) => pools.some(({ cidr }) => cidrOverlaps(cidr, range)));
+    if (network) return `${range} overlaps a pool of network "${network.name}"; choose an unused range`;
+    const use = usesOf(range, used).find(({ cidr }) => cidr !== range);
+    if (use) return `${range} includes ${use.use}; choose an unused range`;
+  }
+  return undefined;
+}

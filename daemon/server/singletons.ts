@@ -1,0 +1,133 @@
+/**
+ * The tasks that one server performs for all: reclaiming the blocks of lost nodes, expiring sessions and keys, trimming
+ * the key history, giving addresses to services, and advancing a rotation of the authority. On a store shared by several
+ * servers they elect one, and its writes are fenced. An embedded store has only one server, because its file is locked.
+ */
+import type { Cidr } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { AuthorityRotation, CertificateIssuer } from "../../control/index.ts";
+import type { PoolAuthority } from "../../ipam/index.ts";
+import {
+  AclSweeper,
+  AclWriter,
+  AddressAssigner,
+  expireKeys,
+  expireSessions,
+  HistoryPruner,
+  type Registry,
+  RegistryWriter,
+} from "../../registry/index.ts";
+import { Election, type Store, type Work } from "../../store/index.ts";
+import type { Log } from "../process/log.ts";
+import { chooseServiceRanges } from "./service-ranges.ts";
+
+/** Interval between checks for expired node leases. */
+const reclaimEveryMs = 60_000;
+const lockKey = "lock/singletons";
+
+export interface SingletonsOptions {
+  readonly store: Store;
+  /** True if other servers may use the same store. */
+  readonly shared: boolean;
+  readonly registry: Registry;
+  readonly pools: PoolAuthority;
+  readonly name: string;
+  /** Set by the operator. */
+  readonly serviceRanges?: readonly Cidr[];
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface Singletons {
+  /** True if this server currently performs the tasks. */
+  readonly working: boolean;
+  close(): Promise<void>;
+}
+
+export function runSingletons(options: SingletonsOptions): Singletons {
+  const { store, shared, pools, name, clock, log } = options;
+  if (!shared) return { working: true, close: startWork(options, store).close };
+  // Servers that may be elected later also track when each node last renewed.
+  const looking = every(reclaimEveryMs, clock, () =>
+    election.leading
+      ? undefined
+      : pools.checkNodeLeases().catch((error: unknown) => log.warn({ error }, "check node leases")),
+  );
+  const election = new Election({
+    store,
+    key: lockKey,
+    name,
+    clock,
+    work: (fenced) => {
+      log.info({}, "elected: this server reclaims blocks and expires sessions for all servers");
+      return startWork(options, fenced);
+    },
+    onFailure: (error) => log.warn({ error }, "elect the server that reclaims blocks and expires sessions"),
+  });
+  return {
+    get working() {
+      return election.leading;
+    },
+    close: async () => {
+      looking.cancel();
+      await election.close();
+    },
+  };
+}
+
+function startWork(options: SingletonsOptions, store: Store): Work {
+  const { registry, pools, serviceRanges, clock, log } = options;
+  const failed = (what: string) => (error: unknown) => log.error({ error }, `${what}; retrying`);
+  const writer = new RegistryWriter({ store, registry, clock });
+  const keeping = { registry, writer, clock };
+  const keepers = [
+    expireSessions({ ...keeping, onFailure: failed("expire a session") }),
+    expireKeys({ ...keeping, onFailure: failed("expire a key") }),
+    new AclSweeper({
+      ...keeping,
+      writer: new AclWriter({ store, registry, clock }),
+      onFailure: failed("delete an expired token"),
+    }),
+    new HistoryPruner({
+      store,
+      history: registry.history,
+      clock,
+      onFailure: failed("trim the key history"),
+    }),
+    new AddressAssigner({
+      ...{ store, registry, clock },
+      rangesAfter: (current) => chooseServiceRanges({ pools, current, wanted: serviceRanges }),
+      onFailure: failed("give a service its address"),
+    }),
+  ];
+  const authority = new AuthorityRotation({
+    issuer: new CertificateIssuer({ store, clock }),
+    clock,
+    onStep: (step) => log.info({ step }, "the rotation of the certificate authority reached its next step"),
+    onFailure: failed("continue the rotation of the certificate authority"),
+  });
+  const reclaim = every(reclaimEveryMs, clock, () =>
+    pools.reclaimTick(store).then((ended) => {
+      for (const { node, epoch, blocks } of ended)
+        log.warn({ node, epoch, blocks: blocks.length }, "node lease expired; its blocks are free");
+    }, failed("reclaim blocks")),
+  );
+  return {
+    close: async () => {
+      reclaim.cancel();
+      await Promise.all([...keepers, authority].map((worker) => worker.close()));
+    },
+  };
+}
+
+function every(intervalMs: number, clock: Clock, act: () => unknown): Pick<Timer, "cancel"> {
+  let timer: Timer;
+  const arm = () => {
+    timer = clock.setTimer(intervalMs, () => {
+      arm();
+      act();
+    });
+  };
+  arm();
+  return { cancel: () => timer.cancel() };
+}

@@ -1,0 +1,40 @@
+/** Measures how long the store takes: a write until it is durable, a read until it is answered. */
+import { durations, type Metric } from "../../api/index.ts";
+import { Durations } from "../../base/clock/index.ts";
+import type { Store, Txn } from "../../store/index.ts";
+
+export class StoreTimes {
+  readonly #transactions = new Durations();
+  readonly #reads = new Durations();
+
+  /** Returns the store with measured requests. */
+  of(store: Store): Store {
+    return {
+      id: store.id,
+      range: (prefix, options) => timed(this.#reads, () => store.range(prefix, options)),
+      txn: (txn: Txn) => timed(this.#transactions, () => store.txn(txn)),
+      replace: (replacement) => store.replace(replacement),
+      watch: (prefix, fromRevision, signal) => store.watch(prefix, fromRevision, signal),
+      grantLease: (ttlMs) => store.grantLease(ttlMs),
+      keepAlive: (lease) => store.keepAlive(lease),
+      revokeLease: (lease) => store.revokeLease(lease),
+      close: () => store.close(),
+    };
+  }
+
+  read(): Metric {
+    return durations("heddle.store.duration.seconds", "Time of the store's requests, failed ones included", [
+      { value: this.#transactions, labels: { request: "transaction" } },
+      { value: this.#reads, labels: { request: "range" } },
+    ]);
+  }
+}
+
+async function timed<T>(times: Durations, run: () => Promise<T>): Promise<T> {
+  const startMs = performance.now();
+  try {
+    return await run();
+  } finally {
+    times.note(performance.now() - startMs);
+  }
+}

@@ -1,0 +1,153 @@
+/**
+ * The API's backend for join tokens, node certificates and the authority. It shows the shared trust records of the
+ * servers, without secrets.
+ */
+import { X509Certificate } from "node:crypto";
+import type {
+  AuthorityBackend,
+  AuthorityStatus,
+  JoinTokenInfo,
+  Relays,
+  TrustBackend,
+} from "../../api/index.ts";
+import { isHostLabel } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import {
+  assertOffered,
+  believedOf,
+  type CertificateIssuer,
+  fingerprintOf,
+  linkOfHolder,
+  linkTokenSpec,
+  membersOf,
+  stepOf,
+  type TokenRecord,
+  trustLimits,
+  waitedFor,
+} from "../../control/index.ts";
+import { fabricNodeName, type RegistryReads, type RegistryWriter } from "../../registry/index.ts";
+
+export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
+  return {
+    revision: async () => (await issuer.authorities.now()).modRevision,
+    onChange: (listener) => issuer.authorities.onChange(listener),
+    async authorities() {
+      const state = await issuer.authorities.state();
+      const authorities = believedOf(state).map((certificate, index) => ({
+        certificate,
+        signs: index === 0,
+      }));
+      return { fabric: state.fabric, authorities };
+    },
+  };
+}
+
+export interface TrustBackendOptions {
+  readonly issuer: CertificateIssuer;
+  readonly registry: Pick<RegistryReads, "node" | "nodes" | "servers">;
+  readonly writer: Pick<RegistryWriter, "relayList" | "setRelayList">;
+  readonly nowMs: () => number;
+  /** Returns true while the address plan is recovered, because the store was lost or is an older copy. */
+  readonly isGathering: () => Promise<boolean>;
+  readonly backup: TrustBackend["backup"];
+}
+
+export function trustBackend(options: TrustBackendOptions): TrustBackend {
+  const { issuer, registry, writer, nowMs, isGathering, backup } = options;
+  return {
+    backup,
+    async createToken({ datacenter, ...spec }) {
+      const node = spec.node === undefined ? {} : { node: fabricNodeName(registry, spec.node) };
+      const { text, record } = await issuer.createToken(
+        datacenter === undefined ? { ...spec, ...node } : linkTokenSpec(datacenter, spec),
+      );
+      return { ...infoOf(record), token: text };
+    },
+    tokens: async () => (await issuer.tokens.list()).map(infoOf),
+    async removeToken(id) {
+      if (await issuer.tokens.remove(id)) return;
+      throw new FabricError(
+        "CONTROL_TOKEN_NOT_FOUND",
+        `remove join token "${id}": no such token; list them with \`heddle token ls\``,
+      );
+    },
+    async revokeNode(nameOrId) {
+      const node = fabricNodeName(registry, nameOrId);
+      // A node that was removed from the catalog, or has not connected yet, can still have a valid certificate.
+      if (!registry.node(node)?.fabric && !(await issuer.hasIssued(node))) {
+        throw new FabricError(
+          "IPAM_NODE_NOT_FOUND",
+          `revoke node "${nameOrId}": no such node in the fabric; list them with \`heddle node ls\``,
+        );
+      }
+      await issuer.revoke(node);
+    },
+    relays: () => relaysOf(options),
+    async allowRelays(nodes) {
+      const names = nodes?.map((node) => relayName(registry, node));
+      const servers = membersOf([], registry.servers());
+      assertOffered("restrict relays", { hasRelayList: names !== undefined }, servers);
+      await writer.setRelayList(names);
+      return relaysOf(options);
+    },
+    authorityStatus: () => authorityStatus(issuer, nowMs()),
+    async rotateAuthority() {
+      await issuer.authorities.rotate();
+    },
+    async resetAuthority() {
+      const nodes = registry.nodes().filter(({ fabric }) => fabric !== undefined).length;
+      // During a recovery the nodes are not known yet, and their keys are newer than those in an older copy.
+      const whom = (await isGathering())
+        ? { readmits: true, uses: trustLimits.tokenUsesMax }
+        : { uses: Math.max(1, nodes) };
+      await issuer.authorities.reset();
+      const { text, record } = await issuer.createToken({ ...whom, ttlMs: resetTokenMs });
+      return { ...infoOf(record), token: text };
+    },
+  };
+}
+
+/** The node need not have joined yet. @throws CONTROL_INVALID_NODE */
+function relayName(registry: TrustBackendOptions["registry"], nameOrId: string): string {
+  const name = fabricNodeName(registry, nameOrId);
+  if (name.split(".").every(isHostLabel)) return name;
+  throw new FabricError(
+    "CONTROL_INVALID_NODE",
+    `allow relay ${JSON.stringify(nameOrId)}: the name is not a host name; separate several nodes with spaces`,
+  );
+}
+
+async function relaysOf({ registry, writer }: TrustBackendOptions): Promise<Relays> {
+  const allowed = await writer.relayList();
+  const nodesWith = (role: "isRelay" | "isRelayRefused") =>
+    registry.nodes().flatMap(({ name, fabric }) => (fabric?.wireguard?.[role] ? [name] : []));
+  return { ...(allowed && { allowed }), relays: nodesWith("isRelay"), refused: nodesWith("isRelayRefused") };
+}
+
+/** Time for an operator to visit all nodes. */
+const resetTokenMs = 24 * 3600_000;
+
+async function authorityStatus(issuer: CertificateIssuer, nowMs: number): Promise<AuthorityStatus> {
+  const state = await issuer.authorities.state();
+  const issued = await issuer.authorities.issued();
+  const step = stepOf(state);
+  const roles = ["signs", state.next ? "next" : "former"] as const;
+  return {
+    fabric: state.fabric,
+    step,
+    authorities: believedOf(state).map((certificate, index) => ({
+      fingerprint: fingerprintOf(certificate),
+      role: roles[index === 0 ? 0 : 1],
+      untilMs: Date.parse(new X509Certificate(certificate).validTo),
+    })),
+    nodes: issued.filter(({ untilMs }) => untilMs > nowMs).length,
+    waitsFor: waitedFor(state, issued, nowMs).length,
+    ...(state.stepSinceMs !== undefined && { stepUntilMs: state.stepSinceMs + trustLimits.rotationStepMs }),
+  };
+}
+
+function infoOf({ hash: _, ...info }: TokenRecord): JoinTokenInfo {
+  const { node = "", ...rest } = info;
+  const datacenter = linkOfHolder(node);
+  return datacenter === undefined ? info : { ...rest, datacenter };
+}

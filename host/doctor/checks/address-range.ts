@@ -1,0 +1,63 @@
+/**
+ * Parts of the container address ranges that this host uses itself, as detected by a running agent
+ * (daemon/agent/host/range-watch.ts). The host keeps them, so it cannot reach containers there. The fix is another range that is
+ * free on this host.
+ */
+import { randomBytes, randomInt } from "node:crypto";
+import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
+import { drawPool, type UsedRange, usesOf } from "../../../ipam/index.ts";
+import { drawServiceRanges } from "../../../registry/index.ts";
+import { type SharedRange, serviceRangesName } from "../../ranges/shared-ranges.ts";
+import { uniqueLocalBlock } from "../../ranges/unique-local.ts";
+import { usedRanges } from "../../ranges/used-ranges.ts";
+import { type Check, type Obstacle, shellLine } from "../check.ts";
+
+export const addressRange: Check<readonly UsedRange[]> = {
+  name: "address range",
+  read: (host, { sharedRanges }) =>
+    sharedRanges.length === 0 ? [] : usedRanges({ read: (path) => host.read(path) ?? "", env: process.env }),
+  judge: (used, { pools, sharedRanges }) => {
+    const networks = new Set(sharedRanges.map(({ network }) => network));
+    return [...networks].flatMap((network): Obstacle[] => {
+      if (network === serviceRangesName) return [serviceRange(sharedRanges, used)];
+      const shared = sharedRanges.filter((range) => range.network === network);
+      const [first] = shared;
+      if (!first) return [];
+      const more = shared.length > 1 ? ` and ${shared.length - 1} more` : "";
+      const taken = new Set(shared.map(({ pool }) => pool));
+      const free = pools
+        .filter((each) => each.network === network)
+        .map(({ cidr }) => (taken.has(cidr) ? freePool(cidr, used) : cidr));
+      return [
+        {
+          summary: `pool ${first.pool} of network "${network}" overlaps ${first.use}${more}: this host cannot reach containers there`,
+          cure: shellLine([
+            ["heddle", "network", "rm", network],
+            ["heddle", "network", "create", network, "--pool", ...free],
+          ]),
+        },
+      ];
+    });
+  },
+};
+
+/** The option replaces all ranges, so it repeats those without a conflict. */
+function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): Obstacle {
+  const shared = sharedRanges.filter(({ network }) => network === serviceRangesName);
+  const taken = [...new Set(shared.map(({ pool }) => pool))];
+  return {
+    summary: `range ${taken.join(" and ")} of service addresses overlaps ${shared[0]?.use}: this host does not balance them`,
+    cure: shellLine([["heddle", "server", "--service-range", ...otherServiceRanges(taken, used)]]),
+  };
+}
+
+/** Returns a free pool, or the same one if routes cover every private range. */
+function freePool(taken: Cidr, used: readonly UsedRange[]): Cidr {
+  if (cidrFamily(taken) === 6) return uniqueLocalBlock(randomBytes(5));
+  return drawPool(used, (count) => randomInt(count)) ?? taken;
+}
+
+/** Returns free ranges of both families, for a fabric whose ranges a host uses itself. */
+function otherServiceRanges(taken: readonly Cidr[], used: readonly UsedRange[]): readonly Cidr[] {
+  return drawServiceRanges((range) => !taken.includes(range) && usesOf(range, used).length === 0);
+}

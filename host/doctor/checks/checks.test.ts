@@ -1,0 +1,209 @@
+/** The result of each check for files and command outputs of real hosts. */
+import { describe, expect, it } from "vitest";
+import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import type { HostView } from "../host-view.ts";
+import { inspect } from "../inspect.ts";
+import { defaultUses, type HostUses } from "../uses.ts";
+
+interface Described {
+  readonly files?: Readonly<Record<string, string>>;
+  /** Command outputs, by the first words of the command line. */
+  readonly outputs?: Readonly<Record<string, string>>;
+  readonly uses?: Partial<HostUses>;
+  readonly more?: Partial<HostView>;
+}
+
+const pool = parseCidr("10.72.0.0/16");
+
+const healthy: Described = {
+  outputs: {
+    "nft --version": "nftables v1.0.6 (Lester Gooch #5)",
+    "nft -j list chains": '{"nftables": []}',
+    "ip -N -j": "[]",
+    "ss ": "",
+  },
+  files: { "/run/systemd/resolve/resolv.conf": "nameserver 192.0.2.53\n" },
+  uses: { pools: [{ network: "default", cidr: pool }] },
+};
+
+/** Returns the host `healthy` with these differences. */
+function hostOf({ files = {}, outputs = {}, more = {} }: Described): HostView {
+  const allFiles = { ...healthy.files, ...files };
+  const allOutputs = Object.entries({ ...healthy.outputs, ...outputs }).toSorted(
+    ([a], [b]) => b.length - a.length,
+  );
+  return {
+    isRoot: true,
+    run: async (command) => allOutputs.find(([start]) => `${command.join(" ")} `.startsWith(start))?.[1],
+    read: (path) => allFiles[path],
+    list: (directory) =>
+      Object.keys(allFiles)
+        .filter((path) => path.startsWith(`${directory}/`))
+        .map((path) => path.slice(directory.length + 1).split("/")[0] ?? "")
+        .filter((name, at, all) => all.indexOf(name) === at)
+        .toSorted(),
+    writtenMs: () => undefined,
+    space: () => ({ freeBytes: 2 ** 33, totalBytes: 2 ** 34 }),
+    addresses: () => [{ link: "eth0", ip: parseIp("192.0.2.8"), network: parseCidr("192.0.2.0/24") }],
+    ...more,
+  };
+}
+
+async function obstacles(described: Described) {
+  const uses = { ...defaultUses("/var/lib/heddle"), ...healthy.uses, ...described.uses };
+  const reports = await inspect(hostOf(described), uses);
+  return reports.flatMap(({ name, obstacles: found }) =>
+    found.map(({ summary, cure }) => `${name}: ${summary} | ${cure}`),
+  );
+}
+
+describe("the checks", () => {
+  it("find nothing on a healthy host", async () => {
+    expect(await obstacles({})).toEqual([]);
+  });
+
+  it.each<readonly [name: string, host: Described, expected: RegExp]>([
+    ["no nft", { outputs: { "nft --version": "" } }, /^nft: .* missing.* \| apt-get install nftables$/],
+    [
+      "an old nft",
+      { outputs: { "nft --version": "nftables v0.9.3 (Topsy)" } },
+      /^nft: nft 0\.9\.3 is too old/,
+    ],
+    [
+      "a kernel without VXLAN",
+      {
+        files: {
+          "/proc/sys/kernel/osrelease": "6.8.0-raspi\n",
+          "/lib/modules/6.8.0-raspi/modules.dep": "kernel/drivers/net/veth.ko.zst:\n",
+          "/lib/modules/6.8.0-raspi/modules.builtin": "",
+        },
+      },
+      /^kernel: .* no driver vxlan.* \| apt-get install linux-modules-extra-6\.8\.0-raspi$/,
+    ],
+    [
+      "a route into the pool",
+      {
+        uses: {
+          sharedRanges: [
+            {
+              network: "default",
+              pool,
+              cidr: parseCidr("10.72.8.0/24"),
+              kind: "route",
+              use: "the route to 10.72.8.0/24",
+            },
+          ],
+        },
+      },
+      /^address range: pool 10\.72\.0\.0\/16 .* overlaps the route to 10\.72\.8\.0\/24.* \| heddle network rm default && heddle network create default --pool 10\.\d+\.\d+\.0\/18$/,
+    ],
+    [
+      "a route in the range of service addresses",
+      {
+        uses: {
+          sharedRanges: [
+            {
+              pool: parseCidr("240.72.0.0/16"),
+              network: "service addresses",
+              cidr: parseCidr("240.72.8.0/24"),
+              kind: "route",
+              use: "the route to 240.72.8.0/24",
+            },
+          ],
+        },
+      },
+      /^address range: range 240\.72\.0\.0\/16 of service addresses overlaps the route to 240\.72\.8\.0\/24.* \| heddle server --service-range 240\.73\.0\.0\/16 fd72/,
+    ],
+    [
+      "forwarding disabled by a file",
+      {
+        files: {
+          "/etc/sysctl.d/10-net.conf": "net.ipv4.ip_forward = 1\n",
+          "/usr/lib/sysctl.d/50-hard.conf": "# hardening\nnet/ipv4/ip_forward=0\n",
+        },
+      },
+      /^forwarding: \/usr\/lib\/sysctl\.d\/50-hard\.conf switches forwarding off/,
+    ],
+    [
+      "a small MTU",
+      { uses: { underlay: [parseIp("192.0.2.8")] }, files: { "/sys/class/net/eth0/mtu": "1280\n" } },
+      /^mtu: eth0 carries packets of at most 1280 bytes/,
+    ],
+    [
+      "another program on port 8500",
+      { outputs: { "ss ": 'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("consul",pid=7,fd=4))' } },
+      /^ports: consul \(process 7\) has 127\.0\.0\.1:8500.* \| heddle up --http 127\.0\.0\.1:8510$/,
+    ],
+    [
+      "a name server on all addresses",
+      { outputs: { "ss ": 'udp UNCONN 0 0 0.0.0.0:53 0.0.0.0:* users:(("dnsmasq",pid=7,fd=4))' } },
+      /^ports: dnsmasq .* containers have no DNS \| printf .*listen-address=127\.0\.0\.1/,
+    ],
+    [
+      "systemd-resolved with Heddle as its only server",
+      {
+        files: {
+          "/etc/resolv.conf": "nameserver 127.0.0.53\n",
+          "/run/systemd/resolve/resolv.conf": "# none\n",
+        },
+      },
+      /^resolver: .* \| resolvectl dns eth0 /,
+    ],
+    [
+      "another network list that sorts first",
+      { files: { "/etc/cni/net.d/05-other.conf": "", "/etc/cni/net.d/10-heddle.conflist": "" } },
+      /^cni: .*05-other\.conf .* \| mv \/etc\/cni\/net\.d\/05-other\.conf /,
+    ],
+    [
+      "a full disk",
+      { more: { space: () => ({ freeBytes: 2 ** 20, totalBytes: 2 ** 34 }) } },
+      /^disk: .* 1 MiB are free/,
+    ],
+    [
+      "a process with all its files open",
+      {
+        uses: { pids: [7] },
+        files: {
+          "/proc/7/limits": "Max open files            4                    4                    files\n",
+          ...Object.fromEntries([0, 1, 2, 3].map((fd) => [`/proc/7/fd/${fd}`, ""])),
+        },
+      },
+      /^open files: process 7 .* \| prlimit --pid=7 --nofile=16:16$/,
+    ],
+  ])("name %s", async (_, host, expected) => {
+    expect(await obstacles(host)).toEqual([expect.stringMatching(expected)]);
+  });
+
+  it("ignore Heddle's own resources", async () => {
+    const own = [
+      { dst: "10.72.0.0/16", type: "unreachable", protocol: "72" },
+      { dst: "10.72.1.0/26", dev: "heddle0", protocol: "72" },
+    ];
+    const listens = 'tcp LISTEN 0 9 127.0.0.1:8500 0.0.0.0:* users:(("node",pid=7,fd=4))';
+    const outputs = { "ip -N -j -4": JSON.stringify(own), "ss ": listens };
+    // A container connected to the host.
+    const files = { "/proc/net/tcp": "sl\n 0: 080200C0:0016 0401480A:D431 01 0:0\n" };
+    expect(await obstacles({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
+  });
+
+  it("name the package to install when ports cannot be checked", async () => {
+    const reports = await inspect(
+      hostOf({ more: { run: async () => undefined } }),
+      defaultUses("/var/lib/heddle"),
+    );
+    expect(reports.find(({ name }) => name === "ports")).toMatchObject({
+      state: "unknown",
+      reason: "the program ss is missing or failed; run `apt-get install iproute2`",
+    });
+  });
+
+  it("report an unknown state, and continue, when a program hangs or a permission is missing", async () => {
+    const run = async () => undefined;
+    const reports = await inspect(hostOf({ more: { isRoot: false, run } }), defaultUses("/var/lib/heddle"));
+    expect(reports.find(({ name }) => name === "firewall")).toMatchObject({
+      state: "unknown",
+      reason: "only root may look",
+    });
+    expect(reports.find(({ name }) => name === "disk")).toMatchObject({ state: "ok" });
+  });
+});

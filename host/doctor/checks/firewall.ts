@@ -1,0 +1,63 @@
+/**
+ * A firewall that drops packets that Heddle needs, whichever program manages it. The first program that owns the table
+ * provides the fix.
+ */
+
+import { dropOf, type PacketFilter } from "../../firewalls/filter/packet-filter.ts";
+import { readFilters } from "../../firewalls/filter/read-filters.ts";
+import { passagesOf } from "../../firewalls/filter/required-flows.ts";
+import type { Blocked, Firewall } from "../../firewalls/firewall.ts";
+import { firewalld } from "../../firewalls/firewalld.ts";
+import { iptables } from "../../firewalls/iptables.ts";
+import { nftables } from "../../firewalls/nftables.ts";
+import { ufw } from "../../firewalls/ufw.ts";
+import { type Check, curedBy, type Obstacle, shellLine } from "../check.ts";
+import { uplinkOf } from "../uplink.ts";
+import type { HostUses } from "../uses.ts";
+
+/** The last one owns all remaining tables. */
+const firewalls: readonly Firewall[] = [firewalld, ufw, iptables, nftables];
+
+export interface FirewallFacts {
+  readonly filters: readonly PacketFilter[];
+  readonly uplink: string | undefined;
+}
+
+export const firewall: Check<FirewallFacts> = {
+  name: "firewall",
+  needsRoot: true,
+  read: async (host) => {
+    const filters = await readFilters(host);
+    return filters && { filters, uplink: uplinkOf(host) };
+  },
+  judge: ({ filters, uplink }, uses) => {
+    const blocked = passagesOf(uses, uplink).flatMap((passage): Blocked[] =>
+      filters.flatMap((filter) => {
+        const trail = isOpenedByHeddle(filter, passage.packet.hook, uses)
+          ? undefined
+          : dropOf(filter, passage.packet);
+        return trail ? [{ passage, filter, trail }] : [];
+      }),
+    );
+    return firewalls.flatMap((each): Obstacle[] => {
+      const own = blocked.filter(({ filter }) => firewalls.find(({ owns }) => owns(filter)) === each);
+      return own.length === 0 ? [] : [obstacle(each, own)];
+    });
+  },
+};
+
+/** Returns true for Docker's chain, to which Heddle adds its own rules while it runs. */
+function isOpenedByHeddle(
+  { by, chains }: PacketFilter,
+  hook: "input" | "forward",
+  { isRunning }: HostUses,
+): boolean {
+  return !isRunning && hook === "forward" && by === "iptables" && chains.has("DOCKER-USER");
+}
+
+function obstacle(by: Firewall, blocked: readonly Blocked[]): Obstacle {
+  const purposes = [...new Set(blocked.map(({ passage }) => passage.purpose))];
+  const summary = `${by.name} blocks ${purposes.join(", ")}`;
+  const { isSafe, ...fix } = by.open(blocked);
+  return isSafe ? curedBy(summary, fix) : { summary, cure: shellLine(fix.commands) };
+}

@@ -1,0 +1,45 @@
+/**
+ * A DNS loop: systemd-resolved has only Heddle as server, and Heddle forwards other names to the host's resolver, which
+ * asks Heddle again. This happens with a drop-in that sets Heddle's port while no link has its own server.
+ */
+import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import type { Check } from "../check.ts";
+
+/** Lists the servers of systemd-resolved, without those on loopback if it has others. */
+const upstreamFile = "/run/systemd/resolve/resolv.conf";
+const stub = "127.0.0.53";
+
+export interface ResolverFacts {
+  readonly local: readonly Ip[];
+  readonly upstream: readonly Ip[];
+  readonly uplink: string;
+}
+
+export const nameLoop: Check<ResolverFacts> = {
+  name: "resolver",
+  read: (host) => {
+    const upstream = host.read(upstreamFile);
+    if (upstream === undefined) return undefined;
+    const [link] = host.addresses().filter(({ ip }) => !isLoopback(ip));
+    const local = serversIn(host.read("/etc/resolv.conf") ?? "");
+    return { local, upstream: serversIn(upstream), uplink: link?.link ?? "eth0" };
+  },
+  judge: ({ local, upstream, uplink }) => {
+    const asksItself = local.length > 0 && local.every((ip) => ip === stub);
+    if (!asksItself || upstream.some((ip) => !isLoopback(ip))) return [];
+    return [
+      {
+        summary:
+          "systemd-resolved knows no name server but this host itself, and names of the outside fail slowly",
+        cure: `resolvectl dns ${uplink} ADDRESS-OF-A-NAME-SERVER`,
+      },
+    ];
+  },
+};
+
+export function serversIn(text: string): readonly Ip[] {
+  return [...text.matchAll(/^nameserver\s+(\S+)/gm)]
+    .map(([, address = ""]) => address.replace(/%.*$/, ""))
+    .filter(isIp)
+    .map(parseIp);
+}

@@ -1,0 +1,103 @@
+/** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
+import { isIp, parseIp } from "../../../base/addr/index.ts";
+import type { Check, Obstacle } from "../check.ts";
+import { installCommand } from "../packages.ts";
+import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
+
+export interface Listener {
+  readonly protocol: "tcp" | "udp";
+  /** `*` means all addresses. */
+  readonly address: string;
+  readonly port: number;
+  /** Undefined for ports of the kernel, and for programs hidden from this user. */
+  readonly program?: string;
+  readonly pid?: number;
+}
+
+export const ports: Check<readonly Listener[]> = {
+  name: "ports",
+  needsRoot: true,
+  read: async (host) => {
+    const text = await host.run(["ss", "-Hlntup"]);
+    return text?.split("\n").flatMap(listenerOf);
+  },
+  // Heddle needs ss for nothing else, so a small host may lack it.
+  whyUnknown: (host) => {
+    const install = installCommand(host.read("/etc/os-release") ?? "", {
+      debian: "iproute2",
+      redhat: "iproute",
+    });
+    return `the program ss is missing or failed; run \`${install}\``;
+  },
+  judge: (listeners, uses) => {
+    const others = listeners.filter(({ pid }) => pid === undefined || !uses.pids.includes(pid));
+    return wanted(uses).flatMap((each): Obstacle[] => {
+      const other = others.find((listener) => isInTheWay(listener, each));
+      return other ? [obstacle(each, other)] : [];
+    });
+  },
+};
+
+const anyAddress = "0.0.0.0";
+
+/** Returns the ports that must be free. The kernel shares the VXLAN port among devices, but not with a program. */
+function wanted({ listens, vxlanPort, wireguard }: HostUses): readonly ListenAddress[] {
+  const tunnel = (option: string, port: number | undefined): ListenAddress[] =>
+    port === undefined ? [] : [{ ip: parseIp(anyAddress), port, protocols: ["udp"], option }];
+  return [...listens, ...tunnel("--vxlan-port", vxlanPort), ...tunnel("--wireguard-port", wireguard?.port)];
+}
+
+function isInTheWay({ protocol, address, port, program }: Listener, wish: ListenAddress): boolean {
+  if (port !== wish.port || !wish.protocols.includes(protocol)) return false;
+  if (wish.option === "--vxlan-port") return program !== undefined;
+  if (wish.option === "--wireguard-port") return program?.startsWith("wireguard") === false;
+  return address === "*" || address === wish.ip || wish.ip === anyAddress;
+}
+
+function obstacle({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): Obstacle {
+  const who = program === undefined ? "another program" : `${program} (process ${pid})`;
+  if (ip === containerDns.ip && port === containerDns.port)
+    return {
+      summary: `${who} listens on port 53 of all addresses, and containers have no DNS`,
+      cure: listenElsewhere(program ?? ""),
+    };
+  const where = address === "*" ? `port ${port}` : `${address}:${port}`;
+  return {
+    summary: `${who} has ${where}, which Heddle listens on`,
+    cure: option ? `heddle up ${option} ${suggestion(option, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
+  };
+}
+
+function suggestion(option: string, port: number): string {
+  return option.endsWith("-port") ? `${port}` : `127.0.0.1:${port}`;
+}
+
+/** Returns how to restrict a known name server to other addresses. */
+function listenElsewhere(program: string): string {
+  if (program === "dnsmasq")
+    return "printf 'bind-interfaces\\nlisten-address=127.0.0.1\\n' > /etc/dnsmasq.d/heddle.conf && systemctl restart dnsmasq";
+  if (program === "unbound")
+    return "printf 'server:\\n  interface: 127.0.0.1\\n' > /etc/unbound/unbound.conf.d/heddle.conf && systemctl restart unbound";
+  return `systemctl stop ${program || "PROGRAM"}`;
+}
+
+/** Parses a line such as `udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=7,fd=12))`. */
+function listenerOf(line: string): Listener[] {
+  const [protocol, , , , local = ""] = line.split(/\s+/);
+  if (protocol !== "tcp" && protocol !== "udp") return [];
+  const colon = local.lastIndexOf(":");
+  const text = local
+    .slice(0, colon)
+    .replace(/%.*$/, "")
+    .replace(/^\[(.*)\]$/, "$1");
+  const isAny = text === "*" || text === "::" || text === anyAddress;
+  const [, program, pid] = /users:\(\("([^"]*)",pid=(\d+)/.exec(line) ?? [];
+  return [
+    {
+      protocol,
+      address: isAny ? "*" : isIp(text) ? parseIp(text) : text,
+      port: Number(local.slice(colon + 1)),
+      ...(program !== undefined && { program, pid: Number(pid) }),
+    },
+  ];
+}

@@ -1,0 +1,66 @@
+/** The host resources that Heddle uses. Checks compare them with the state of the host. */
+import { type Cidr, type Ip, parseIp } from "../../base/addr/index.ts";
+import type { SharedRange } from "../ranges/shared-ranges.ts";
+
+export interface ListenAddress {
+  readonly ip: Ip;
+  readonly port: number;
+  readonly protocols: readonly ("tcp" | "udp")[];
+  /** Option that changes the address, if any. */
+  readonly option?: string;
+}
+
+/** An address range of containers. */
+export interface NetworkPool {
+  readonly network: string;
+  readonly cidr: Cidr;
+}
+
+export interface HostUses {
+  readonly isRunning: boolean;
+  readonly pools: readonly NetworkPool[];
+  /** Parts of the pools that the host itself uses. */
+  readonly sharedRanges: readonly SharedRange[];
+  /** This node's addresses on the underlay. */
+  readonly underlay: readonly Ip[];
+  /** Underlay addresses of other nodes. */
+  readonly peers: readonly Ip[];
+  /** Port for VXLAN packets from other nodes; absent if there can be no other nodes. */
+  readonly vxlanPort?: number;
+  /** Absent while the fabric needs no WireGuard. */
+  readonly wireguard?: { readonly link: string; readonly port: number; readonly isRelay: boolean };
+  /** Port for agents of other hosts. */
+  readonly controlPort?: number;
+  readonly listens: readonly ListenAddress[];
+  readonly dataDir: string;
+  /** Process ids of Heddle on this host. */
+  readonly pids: readonly number[];
+}
+
+/** Address of the containers' DNS. */
+export const containerDns: ListenAddress = {
+  ip: parseIp("169.254.1.1"),
+  port: 53,
+  protocols: ["udp", "tcp"],
+};
+
+const loopback = parseIp("127.0.0.1");
+
+/** Returns Heddle's default uses, for a host on which it does not run. */
+export function defaultUses(dataDir: string): HostUses {
+  return {
+    isRunning: false,
+    pools: [],
+    sharedRanges: [],
+    underlay: [],
+    peers: [],
+    vxlanPort: 4789,
+    listens: [
+      { ip: loopback, port: 8500, protocols: ["tcp"], option: "--http" },
+      { ip: loopback, port: 8600, protocols: ["tcp", "udp"], option: "--dns" },
+      containerDns,
+    ],
+    dataDir,
+    pids: [],
+  };
+}

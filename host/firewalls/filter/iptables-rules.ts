@@ -1,0 +1,132 @@
+/** Parses the table `filter` as printed by iptables-save(8), in both variants. */
+import { cidrFromIp, type Family, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import type {
+  Condition,
+  FilterChain,
+  FilterRule,
+  Match,
+  PacketFilter,
+  PortRange,
+  Verdict,
+} from "./packet-filter.ts";
+
+export function readIptables(
+  text: string,
+  family: Family,
+  by: "iptables" | "iptables-legacy",
+): PacketFilter | undefined {
+  const [, table] = text.split(/^\*filter$/m);
+  if (table === undefined) return undefined;
+  const lines = (table.split(/^COMMIT$/m)[0] ?? "").split("\n");
+  const rules = new Map<string, FilterRule[]>();
+  const chains = new Map<string, FilterChain>();
+  for (const line of lines) {
+    const [, name = "", policy = ""] = /^:(\S+) (\S+)/.exec(line) ?? [];
+    if (name === "") continue;
+    const ofChain: FilterRule[] = [];
+    rules.set(name, ofChain);
+    const isBase = policy !== "-";
+    chains.set(name, {
+      rules: ofChain,
+      ...(isBase && { hook: name.toLowerCase(), policy: policy === "DROP" ? "drop" : "accept" }),
+    });
+  }
+  for (const line of lines) {
+    const [command, chain = "", ...words] = wordsOf(line);
+    if (command === "-A") rules.get(chain)?.push(ruleOf(words));
+  }
+  return { by, table: family === 4 ? "ip filter" : "ip6 filter", family, chains };
+}
+
+/** Splits a shell line into words; quoted words may contain spaces. */
+function wordsOf(line: string): string[] {
+  return [...line.matchAll(/"((?:[^"\\]|\\.)*)"|(\S+)/g)].map(([, quoted, plain]) => quoted ?? plain ?? "");
+}
+
+const targets: Readonly<Record<string, Verdict["kind"] & ("accept" | "drop" | "return" | "none")>> = {
+  ACCEPT: "accept",
+  DROP: "drop",
+  REJECT: "drop",
+  RETURN: "return",
+};
+/** Targets after which the packet continues. They are in upper case, unlike most user-defined chains. */
+const passing = new Set([
+  "LOG",
+  "NFLOG",
+  "ULOG",
+  "MARK",
+  "CONNMARK",
+  "AUDIT",
+  "TCPMSS",
+  "CT",
+  "SET",
+  "TRACE",
+]);
+
+function ruleOf(words: readonly string[]): FilterRule {
+  const matches: Match[] = [];
+  let verdict: Verdict = { kind: "none" };
+  let isNegated = false;
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at] ?? "";
+    if (word === "!") {
+      isNegated = true;
+      continue;
+    }
+    const value = words[at + 1] ?? "";
+    if (word === "-j" || word === "-g") {
+      verdict = verdictOf(value, word === "-g");
+      // All further words are options of the target.
+      break;
+    }
+    const condition = conditionOf(word, value);
+    if (condition) matches.push({ condition, isNegated });
+    isNegated = false;
+    while (at + 1 < words.length && !/^(-|!$)/.test(words[at + 1] ?? "")) at++;
+  }
+  return { matches, verdict };
+}
+
+function verdictOf(target: string, isGoto: boolean): Verdict {
+  const kind = targets[target] ?? (passing.has(target) ? "none" : undefined);
+  return kind ? { kind } : { kind: isGoto ? "goto" : "jump", chain: target };
+}
+
+/** Returns undefined for options without a condition of their own. */
+function conditionOf(option: string, value: string): Condition | undefined {
+  switch (option) {
+    case "-m":
+    case "--comment":
+      return undefined;
+    case "-i":
+    case "-o":
+      return { kind: "link", way: option === "-i" ? "in" : "out", names: [value.replace(/\+$/, "*")] };
+    case "-s":
+    case "-d":
+      return addressOf(option === "-s" ? "from" : "to", value);
+    case "-p":
+      return { kind: "protocol", names: [value] };
+    case "--dport":
+    case "--dports":
+      return { kind: "port", ranges: value.split(",").map(rangeOf) };
+    case "--ctstate":
+    case "--state":
+      return { kind: "state", names: value.toLowerCase().split(",") };
+    case "--dst-type":
+      return value === "LOCAL" ? { kind: "local" } : { kind: "unknown" };
+    default:
+      return { kind: "unknown" };
+  }
+}
+
+/** Parses an address condition; a non-contiguous mask is not a CIDR block. */
+function addressOf(way: "from" | "to", text: string): Condition {
+  if (!/^[0-9a-f.:]+\/\d+$/i.test(text)) return { kind: "unknown" };
+  const { ip, prefix } = parseIpWithPrefix(text);
+  return { kind: "address", way, blocks: [cidrFromIp(ip, prefix)] };
+}
+
+function rangeOf(text: string): PortRange {
+  const [first = "", last = first] = text.split(":");
+  return [Number(first), Number(last)];
+}

@@ -1,0 +1,110 @@
+/** Parses a table as printed by `nft -j list table` (libnftables-json(5)). */
+import { cidrFromIp, type Family, familyBits, familyOf, isIp, parseIp } from "../../../base/addr/index.ts";
+import type {
+  Condition,
+  FilterChain,
+  FilterRule,
+  Match,
+  PacketFilter,
+  PortRange,
+  Verdict,
+} from "./packet-filter.ts";
+
+type Json = Readonly<Record<string, unknown>>;
+
+const families: Readonly<Record<string, Family>> = { ip: 4, ip6: 6 };
+
+export function readNft(family: string, table: string, objects: readonly unknown[]): PacketFilter {
+  const rules = new Map<string, FilterRule[]>();
+  const chains = new Map<string, FilterChain>();
+  for (const object of objects) {
+    const { chain } = object as { chain?: { name: string; type?: string; hook?: string; policy?: string } };
+    if (!chain) continue;
+    const ofChain: FilterRule[] = [];
+    rules.set(chain.name, ofChain);
+    const isFilter = chain.type === "filter" && chain.hook !== undefined;
+    chains.set(chain.name, {
+      rules: ofChain,
+      ...(isFilter && { hook: chain.hook, policy: chain.policy === "drop" ? "drop" : "accept" }),
+    });
+  }
+  for (const object of objects) {
+    const { rule } = object as { rule?: { chain: string; expr?: readonly Json[] } };
+    if (rule) rules.get(rule.chain)?.push(ruleOf(rule.expr ?? []));
+  }
+  const only = families[family];
+  return { by: "nft", table: `${family} ${table}`, ...(only && { family: only }), chains };
+}
+
+/** Statements without an effect on the verdict or the match. */
+const neutral = ["counter", "log", "mangle", "comment", "notrack", "ct helper"];
+
+function ruleOf(statements: readonly Json[]): FilterRule {
+  const matches: Match[] = [];
+  let verdict: Verdict = { kind: "none" };
+  for (const statement of statements) {
+    const [[key = "", value] = []] = Object.entries(statement);
+    if (key === "match") matches.push(matchOf(value as Json));
+    else if (key === "accept" || key === "drop" || key === "return") verdict = { kind: key };
+    else if (key === "reject") verdict = { kind: "drop" };
+    else if (key === "jump" || key === "goto")
+      verdict = { kind: key, chain: String((value as { target?: unknown }).target) };
+    else if (!neutral.includes(key)) matches.push({ condition: { kind: "unknown" }, isNegated: false });
+  }
+  return { matches, verdict };
+}
+
+function matchOf({ op, left, right }: Json): Match {
+  const isKnown = op === "==" || op === "!=" || op === "in";
+  return {
+    condition: isKnown ? conditionOf(left as Json, valuesOf(right)) : { kind: "unknown" },
+    isNegated: op === "!=",
+  };
+}
+
+function valuesOf(right: unknown): readonly unknown[] {
+  if (Array.isArray(right)) return right;
+  const { set } = (typeof right === "object" && right !== null ? right : {}) as { set?: unknown };
+  return Array.isArray(set) ? set : set === undefined ? [right] : [set];
+}
+
+function conditionOf(left: Json, values: readonly unknown[]): Condition {
+  const { meta, payload, ct } = left as {
+    meta?: { key?: string };
+    payload?: { protocol?: string; field?: string };
+    ct?: { key?: string };
+  };
+  const names = values.map(String);
+  if (meta?.key === "iifname" || meta?.key === "iif") return { kind: "link", way: "in", names };
+  if (meta?.key === "oifname" || meta?.key === "oif") return { kind: "link", way: "out", names };
+  if (meta?.key === "l4proto") return { kind: "protocol", names };
+  if (meta?.key === "nfproto") return { kind: "family", family: names[0] === "ipv4" ? 4 : 6 };
+  if (ct?.key === "state") return { kind: "state", names };
+  if (payload?.field === "saddr" || payload?.field === "daddr")
+    return addressOf(payload.field === "saddr" ? "from" : "to", values);
+  if (payload?.field === "dport") return portOf(payload.protocol ?? "", values);
+  return { kind: "unknown" };
+}
+
+function addressOf(way: "from" | "to", values: readonly unknown[]): Condition {
+  const blocks = values.flatMap((value) => {
+    const { prefix } = (typeof value === "object" && value !== null ? value : {}) as {
+      prefix?: { addr: string; len: number };
+    };
+    if (prefix) return [cidrFromIp(parseIp(prefix.addr), prefix.len)];
+    if (typeof value !== "string" || !isIp(value)) return [];
+    const ip = parseIp(value);
+    return [cidrFromIp(ip, familyBits(familyOf(ip)))];
+  });
+  return blocks.length === values.length ? { kind: "address", way, blocks } : { kind: "unknown" };
+}
+
+function portOf(protocol: string, values: readonly unknown[]): Condition {
+  const ranges = values.flatMap((value): PortRange[] => {
+    if (typeof value === "number") return [[value, value]];
+    const { range } = (typeof value === "object" && value !== null ? value : {}) as { range?: number[] };
+    return range?.[0] === undefined || range[1] === undefined ? [] : [[range[0], range[1]]];
+  });
+  if (ranges.length !== values.length) return { kind: "unknown" };
+  return { kind: "port", ranges, ...(protocol !== "th" && { protocol }) };
+}

@@ -1,0 +1,81 @@
+/**
+ * Reads all loaded firewalls for incoming and forwarded packets, except Heddle's own. Tables of iptables are read with
+ * iptables-save, because nft cannot show their extensions. Only existing tables are read, because listing a legacy
+ * table creates it.
+ */
+import type { Family } from "../../../base/addr/index.ts";
+import { policyTableName } from "../../../overlay/index.ts";
+import type { HostView } from "../../doctor/host-view.ts";
+import { readIptables } from "./iptables-rules.ts";
+import { readNft } from "./nft-rules.ts";
+import type { PacketFilter } from "./packet-filter.ts";
+
+interface BaseChain {
+  readonly family: string;
+  readonly table: string;
+  readonly name: string;
+  readonly type?: string;
+  readonly hook?: string;
+}
+
+const own = ["inet heddle", `inet ${policyTableName}`];
+
+/** Returns undefined when nft fails, for example without root. */
+export async function readFilters(host: HostView): Promise<readonly PacketFilter[] | undefined> {
+  const chains = objectsOf(await host.run(["nft", "-j", "list", "chains"]));
+  if (chains === undefined) return undefined;
+  const tables = new Set(
+    chains.flatMap((object) => {
+      const { chain } = object as { chain?: BaseChain };
+      const isOurs = chain && own.includes(`${chain.family} ${chain.table}`);
+      const routes = ["ip", "ip6", "inet"].includes(chain?.family ?? "");
+      const decides = routes && chain?.type === "filter" && /^(input|forward)$/.test(chain.hook ?? "");
+      return decides && !isOurs ? [`${chain.family} ${chain.table}`] : [];
+    }),
+  );
+  const filters = [...[...tables].map((table) => readTable(host, table)), ...legacyTables(host)];
+  return (await Promise.all(filters)).filter((filter) => filter !== undefined);
+}
+
+async function readTable(host: HostView, name: string): Promise<PacketFilter | undefined> {
+  const [family = "", table = ""] = name.split(" ");
+  if (table === "filter" && (family === "ip" || family === "ip6")) {
+    const saved = await readSaved(host, family === "ip" ? 4 : 6, "nft");
+    if (saved) return saved;
+  }
+  const objects = objectsOf(await host.run(["nft", "-j", "list", "table", family, table]));
+  return objects && readNft(family, table, objects);
+}
+
+function legacyTables(host: HostView): Promise<PacketFilter | undefined>[] {
+  return ([4, 6] as const)
+    .filter((family) =>
+      host
+        .read(`/proc/net/ip${family === 4 ? "" : "6"}_tables_names`)
+        ?.split("\n")
+        .includes("filter"),
+    )
+    .map((family) => readSaved(host, family, "legacy"));
+}
+
+/** The command without a suffix is the host's default variant. */
+async function readSaved(
+  host: HostView,
+  family: Family,
+  variant: "nft" | "legacy",
+): Promise<PacketFilter | undefined> {
+  const program = family === 4 ? "iptables" : "ip6tables";
+  const saved =
+    (await host.run([`${program}-${variant}-save`, "-t", "filter"])) ??
+    (await host.run([`${program}-save`, "-t", "filter"]));
+  return readIptables(saved ?? "", family, variant === "nft" ? "iptables" : "iptables-legacy");
+}
+
+function objectsOf(text: string | undefined): readonly unknown[] | undefined {
+  if (text === undefined) return undefined;
+  try {
+    return (JSON.parse(text) as { nftables?: readonly unknown[] }).nftables ?? [];
+  } catch {
+    return undefined;
+  }
+}

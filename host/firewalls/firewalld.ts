@@ -1,0 +1,66 @@
+/**
+ * firewalld rejects packets from links without a zone, and no rule of another table can override that. Container links
+ * and the VXLAN device therefore go into its zone `trusted`; ports are opened in the zone that received the packets.
+ * Each change is applied twice, to the running firewall and to its files, because `--reload` would discard runtime
+ * settings of other programs.
+ */
+import { hostPrefix, vxlanDevice } from "../../overlay/index.ts";
+import type { Blocked, Firewall } from "./firewall.ts";
+
+const links = [`${hostPrefix}+`, vxlanDevice];
+
+export const firewalld: Firewall = {
+  name: "firewalld",
+  owns: ({ by, table }) => by === "nft" && table.endsWith(" firewalld"),
+  open: (blocked) => {
+    const zones = new Map<string, Set<string>>();
+    for (const { zone, things } of blocked.map(placeOf)) {
+      const known = zones.get(zone) ?? new Set();
+      zones.set(zone, known);
+      for (const thing of things) known.add(thing);
+    }
+    const each = (action: "add" | "remove") =>
+      [...zones].flatMap(([zone, things]) => {
+        const options = [`--zone=${zone}`, ...[...things].map((thing) => `--${action}-${thing}`)];
+        return [
+          ["firewall-cmd", "-q", ...options],
+          ["firewall-cmd", "-q", "--permanent", ...options],
+        ];
+      });
+    return { commands: each("add"), reverse: each("remove"), isSafe: true };
+  },
+};
+
+interface Place {
+  readonly zone: string;
+  /** Names as in the `--add-` options. */
+  readonly things: readonly string[];
+}
+
+function placeOf({ passage, trail }: Blocked): Place {
+  switch (passage.kind) {
+    case "vxlan":
+    case "wireguard":
+    case "control": {
+      const { port, protocol } = passage.packet;
+      return { zone: zoneOf(trail), things: [`port=${port}/${protocol}`] };
+    }
+    case "tunnel":
+      return {
+        zone: "trusted",
+        things: [...links, passage.packet.inLink].map((link) => `interface=${link}`),
+      };
+    case "containers":
+    case "outside":
+    case "names":
+      return { zone: "trusted", things: links.map((link) => `interface=${link}`) };
+    default:
+      return passage.kind satisfies never;
+  }
+}
+
+/** Returns the zone from chains named `filter_IN_ZONE` and, below them, `filter_IN_ZONE_deny`. */
+function zoneOf(trail: readonly string[]): string {
+  const [zone] = trail.flatMap((name) => /^filter_IN_(.+)$/.exec(name)?.[1] ?? []);
+  return zone ?? "public";
+}

@@ -1,0 +1,34 @@
+/**
+ * The machine around Heddle: the address ranges that it uses, its firewalls, and the checks of `heddle doctor`, which
+ * are loaded when they run.
+ */
+import type { Examination, ExamineOptions } from "./doctor/examine.ts";
+
+export type { Obstacle } from "./doctor/check.ts";
+export { openFilesLimit } from "./doctor/checks/open-files.ts";
+export type { Examination, ExamineOptions } from "./doctor/examine.ts";
+export { plannedUndo, undoFixes } from "./doctor/fixes.ts";
+export { type HostView, systemHost } from "./doctor/host-view.ts";
+export { type CheckReport, inspect } from "./doctor/inspect.ts";
+export { uplinkOf } from "./doctor/uplink.ts";
+export { containerDns, type HostUses, type ListenAddress } from "./doctor/uses.ts";
+export { dropOf, type Packet, type PacketFilter } from "./firewalls/filter/packet-filter.ts";
+export { readFilters } from "./firewalls/filter/read-filters.ts";
+export { hostNetworks } from "./ranges/host-networks.ts";
+export { poolWarnings } from "./ranges/pool-warnings.ts";
+export {
+  isInside,
+  isOfFabric,
+  type NamedPools,
+  type SharedRange,
+  serviceRangesName,
+  sharedRanges,
+  yieldTo,
+} from "./ranges/shared-ranges.ts";
+export { uniqueLocalBlock } from "./ranges/unique-local.ts";
+export { addressesInUse, usedRanges } from "./ranges/used-ranges.ts";
+
+/** @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED with `fix` */
+export async function examineHost(options: ExamineOptions): Promise<Examination> {
+  return (await import("./doctor/examine.ts")).examineHost(options);
+}

@@ -1,0 +1,171 @@
+/**
+ * Which containers may open connections to which peers, by the policies of networks:
+ *
+ *   open      to the containers of all open networks, and to the outside
+ *   isolated  to its own containers, and to the outside
+ *   internal  to its own containers only
+ *
+ * The decision is made where the packet leaves its container. `antispoof` has verified the source there, and
+ * every node has the same table, so the receiving node does not check again. Nodes themselves reach all
+ * containers, and source-table.ts keeps the outside away from internal networks. Replies pass, and
+ * published ports are open to everybody but internal networks. On its own node an internal container reaches only
+ * DNS and ICMP at the gateway: every service of the host that listens on all addresses listens there too.
+ *
+ * The table has sets of pools, and one map from a source to the chain of its network. They change with networks
+ * only, so an endpoint costs no rule and no element. The chains are absent when all networks are open. One set
+ * of pairs of pools would be shorter, but nft 0.9.3 refuses it, and 0.9.8 lists its IPv6 prefixes wrongly.
+ */
+import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../base/addr/index.ts";
+import type { FabricNetwork } from "../desired.ts";
+import { gateway4, hostPrefix } from "../entry/index.ts";
+import { switchedFrames } from "./segment.ts";
+import {
+  accept,
+  addressSet,
+  chain,
+  cidrElement,
+  counter,
+  drop,
+  field,
+  match,
+  type NftObject,
+  place,
+  protocols,
+  rule,
+} from "./syntax.ts";
+
+const filterPriority = 0;
+const linkLocal6 = { prefix: { addr: "fe80::", len: 10 } };
+/** ICMP destinations: the gateways, and `ff00::/8` to resolve their MAC (RFC 4861). */
+const gatewayIcmp = [
+  ["ip", "icmp", { prefix: { addr: "169.254.0.0", len: 16 } }],
+  ["ip6", "ipv6-icmp", linkLocal6],
+  ["ip6", "ipv6-icmp", { prefix: { addr: "ff00::", len: 8 } }],
+] as const;
+/** DNS, and DNS over TLS (RFC 7858). */
+const dnsPorts = [
+  ["udp", 53],
+  ["tcp", 53],
+  ["tcp", 853],
+] as const;
+
+/** Returns rules that accept the queries of containers to their node's DNS server. */
+export function gatewayDnsRules(inChain: string): NftObject[] {
+  const toGateway = match("==", field("ip", "daddr"), gateway4);
+  return dnsPorts.map(([protocol, port]) =>
+    rule(inChain, toGateway, match("==", field(protocol, "dport"), port), accept),
+  );
+}
+
+export function policyObjects(
+  networks: readonly FabricNetwork[],
+  serviceRanges: readonly Cidr[],
+): NftObject[] {
+  const closed = networks.filter(({ policy }) => policy !== "open");
+  if (closed.length === 0) return [];
+  const hasInternal = closed.some(({ policy }) => policy === "internal");
+  const sets = protocols.flatMap(([family, protocol]) => [
+    ...ownPools(family, protocol, closed),
+    addressSet(
+      `closed${family}`,
+      family,
+      closed.flatMap(({ pools }) => pools),
+    ),
+  ]);
+  return [...sets, ...forwardChain(networks, serviceRanges), ...inputChain(hasInternal)];
+}
+
+function forwardChain(networks: readonly FabricNetwork[], serviceRanges: readonly Cidr[]): NftObject[] {
+  const name = "isolation";
+  const each = (...rules: ((protocol: "ip" | "ip6", family: Family) => readonly unknown[])[]) =>
+    rules.flatMap((make) => protocols.map(([family, protocol]) => rule(name, ...make(protocol, family))));
+  return [
+    chain(name, "filter", "forward", filterPriority),
+    rule(name, match("in", { ct: { key: "state" } }, ["established", "related"]), accept),
+    ...switchedFrames(name, networks),
+    ...each(
+      (protocol, family) => [{ vmap: { key: field(protocol, "saddr"), data: `@within${family}` } }],
+      (protocol, family) => [match("==", field(protocol, "saddr"), `@internal${family}`), counter, drop],
+    ),
+    rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
+    ...publishedPorts(name, serviceRanges),
+    ...each(
+      (protocol, family) => [match("==", field(protocol, "daddr"), `@closed${family}`), counter, drop],
+      (protocol, family) => [
+        match("==", field(protocol, "saddr"), `@closed${family}`),
+        match("==", field(protocol, "daddr"), `@pools${family}`),
+        counter,
+        drop,
+      ],
+    ),
+  ];
+}
+
+/** A service address is no published port: it opens no way to an instance that the client could not reach itself. */
+function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject[] {
+  const translated = match("in", { ct: { key: "status" } }, "dnat");
+  if (serviceRanges.length === 0) return [rule(name, translated, accept)];
+  return protocols.map(([family, protocol]) => {
+    const range = serviceRanges.find((each) => cidrFamily(each) === family);
+    const destination = { ct: { key: `${protocol} daddr`, dir: "original" } };
+    const isOther =
+      range === undefined
+        ? match("==", { meta: { key: "nfproto" } }, family === 4 ? "ipv4" : "ipv6")
+        : match("!=", destination, cidrElement(range));
+    return rule(name, translated, isOther, accept);
+  });
+}
+
+function inputChain(hasInternal: boolean): NftObject[] {
+  const name = "isolation_input";
+  const transport = { meta: { key: "l4proto" } };
+  return [
+    chain(name, "filter", "input", filterPriority),
+    rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
+    rule(name, match("in", { ct: { key: "state" } }, ["established", "related"]), accept),
+    ...gatewayIcmp.map(([protocol, icmp, range]) =>
+      rule(name, match("==", field(protocol, "daddr"), range), match("==", transport, icmp), accept),
+    ),
+    ...gatewayDnsRules(name),
+    // A link-local source does not show the container's network, so it has the rights of the most restricted one.
+    ...(hasInternal
+      ? [
+          rule(
+            name,
+            match("==", field("ip6", "saddr"), linkLocal6),
+            match("!=", transport, "ipv6-icmp"),
+            counter,
+            drop,
+          ),
+        ]
+      : []),
+    ...protocols.map(([family, protocol]) =>
+      rule(name, match("==", field(protocol, "saddr"), `@internal${family}`), counter, drop),
+    ),
+  ];
+}
+
+/** Accepts traffic within one network: a map from source to chain, and per network a chain with its pools. */
+function ownPools(family: Family, protocol: "ip" | "ip6", networks: readonly FabricNetwork[]): NftObject[] {
+  const name = `within${family}`;
+  const chains: NftObject[] = [];
+  const rules: NftObject[] = [];
+  const sources = new Map<Cidr, string>();
+  const unused = new Set(outermostCidrs(networks.flatMap(({ pools }) => pools)));
+  for (const network of networks.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const pools = network.pools.filter((pool) => cidrFamily(pool) === family);
+    // The address plan has no overlaps; nft would refuse a whole map that had one.
+    const own = pools.filter((pool) => unused.delete(pool));
+    if (own.length === 0) continue;
+    const target = `${name}_${chains.length}`;
+    chains.push({ chain: { ...place, name: target } });
+    for (const pool of own) {
+      sources.set(pool, target);
+      rules.push(rule(target, match("==", field(protocol, "daddr"), cidrElement(pool)), accept));
+    }
+  }
+  const type = family === 4 ? "ipv4_addr" : "ipv6_addr";
+  const map = { ...place, name, type, map: "verdict", flags: ["interval"] };
+  const elem = [...sources].map(([pool, target]) => [cidrElement(pool), { jump: { target } }]);
+  return [...chains, ...rules, { map: elem.length === 0 ? map : { ...map, elem } }];
+}

@@ -1,0 +1,102 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { parseCidr } from "../../base/addr/index.ts";
+import { MemoryStore } from "../../store/index.ts";
+import { service } from "../../test/control/fabric.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { planNode } from "../catalog/plan-node.ts";
+import { Registry } from "../registry.ts";
+import { RegistryWriter } from "../registry-writer.ts";
+import { AddressAssigner, serviceAddressHoldMs } from "./address-assigner.ts";
+
+/** More than the interval at which removed services are looked at. */
+const sweepMs = 1_000_000;
+const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];
+
+async function fabric(range = ranges) {
+  const clock = new ManualClock();
+  const store = new MemoryStore({ clock });
+  const registry = await Registry.open({ store, clock, datacenter: "dc1" });
+  const writer = new RegistryWriter({ store, registry, clock });
+  const node = { name: "n1", id: "", address: "192.0.2.1", datacenter: "dc1", meta: {}, taggedAddresses: {} };
+  await writer.upsertNode(planNode(node));
+  const failures: unknown[] = [];
+  const start = () => {
+    const assigner = new AddressAssigner({
+      ...{ store, registry, clock },
+      rangesAfter: async (stored) => (stored.length > 0 ? stored : range),
+      onFailure: (error) => failures.push(error),
+    });
+    onTestFinished(() => assigner.close());
+    return assigner;
+  };
+  const register = (name: string, more = {}) =>
+    writer.registerService(service("n1", name, { meta: { "heddle-virtual": "true" }, ...more }));
+  const addressOf = (name: string) =>
+    vi.waitFor(() => {
+      const addresses = registry.serviceAddresses(name);
+      expect(addresses.length).toBeGreaterThan(0);
+      return addresses;
+    });
+  onTestFinished(() => registry.close());
+  return { clock, store, registry, writer, failures, start, register, addressOf };
+}
+
+test("a service with the metadata gets one address per family, which a restart keeps", async () => {
+  const { registry, start, register, addressOf } = await fabric();
+  const first = start();
+  await register("web");
+  await register("plain", { meta: {} });
+  const before = await addressOf("web");
+  expect(before).toEqual([expect.stringMatching(/^240\.72\./), expect.stringMatching(/^fd72::/)]);
+  await first.close();
+  start();
+  await register("db");
+  expect(await addressOf("db")).not.toEqual(before);
+  expect(registry.serviceAddresses("WEB")).toEqual(before);
+  expect(registry.serviceAddresses("plain")).toEqual([]);
+});
+
+test("readers of the service wait until it has its address", async () => {
+  const { registry, start, register, addressOf } = await fabric();
+  await register("web");
+  const topic = { kind: "service", name: "web" } as const;
+  const index = registry.indexOf(topic);
+  start();
+  await addressOf("web");
+  expect(registry.indexOf(topic)).toBeGreaterThan(index);
+});
+
+test("a removed service has its address again when it returns, unless all others are in use", async () => {
+  const { registry, writer, failures, start, register, addressOf } = await fabric([
+    parseCidr("240.72.0.0/30"),
+  ]);
+  start();
+  await register("a");
+  await register("b");
+  const [a, b] = [await addressOf("a"), await addressOf("b")];
+  expect(a).not.toEqual(b);
+  await writer.deregisterService("n1", "a");
+  await vi.waitFor(() => expect(registry.serviceAddresses("a")).toEqual([]));
+  await register("a");
+  expect(await addressOf("a")).toEqual(a);
+  await writer.deregisterService("n1", "a");
+  await vi.waitFor(() => expect(registry.serviceAddresses("a")).toEqual([]));
+  await register("c");
+  expect(await addressOf("c")).toEqual(a);
+  await register("d");
+  await vi.waitFor(() => expect(failures).toMatchObject([{ code: "REGISTRY_LIMIT" }]));
+  expect(registry.serviceAddresses("d")).toEqual([]);
+});
+
+test("the address of a removed service is free after a day", async () => {
+  const { clock, store, registry, writer, start, register, addressOf } = await fabric();
+  start();
+  await register("web");
+  await addressOf("web");
+  await writer.deregisterService("n1", "web");
+  await vi.waitFor(() => expect(registry.serviceAddresses("web")).toEqual([]));
+  const records = async () => (await store.range("service-addresses/names/")).items.length;
+  expect(await records()).toBe(1);
+  await clock.advance(serviceAddressHoldMs + sweepMs);
+  await vi.waitFor(async () => expect(await records()).toBe(0));
+});

@@ -1,0 +1,201 @@
+/**
+ * Gives each service that asks for one an address, and keeps the address for a time after the service is gone. Runs on
+ * one server per store at a time (daemon/server/singletons.ts), so two services never get the same one: the store
+ * refuses writes of an earlier worker.
+ *
+ * Cost: one transaction for up to `writesPerTxnMax` services that appear or disappear; health changes cost a lookup.
+ */
+import type { Cidr } from "../../base/addr/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { Store, Write } from "../../store/index.ts";
+import {
+  decodeAssignedOffset,
+  decodeServiceRanges,
+  encodeAssignedOffset,
+  encodeServiceRanges,
+} from "../codec.ts";
+import { assignedOffsetKey, serviceAddressPrefix, serviceRangesKey } from "../keys.ts";
+import type { RegistryReads } from "../reads.ts";
+import { type AssignedOffset, freeOffset, offsetsIn, serviceAddressesMax } from "./address-plan.ts";
+import { isBalanced } from "./balanced-service.ts";
+
+export interface AddressAssignerOptions {
+  readonly store: Store;
+  readonly registry: RegistryReads;
+  readonly clock: Clock;
+  /** Returns the ranges to use, given those in the store. */
+  readonly rangesAfter: (stored: readonly Cidr[]) => Promise<readonly Cidr[]>;
+  /** Called when a write failed; it is retried. */
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** How long the address of a removed service is reserved for it. */
+export const serviceAddressHoldMs = 86_400_000;
+const writesPerTxnMax = 64;
+const [retryMs, sweepMs] = [1000, 600_000];
+const servicePrefix = "service:";
+
+export class AddressAssigner {
+  readonly #options: AddressAssignerOptions;
+  readonly #ending = new AbortController();
+  readonly #unsubscribe: () => void;
+  /** By service. */
+  readonly #assigned = new Map<string, AssignedOffset>();
+  readonly #taken = new Set<number>();
+  readonly #dirty = new Set<string>();
+  /** Services for which no address was free. */
+  readonly #waiting = new Set<string>();
+  #ranges: readonly Cidr[] = [];
+  #isLoaded = false;
+  #working: Promise<void> | undefined;
+  #timer: Timer | undefined;
+
+  constructor(options: AddressAssignerOptions) {
+    this.#options = options;
+    this.#unsubscribe = options.registry.onChange(({ topics }) => {
+      for (const topic of topics)
+        if (topic.startsWith(servicePrefix)) this.#dirty.add(topic.slice(servicePrefix.length));
+      this.#work();
+    });
+    this.#work();
+  }
+
+  /** Resolves when no write is running. */
+  async close(): Promise<void> {
+    this.#ending.abort();
+    this.#unsubscribe();
+    this.#timer?.cancel();
+    await this.#working;
+  }
+
+  #work(): void {
+    if (this.#working || this.#ending.signal.aborted || (this.#isLoaded && this.#dirty.size === 0)) return;
+    this.#working = this.#settle()
+      .then(
+        () => this.#workIn(sweepMs),
+        (error: unknown) => {
+          if (this.#ending.signal.aborted) return;
+          this.#isLoaded = false;
+          this.#options.onFailure(error);
+          this.#workIn(retryMs);
+        },
+      )
+      .finally(() => {
+        this.#working = undefined;
+        if (this.#isLoaded) this.#work();
+      });
+  }
+
+  #workIn(delayMs: number): void {
+    this.#timer?.cancel();
+    if (this.#ending.signal.aborted) return;
+    this.#timer = this.#options.clock.setTimer(delayMs, () => {
+      for (const { name, goneAtMs } of this.#assigned.values())
+        if (goneAtMs !== undefined) this.#dirty.add(name);
+      for (const name of this.#waiting) this.#dirty.add(name);
+      if (!this.#isLoaded || this.#dirty.size > 0) this.#work();
+      else this.#workIn(sweepMs);
+    });
+  }
+
+  async #settle(): Promise<void> {
+    if (!this.#isLoaded) await this.#load();
+    while (this.#dirty.size > 0 && !this.#ending.signal.aborted) {
+      const names = [...this.#dirty].slice(0, writesPerTxnMax);
+      for (const name of names) this.#dirty.delete(name);
+      // The last write to a key counts: a service may disappear and lose its address in the same step.
+      const writes = new Map<string, Write>();
+      for (const name of names) for (const write of this.#look(name)) writes.set(write.key, write);
+      if (writes.size > 0) await this.#options.store.txn({ success: [...writes.values()] });
+    }
+  }
+
+  /** Reads what the store has, and looks at every service once. */
+  async #load(): Promise<void> {
+    const { store, registry, rangesAfter } = this.#options;
+    const { items } = await store.range(serviceAddressPrefix);
+    this.#assigned.clear();
+    this.#taken.clear();
+    this.#waiting.clear();
+    let stored: readonly Cidr[] = [];
+    for (const { key, value } of items) {
+      const assigned = key === serviceRangesKey ? undefined : decodeAssignedOffset(value);
+      if (key === serviceRangesKey) stored = decodeServiceRanges(value) ?? [];
+      else if (assigned) this.#keep(assigned);
+    }
+    this.#ranges = await rangesAfter(stored);
+    if (stored.join() !== this.#ranges.join())
+      await store.txn({
+        success: [{ op: "put", key: serviceRangesKey, value: encodeServiceRanges(this.#ranges) }],
+      });
+    for (const name of [...registry.serviceNames().keys(), ...this.#assigned.keys()])
+      this.#dirty.add(name.toLowerCase());
+    this.#isLoaded = true;
+  }
+
+  /** Returns the writes that a service needs now. */
+  #look(name: string): readonly KeyWrite[] {
+    const known = this.#assigned.get(name);
+    if (isBalanced(this.#options.registry.service(name))) {
+      const fits = known !== undefined && known.offset <= offsetsIn(this.#ranges);
+      if (!fits) return this.#assign(name);
+      return known.goneAtMs === undefined ? [] : [this.#put({ name, offset: known.offset })];
+    }
+    this.#waiting.delete(name);
+    if (!known) return [];
+    const nowMs = this.#options.clock.wallMs();
+    if (known.goneAtMs === undefined) return [this.#put({ ...known, goneAtMs: nowMs })];
+    return nowMs - known.goneAtMs < serviceAddressHoldMs ? [] : [this.#drop(known)];
+  }
+
+  /** When all addresses are in use, that of the service that has been gone for longest is used again. */
+  #assign(name: string): readonly KeyWrite[] {
+    const count = offsetsIn(this.#ranges);
+    const max = Math.min(serviceAddressesMax, count);
+    const isFull = this.#taken.size >= max;
+    const gone = [...(isFull ? this.#assigned.values() : [])].filter(
+      ({ goneAtMs }) => goneAtMs !== undefined,
+    );
+    const [oldest] = gone.toSorted((a, b) => (a.goneAtMs ?? 0) - (b.goneAtMs ?? 0));
+    const drops = oldest ? [this.#drop(oldest)] : [];
+    const offset =
+      this.#taken.size < max ? freeOffset(name, count, (each) => this.#taken.has(each)) : undefined;
+    if (offset === undefined) this.#wait(name, max);
+    else this.#waiting.delete(name);
+    return offset === undefined ? drops : [...drops, this.#put({ name, offset })];
+  }
+
+  #put(record: AssignedOffset): KeyWrite {
+    this.#keep(record);
+    return { op: "put", key: assignedOffsetKey(record.name), value: encodeAssignedOffset(record) };
+  }
+
+  #drop(record: AssignedOffset): KeyWrite {
+    this.#assigned.delete(record.name);
+    this.#taken.delete(record.offset);
+    return { op: "delete", key: assignedOffsetKey(record.name) };
+  }
+
+  #keep(record: AssignedOffset): void {
+    const before = this.#assigned.get(record.name);
+    if (before) this.#taken.delete(before.offset);
+    this.#assigned.set(record.name, record);
+    this.#taken.add(record.offset);
+  }
+
+  /** Reports only the first service, because each change of such a service would repeat it. */
+  #wait(name: string, max: number): void {
+    this.#waiting.add(name);
+    if (this.#waiting.size > 1) return;
+    this.#options.onFailure(
+      new FabricError(
+        "REGISTRY_LIMIT",
+        `give service "${name}" an address: all ${max} addresses are in use; set a larger --service-range`,
+        { details: { limit: "serviceAddressesMax", max } },
+      ),
+    );
+  }
+}
+
+type KeyWrite = Extract<Write, { readonly key: string }>;

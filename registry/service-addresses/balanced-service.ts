@@ -1,0 +1,75 @@
+/**
+ * The facts about a service with an address of its own, from the metadata of its instances:
+ *
+ *   heddle-virtual          true: the service gets an address
+ *   heddle-virtual-sticky   true: a client stays with its instance
+ *   heddle-virtual-ports    ports of the address: see port-map.ts
+ *
+ * During a rollout, one instance with the metadata is enough. The address leads to every instance that is not critical
+ * and has an IP address, as DNS answers them.
+ */
+import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { addressOfNode, type ServiceInstance, worstStatus } from "../model.ts";
+import { portMap } from "./port-map.ts";
+
+export interface BalancedInstance {
+  readonly node: string;
+  readonly id: string;
+  /** At most one per family. */
+  readonly addresses: readonly Ip[];
+  /** Port of the service address, and port of the instance. */
+  readonly ports: readonly (readonly [number, number])[];
+  /** At least 1. */
+  readonly weight: number;
+}
+
+export interface BalancedService {
+  readonly isSticky: boolean;
+  /** Families in which any instance has an address, healthy or not: the address of the service keeps them. */
+  readonly families: readonly Family[];
+  readonly instances: readonly BalancedInstance[];
+}
+
+/** Returns undefined for a service without an address of its own. */
+export function balancedService(all: readonly ServiceInstance[]): BalancedService | undefined {
+  if (!isBalanced(all)) return undefined;
+  const families = new Set(all.flatMap((instance) => addressesOf(instance).map(familyOf)));
+  const instances = all.flatMap((instance): BalancedInstance[] => {
+    const { service, checks } = instance;
+    const status = worstStatus(checks);
+    const addresses = addressesOf(instance);
+    const ports = [...portMap(service.meta[metaKeys.ports], service)];
+    if (status === "critical" || addresses.length === 0 || ports.length === 0) return [];
+    const weight = Math.max(1, status === "warning" ? service.weights.warning : service.weights.passing);
+    return [{ node: service.node, id: service.id, addresses, ports, weight }];
+  });
+  return { isSticky: all.some(has(metaKeys.sticky)), families: [...families].toSorted(), instances };
+}
+
+export function isBalanced(instances: readonly ServiceInstance[]): boolean {
+  return instances.some(has(metaKeys.address));
+}
+
+export const metaKeys = {
+  address: "heddle-virtual",
+  sticky: "heddle-virtual-sticky",
+  ports: "heddle-virtual-ports",
+} as const;
+
+function has(key: string): (instance: ServiceInstance) => boolean {
+  return ({ service }) => service.meta[key]?.toLowerCase() === "true";
+}
+
+/** A tagged address replaces the one of its family. Loopback addresses mean another host on each node. */
+function addressesOf({ node, service }: ServiceInstance): readonly Ip[] {
+  const tagged = ["lan_ipv4", "lan_ipv6"].map((tag) => service.taggedAddresses[tag]?.address ?? "");
+  const stated =
+    service.address === "" ? [addressOfNode(node), ...(node.fabric?.underlay ?? [])] : [service.address];
+  const chosen = new Map<Family, Ip>();
+  for (const text of [...tagged, ...stated]) {
+    if (!isIp(text) || isLoopback(parseIp(text))) continue;
+    const ip = parseIp(text);
+    if (!chosen.has(familyOf(ip))) chosen.set(familyOf(ip), ip);
+  }
+  return [...chosen.values()];
+}

@@ -114,6 +114,8 @@ export interface NodeDesired {
    * those off.
    */
   readonly sharedPools?: readonly Cidr[];
+  /** Pools of containers whose interfaces other plugins create. They count as routed before those add their routes. */
+  readonly delegatedPools?: readonly Cidr[];
   /** Ranges of service addresses, at most one per family (service-addresses/). */
   readonly serviceRanges?: readonly Cidr[];
 }

@@ -17,7 +17,7 @@ type Observed = Pick<TablesObserved, "links" | "addresses" | "paths" | "foreign"
 const neighbourLinks = new WeakMap<Observed["paths"], ReadonlySet<number>>();
 
 export function hostFacts(
-  { self, networks }: Pick<NodeDesired, "self" | "networks">,
+  { self, networks, delegatedPools = [] }: Pick<NodeDesired, "self" | "networks" | "delegatedPools">,
   observed: Observed,
 ): HostFacts {
   // Linux adds a route for each IPv6 address, also for the node's own one in a pool.
@@ -31,7 +31,9 @@ export function hostFacts(
   const pools = networks.flatMap((network) => network.pools);
   return {
     sharedLinks: sharedLinks(self, observed),
-    routedPools: pools.filter((pool) => routes.some((to) => cidrContainsCidr(pool, to))),
+    routedPools: pools.filter(
+      (pool) => delegatedPools.includes(pool) || routes.some((to) => cidrContainsCidr(pool, to)),
+    ),
   };
 }
 

@@ -4,8 +4,9 @@
  * for its own bridge, which no container in the fabric can then get. This reservation is a normal endpoint, and
  * permanent.
  */
-import { familyOf, type Ip } from "../../base/addr/index.ts";
+import { type Cidr, familyOf, type Ip } from "../../base/addr/index.ts";
 import type {
+  Endpoint,
   EndpointAddress,
   EndpointRef,
   EndpointService,
@@ -19,6 +20,18 @@ const gatewayContainer = ".gateway";
 
 export function isNodeGateway({ containerId }: EndpointRef): boolean {
   return containerId === gatewayContainer;
+}
+
+/** Returns the pools from which containers of other plugins have addresses, sorted. */
+export function delegatedPools(endpoints: readonly Endpoint[]): readonly Cidr[] {
+  const delegated = endpoints.filter(
+    ({ request }) =>
+      request.origin.plugin === "cni" && request.form.kind === "addresses" && !isNodeGateway(request),
+  );
+  const addresses = delegated.flatMap((endpoint) =>
+    endpoint.phase === "attached" ? endpoint.addresses : [],
+  );
+  return [...new Set(addresses.map(({ pool }) => pool))].toSorted();
 }
 
 interface Parts {

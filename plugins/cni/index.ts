@@ -1,5 +1,6 @@
 /** The CNI plugin: the protocol, the agent's socket, the binary that runtimes start, and its installation. */
 export { type CniAnswer, cniErrorNumbers } from "./answer.ts";
+export { delegatedPools } from "./delegated.ts";
 export { isTemporary } from "./failure.ts";
 export { type CniInstallOptions, type InstallAction, installCni, uninstallCni } from "./install.ts";
 export { type ForeignList, listsBefore } from "./list-names.ts";

@@ -46,6 +46,8 @@ export interface CniPluginOptions {
   readonly deadlineMs?: number;
   /** Called after every call, for the log and metrics. */
   readonly onAnswer?: (call: AnsweredCall) => void;
+  /** Resolves when the packet filter accepts the pools of `delegatedPools` from links of other plugins. */
+  readonly onDelegated?: () => Promise<void>;
   /** Name servers for containers, unless the configuration has some; default: the gateway address. */
   readonly nameservers?: readonly string[];
 }
@@ -155,6 +157,7 @@ export class CniPlugin {
 
   async #delegatedResult(config: CniConfig, endpoint: ReadyEndpoint): Promise<object> {
     const addresses = await withGateways(this.#options, endpoint);
+    await this.#options.onDelegated?.();
     return addressResult(config.cniVersion, addresses, config.ipam?.routes, this.#dnsOf(config, []));
   }
 

@@ -2,7 +2,7 @@
  * The reference plugins of Debian chained behind Heddle, and with Heddle as their IPAM. With HEDDLE_TEST_CNITOOL=PATH also cnitool, the
  * command line of the reference library (go install github.com/containernetworking/cni/cnitool@latest).
  */
-import { writeFileSync } from "node:fs";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { CniRuntime, PluginConf } from "../lab/cni-runtime.ts";
@@ -85,6 +85,20 @@ describe("behind Heddle", () => {
 });
 
 describe("with Heddle as IPAM", () => {
+  it("the source rules accept the pool when ADD returns, before the other plugin has a route", async () => {
+    // Under another name, the binary is a plugin that asks for addresses and does nothing else.
+    symlinkSync("heddle", join(h1.binDir, "idle"));
+    const runtime = chain({ type: "idle", ipam: { type: "heddle", network: "blue" } });
+    const sharedPools = () => h1.run(["nft", "list", "set", "inet", "heddle", "shared4"]);
+    for (let round = 0; round < 2; round++) {
+      const { attachment } = stage.container(h1);
+      await runtime.add(attachment);
+      expect(sharedPools()).toContain("10.94.0.0/24");
+      await runtime.del(attachment);
+      await expect.poll(sharedPools).not.toContain("10.94.0.0/24");
+    }
+  });
+
   it.each<PluginConf>([
     { type: "bridge", bridge: "br-chain", isDefaultGateway: true, ipMasq: true },
     { type: "ptp", ipMasq: true },

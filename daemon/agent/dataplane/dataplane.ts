@@ -17,9 +17,7 @@ import {
   type BlockSource,
   type BootClock,
   type EmptyBlocksRequest,
-  encodeInventory,
   NodeIpam,
-  peersAfter,
   storeLeaseJournal,
   systemBootClock,
 } from "../../../ipam/index.ts";
@@ -34,7 +32,14 @@ import {
   segmentOf,
   UnderlayMtu,
 } from "../../../overlay/index.ts";
-import { CniPlugin, CniServer, EndpointService, hasLeases, NetavarkPlugin } from "../../../plugins/index.ts";
+import {
+  CniPlugin,
+  CniServer,
+  delegatedPools,
+  EndpointService,
+  hasLeases,
+  NetavarkPlugin,
+} from "../../../plugins/index.ts";
 import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -53,6 +58,7 @@ import { ipamComponent } from "./ipam-component.ts";
 import { ipv4Only } from "./ipv4-only.ts";
 import { deleteUnusedLinks, leftovers } from "./leftovers.ts";
 import { NodeAddress } from "./node-address.ts";
+import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths } from "./node-paths.ts";
 import { overlayComponent } from "./overlay-component.ts";
 
@@ -91,6 +97,7 @@ export class Dataplane {
   #published: () => readonly PublishedPort[] = () => [];
   #services: BalancedRanges | undefined;
   #admit: (spec: EndpointSpec) => Promise<void> = async () => undefined;
+  #delegated: { readonly pools: readonly Cidr[]; applied?: Promise<void> } = { pools: [] };
   #isMember = false;
   #isDraining = false;
   #journalProblem: string | undefined;
@@ -267,6 +274,7 @@ export class Dataplane {
       addresses: this.ipam,
       networks: source,
       clock,
+      onDelegated: () => (this.#delegated.applied ??= this.republish()),
     });
     const podman = new NetavarkPlugin({ endpoints: this.endpoints, networks: source, version });
     const plugins = { [cniSocket]: plugin, [netavarkSocket]: podman };
@@ -287,22 +295,7 @@ export class Dataplane {
   /** Returns this node's inventory, for servers that lost the address plan; undefined if it has never had a node lease. */
   statement(): string | undefined {
     const { held } = this.nodeLease;
-    if (!held) return undefined;
-    const { name: node } = this.#options.self;
-    const hasLeft = this.ipam.fenceStatus().kind !== "open";
-    const { reclaimAfterMs, ...claims } = this.ipam.holdings();
-    const { networks, nodes, prefixes } = this.view;
-    // A node outside of the fabric has no agent that could report an inventory.
-    const others = [...nodes.values()].flatMap(({ name, fabric }) => (fabric ? [name] : []));
-    return encodeInventory({
-      ...held,
-      node,
-      reclaimAfterMs,
-      hasLeft,
-      ...(hasLeft ? { blocks: [], statics: [] } : claims),
-      networks: hasLeft ? [] : [...networks.values()],
-      peers: peersAfter(node, [...others, ...prefixes.keys()]),
-    });
+    return held && nodeInventory(this.#options.self.name, held, this.ipam, this.view);
   }
 
   /** Handles a renewal of this node's lease. A node that had left the fabric returns to it. */
@@ -360,6 +353,8 @@ export class Dataplane {
     const endpoints = this.endpoints.links();
     const plain = desiredOf(this.view, self, endpoints);
     const published = [...this.#published(), ...this.endpoints.published()];
+    const pools = delegatedPools(this.endpoints.list());
+    if (pools.join() !== this.#delegated.pools.join()) this.#delegated = { pools };
     const serviceRanges = this.#services?.ranges ?? noRanges;
     this.#isMember = this.ipam.fenceStatus().kind === "open";
     this.#isDraining = this.#isInMaintenance;
@@ -371,7 +366,13 @@ export class Dataplane {
       isMember: this.#isMember,
       ...(this.#isDraining && { remaining: endpoints.flatMap(({ addresses }) => addresses) }),
     });
-    const desired = yieldTo(this.#shared, { ...fabric, published, announced, serviceRanges });
+    const desired = yieldTo(this.#shared, {
+      ...fabric,
+      published,
+      announced,
+      serviceRanges,
+      delegatedPools: pools,
+    });
     this.reconciler.setDesired(this.#isMember ? desired : { ...desired, remotes: [] }, isApplied);
     this.#services?.placeAt(desired);
     this.nodeAddress.look();

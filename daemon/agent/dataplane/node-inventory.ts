@@ -1,0 +1,26 @@
+/** The report of a node's claims, from which servers rebuild a lost address plan. */
+import { encodeInventory, type NodeIpam, peersAfter } from "../../../ipam/index.ts";
+import type { NodeLeaseHolder } from "../node/node-lease-holder.ts";
+import type { FabricView } from "./fabric-view.ts";
+
+export function nodeInventory(
+  node: string,
+  nodeLease: NonNullable<NodeLeaseHolder["held"]>,
+  ipam: NodeIpam,
+  view: FabricView,
+): string {
+  const hasLeft = ipam.fenceStatus().kind !== "open";
+  const { reclaimAfterMs, ...claims } = ipam.holdings();
+  const { networks, nodes, prefixes } = view;
+  // A node outside of the fabric has no agent that could report an inventory.
+  const others = [...nodes.values()].flatMap(({ name, fabric }) => (fabric ? [name] : []));
+  return encodeInventory({
+    ...nodeLease,
+    node,
+    reclaimAfterMs,
+    hasLeft,
+    ...(hasLeft ? { blocks: [], statics: [] } : claims),
+    networks: hasLeft ? [] : [...networks.values()],
+    peers: peersAfter(node, [...others, ...prefixes.keys()]),
+  });
+}

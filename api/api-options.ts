@@ -1,6 +1,6 @@
 /** The parts of one process that its API uses. */
 import type { Clock } from "../base/clock/index.ts";
-import type { LinkBook } from "../control/index.ts";
+import type { LinkStore } from "../control/index.ts";
 import type { AutopilotSettings, Datacenters, RegistryReads, RegistryWrites } from "../registry/index.ts";
 import type { RightsSource, ServerAcl } from "./access/access.ts";
 import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
@@ -59,7 +59,7 @@ export interface ServerBackends {
   readonly autopilot?: AutopilotSettings;
   readonly bgp?: BgpBackend;
   readonly datacenters?: Datacenters;
-  readonly links?: LinkBook;
+  readonly links?: LinkStore;
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
   /** Maximum number of open event streams. */

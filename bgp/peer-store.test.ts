@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { PeerBook } from "./peer-store.ts";
+import { PeerStore } from "./peer-store.ts";
 
 const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
 
-function book(): PeerBook {
-  return new PeerBook(new MemoryStore({ clock: new ManualClock() }));
+function book(): PeerStore {
+  return new PeerStore(new MemoryStore({ clock: new ManualClock() }));
 }
 
 it("a peer is listed until it is removed", async () => {

@@ -5,7 +5,7 @@ import type { Store, StoreItem } from "../store/index.ts";
 import { bgpLimits } from "./limits.ts";
 import { type BgpPeer, type BgpPeerSpec, canMeet, definePeer, peersPrefix } from "./peer.ts";
 
-export class PeerBook {
+export class PeerStore {
   readonly #store: Store;
   /** One at a time, so that each is checked against the previous one. */
   readonly #additions = new KeyedQueue();

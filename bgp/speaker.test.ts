@@ -6,13 +6,13 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
-import { requireWorld } from "../test/world.ts";
+import { requireSandbox } from "../test/world.ts";
 import type { SpeakerDesired } from "./configuration.ts";
 import { definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 import { BgpSpeaker } from "./speaker.ts";
 
-requireWorld();
+requireSandbox();
 
 let directory: string;
 let events: string[];

@@ -6,9 +6,10 @@
  * One pass runs at a time and reads the latest desired state. A failed pass is repeated with growing delays, and a
  * successful one after `birdCheckMs`, because the configuration depends on the host's routes.
  */
+
 import type { Family } from "../base/addr/index.ts";
 import type { Clock, Timer } from "../base/clock/index.ts";
-import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess } from "./bird-process.ts";
 import {
@@ -187,13 +188,9 @@ export class BgpSpeaker {
     const isNew = !isFabricError(error) || error.message !== this.#problem?.message;
     this.#problem = isFabricError(error)
       ? error
-      : new FabricError(
-          "BGP_BIRD_START",
-          `configure BGP: ${error instanceof Error ? error.message : error}`,
-          {
-            cause: error,
-          },
-        );
+      : new FabricError("BGP_BIRD_START", `configure BGP: ${messageOf(error)}`, {
+          cause: error,
+        });
     if (isNew) log({ kind: "failed", error });
     this.#retry = clock.setTimer(this.#retryMs, () => this.#look());
     this.#retryMs = Math.min(2 * this.#retryMs, bgpLimits.birdRetryMaxMs);

@@ -7,7 +7,7 @@ import type { AttachedEndpoint } from "./endpoint/index.ts";
  * Which peers a network's containers can reach: `isolated` their own network and the outside, `open` also all
  * other open networks, `internal` only their own network.
  */
-export type NetworkPolicy = "isolated" | "open" | "internal";
+export type Isolation = "isolated" | "open" | "internal";
 
 export interface FabricSelf {
   readonly name: string;
@@ -53,7 +53,7 @@ export interface FabricNetwork {
   readonly backend: string;
   /** Traffic that leaves the fabric uses the node's address as its source. */
   readonly masquerade: boolean;
-  readonly policy: NetworkPolicy;
+  readonly policy: Isolation;
 }
 
 export interface RemotePrefix {

@@ -2,9 +2,11 @@
  * `npm run package [-- --format deb|rpm] [--arch amd64|arm64] [--output DIR] [--fast]`: Debian and RPM packages for all
  * architectures, in `dist/packages/`. Prints the files.
  */
+
 import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { messageOf } from "../base/errors/index.ts";
 import { architectures } from "./architecture.ts";
 import { buildDebian } from "./debian.ts";
 import { buildRpm } from "./rpm.ts";
@@ -42,6 +44,6 @@ async function main(): Promise<void> {
 try {
   await main();
 } catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
+  process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode = 1;
 }

@@ -4,8 +4,9 @@
  *
  * Always holds: one rendering at a time, and files change only after a complete one.
  */
+
 import type { Clock } from "../base/clock/index.ts";
-import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { type Agenda, begin, dueMs, finish, note, type Occasion, type Quiet, startAgenda } from "./agenda.ts";
 import type { Failure, Files, Outcome } from "./evaluate/evaluate.ts";
 import type { FabricData, LastInstances } from "./evaluate/reads.ts";
@@ -192,7 +193,7 @@ export class Renderer {
       log.warn({ missing }, "waiting for data; the files stay as they are"),
     );
     const error = step.kind === "failed" ? step.error : undefined;
-    const text = error === undefined ? "" : error instanceof Error ? error.message : String(error);
+    const text = error === undefined ? "" : messageOf(error);
     this.#reportOnce("failed", text, () => log.error({ error }, "rendering failed; it will be repeated"));
     if (step.kind !== "published") return;
     const { changed, isReloaded } = step.published;

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { messageOf } from "../base/errors/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { Election, MemoryStore, type Store } from "./index.ts";
 
@@ -20,7 +21,7 @@ function setup() {
         log.push(`${name} begins`);
         return { close: async () => void log.push(`${name} ends`) };
       },
-      onFailure: (error) => log.push(`${name}: ${error instanceof Error ? error.message : String(error)}`),
+      onFailure: (error) => log.push(`${name}: ${messageOf(error)}`),
     });
   const put = (name: string) =>
     stores.get(name)?.txn({ success: [{ op: "put", key: "done", value: Buffer.from(name) }] });

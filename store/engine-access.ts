@@ -2,7 +2,7 @@
  * How to reach an external engine: the addresses in a specification, and the files with credentials. Secrets come from
  * files, never from the command line, which every user of the host can read.
  */
-import { FabricError } from "../base/errors/index.ts";
+import { FabricError, messageOf } from "../base/errors/index.ts";
 import { readPem, readValue } from "../base/files/index.ts";
 
 export interface EngineAccess {
@@ -88,7 +88,7 @@ function readIf<T>(
   try {
     return read(option, path);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = messageOf(cause);
     throw new FabricError("STORE_DENIED", `open store: ${why}`, { cause, details: { path } });
   }
 }

@@ -4,8 +4,8 @@
  */
 import { stage } from "../packaging/stage.ts";
 import { projectRoot } from "./rules/source-files.ts";
-import { insideWorld } from "./world.ts";
+import { insideSandbox } from "./world.ts";
 
 export async function setup(): Promise<void> {
-  if (insideWorld()) await stage(projectRoot);
+  if (insideSandbox()) await stage(projectRoot);
 }

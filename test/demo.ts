@@ -3,16 +3,18 @@
  * by CNI, VXLAN between them, a name with a health check, and a key. Exits with status 0 only if every step
  * succeeded.
  */
+
 import { parseArgs } from "node:util";
+import { messageOf } from "../base/errors/index.ts";
 import { installFor, requireFor } from "../packaging/setup/packages.ts";
 import { playDemo } from "./demo/play.ts";
-import { insideWorld, runInWorld } from "./world.ts";
+import { insideSandbox, runInSandbox } from "./world.ts";
 
 async function main(): Promise<number> {
   const { values } = parseArgs({ options: { json: { type: "boolean", default: false } } });
-  if (!insideWorld()) {
+  if (!insideSandbox()) {
     installFor("demo");
-    return runInWorld([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
+    return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }
   requireFor("demo");
   return (await playDemo(values.json)) ? 0 : 1;
@@ -21,6 +23,6 @@ async function main(): Promise<number> {
 try {
   process.exitCode = await main();
 } catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
+  process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode = 1;
 }

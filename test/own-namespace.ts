@@ -5,12 +5,12 @@
  */
 import { spawnSync } from "node:child_process";
 import koffi from "koffi";
-import { insideWorld } from "./world.ts";
+import { insideSandbox } from "./world.ts";
 
 const cloneNewNs = 0x0002_0000;
 const cloneNewNet = 0x4000_0000;
 
-if (insideWorld()) {
+if (insideSandbox()) {
   const unshare = koffi.load("libc.so.6").func("int unshare(int flags)");
   if (unshare(cloneNewNs | cloneNewNet) !== 0)
     throw new Error("move to a new network namespace: unshare(2) failed; run these tests as root");

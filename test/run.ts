@@ -2,13 +2,15 @@
  * `npm test`: installs missing packages, checks the rules, then runs every test in a sandbox. Arguments go to Vitest:
  * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the tests of `test/long` instead.
  */
+
 import { spawnSync } from "node:child_process";
+import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
 import { containerDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
 import { projectRoot } from "./rules/source-files.ts";
-import { runInWorld } from "./world.ts";
+import { runInSandbox } from "./world.ts";
 
 function main(): number {
   installFor("test");
@@ -33,13 +35,13 @@ function runShort(filters: readonly string[]): number {
 }
 
 function runVitest(args: readonly string[]): number {
-  return runInWorld([process.execPath, "node_modules/vitest/vitest.mjs", "run", ...args]);
+  return runInSandbox([process.execPath, "node_modules/vitest/vitest.mjs", "run", ...args]);
 }
 
 process.chdir(projectRoot);
 try {
   process.exitCode = main();
 } catch (error) {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
+  process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode = 1;
 }

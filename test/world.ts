@@ -13,19 +13,19 @@ import { constants } from "node:os";
 const marker = "HEDDLE_TEST_WORLD";
 
 /** Returns true in a process inside a sandbox. */
-export function insideWorld(): boolean {
+export function insideSandbox(): boolean {
   return process.env[marker] === "1";
 }
 
 /** Fails outside a sandbox. Tests that change kernel state call it, so that they never change the host. */
-export function requireWorld(): void {
-  if (!insideWorld()) {
+export function requireSandbox(): void {
+  if (!insideSandbox()) {
     throw new Error("this test changes kernel state: it needs a sandbox; run it with `npm test -- PATH`");
   }
 }
 
 /** Runs the command in a new sandbox. Returns its exit status, or 128 + n if signal n ended it. */
-export function runInWorld(command: readonly string[]): number {
+export function runInSandbox(command: readonly string[]): number {
   if (process.getuid?.() !== 0)
     throw new Error("create a sandbox: network namespaces need root; run this as root");
   const flags = [
@@ -83,6 +83,6 @@ if (import.meta.main) {
     const [program = "sh", ...args] = rest;
     process.exitCode = run(program, args);
   } else {
-    process.exitCode = runInWorld([first, ...rest]);
+    process.exitCode = runInSandbox([first, ...rest]);
   }
 }

@@ -2,6 +2,7 @@
  * Typed client of the HTTP API, for the command line and for tests. Uses one connection per request, over TCP, TLS or
  * a unix socket, with a time limit. Errors are FabricErrors; those of `/v1/heddle/` keep the server's code.
  */
+
 import {
   request as httpRequest,
   type IncomingMessage,
@@ -9,7 +10,7 @@ import {
   type RequestOptions,
 } from "node:http";
 import { pipeline } from "node:stream/promises";
-import { type ErrorCode, errorCodes, FabricError } from "../../base/errors/index.ts";
+import { type ErrorCode, errorCodes, FabricError, messageOf } from "../../base/errors/index.ts";
 import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
@@ -352,10 +353,6 @@ function adviceOn({ kind }: ApiAddress, errno: string): string {
   if (kind === "tls" && errno === "ECONNRESET")
     return "check that the server uses HTTPS, and whether it requires a client certificate (--client-cert)";
   return "if Heddle is not running, start it with `heddle up`";
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
 }
 
 function timedOut(method: string, path: string, timeoutMs: number): FabricError {

@@ -1,6 +1,6 @@
 /** `/v1/heddle/links`, `admitted` and `exports`: which datacenters this one reads, which read it, and what they see. */
 import * as z from "zod";
-import type { LinkBook } from "../../control/index.ts";
+import type { LinkStore } from "../../control/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
@@ -43,7 +43,7 @@ const exported = z
 const done = { 204: { description: "Done." } };
 const allExports = { 200: { description: "All exports.", schema: z.array(exported) } };
 
-export function linkOperations(book: LinkBook): readonly Operation[] {
+export function linkOperations(book: LinkStore): readonly Operation[] {
   return [
     operation({
       id: "listLinks",
@@ -96,7 +96,7 @@ export function linkOperations(book: LinkBook): readonly Operation[] {
   ];
 }
 
-export function exportOperations(book: LinkBook): readonly Operation[] {
+export function exportOperations(book: LinkStore): readonly Operation[] {
   const path = "/v1/heddle/exports";
   return [
     operation({

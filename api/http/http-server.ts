@@ -3,10 +3,11 @@
  * handles one request at a time per connection, so that a read after a write on one connection sees the write. It
  * closes gracefully: it accepts no new requests, ends long polls and completes the rest.
  */
+
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { mayWait, type ResponseTimes } from "../metrics/response-times.ts";
 import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
 import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
@@ -69,7 +70,7 @@ export class HttpServer implements Departures {
       if (listen.kind === "unix") await chmod(listen.path, 0o600);
     } catch (cause) {
       http.#server.close();
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = messageOf(cause);
       throw new FabricError(
         "API_LISTEN",
         `listen for HTTP on ${where}: ${why}; stop the program that uses it, or choose another`,

@@ -2,6 +2,7 @@
  * Time as a parameter. Core code takes a Clock instead of calling Date or setTimeout, so that tests and the
  * simulation control time. Decisions use monotonic time; wall time is only displayed or stored for people.
  */
+export { Backoff, backoffMs } from "./backoff.ts";
 export type { Clock, Timer } from "./clock.ts";
 export { Deadlines, type Due } from "./deadlines.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";

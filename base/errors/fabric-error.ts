@@ -30,3 +30,8 @@ export class FabricError extends Error {
 export function isFabricError(error: unknown, code?: ErrorCode): error is FabricError {
   return error instanceof FabricError && (code === undefined || error.code === code);
 }
+
+/** Returns the message of an error, or the text of anything else that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,6 +1,7 @@
 /** Writes files atomically, also across a power failure: write a temporary file, flush it, then rename it. */
+
 import { chmodSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
-import { FabricError } from "../errors/index.ts";
+import { FabricError, messageOf } from "../errors/index.ts";
 
 /**
  * Replaces the file. `mode` is as in chmod(2), regardless of the umask. Several processes may write at the same time;
@@ -26,7 +27,7 @@ export function writeWhole(path: string, text: string, mode: number): void {
     const code = (cause as NodeJS.ErrnoException).code ?? "";
     throw new FabricError(
       "FILES_WRITE_FAILED",
-      `write ${path}: ${cause instanceof Error ? cause.message : cause}; make room or give this user the right to, and start again`,
+      `write ${path}: ${messageOf(cause)}; make room or give this user the right to, and start again`,
       { cause, details: { path, code } },
     );
   }

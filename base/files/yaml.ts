@@ -6,7 +6,9 @@
  * The caller passes the library, so that processes which read no YAML never load it.
  * Source: YAML 1.2.2, sections 3.2.1.3 (unique keys) and 7.1 (aliases).
  */
+
 import type * as Yaml from "yaml";
+import { messageOf } from "../errors/index.ts";
 import { textBytesMax } from "./text.ts";
 
 export const yamlLimits = {
@@ -62,7 +64,7 @@ export function* parseYaml(yaml: typeof Yaml, text: string, options: YamlOptions
       try {
         return tree.toJS({ maxAliasCount: -1 });
       } catch (cause) {
-        throw fail(tree.range[0], cause instanceof Error ? cause.message : String(cause));
+        throw fail(tree.range[0], messageOf(cause));
       }
     };
     yield { tree, lineAt, value };

@@ -1,11 +1,11 @@
 /** `heddle export add | ls | rm`. Each prints the resulting list, where a misspelt name shows by its zero instances. */
-import type { LinkBook } from "../../control/index.ts";
+import type { LinkStore } from "../../control/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 
-type Exports = ReturnType<LinkBook["exports"]>;
+type Exports = ReturnType<LinkStore["exports"]>;
 
 const path = "/v1/heddle/exports";
 

@@ -62,7 +62,7 @@ export interface ControlClientOptions {
   /** The node lease in the agent's journal, which the node asks to continue. */
   readonly knownNodeLease?: () => { readonly storeId: string; readonly epoch: number } | undefined;
   /** Inventory of the node's blocks and addresses (from ipam), for servers that recover the address plan. */
-  readonly statement?: () => string | undefined;
+  readonly inventory?: () => string | undefined;
   readonly onJoined?: (welcome: ServerWelcome) => Promise<void>;
   readonly onRenewed?: (nodeLease: JoinedNodeLease) => void;
   readonly onEmptyBlocksWanted?: (request: EmptyBlocksRequest) => void;

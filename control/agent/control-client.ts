@@ -262,7 +262,7 @@ export class ControlClient {
 
   /** While the servers recover the address plan, sends them this node's inventory; they admit the node later. */
   async #reportInventory(address: string): Promise<void> {
-    const statement = this.#options.statement?.();
+    const statement = this.#options.inventory?.();
     const channel = statement && (await this.#channelTo(address));
     if (!channel) return;
     const report = { node: this.node.name, hello: this.#hello(), statement };

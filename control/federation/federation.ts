@@ -13,11 +13,11 @@ import { linkTopics } from "./federation-views.ts";
 import type { Importer } from "./importer/importer.ts";
 import type { Link } from "./importer/link.ts";
 import { linkLimits } from "./limits.ts";
-import { LinkBook } from "./link-store.ts";
+import { LinkStore } from "./link-store.ts";
 
 export class Federation implements Datacenters {
   readonly exporter: Exporter;
-  readonly book: LinkBook;
+  readonly book: LinkStore;
   readonly failback: Failback;
   readonly #context: FederationContext;
   readonly #ending: AbortController;
@@ -43,7 +43,7 @@ export class Federation implements Datacenters {
     this.#context = context;
     this.#ending = ending;
     this.exporter = new Exporter(context);
-    this.book = new LinkBook(context, () => this.#reconciliations.join().then(() => this.linked()));
+    this.book = new LinkStore(context, () => this.#reconciliations.join().then(() => this.linked()));
     this.failback = new Failback(context.clock, () => this.#announce([linkTopics.failover]));
     context.records.onChange(() => void this.#reconciliations.join());
   }

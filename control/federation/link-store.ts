@@ -37,7 +37,7 @@ export function linkTokenSpec(datacenter: string, spec: TokenSpec): TokenSpec {
   );
 }
 
-export class LinkBook {
+export class LinkStore {
   readonly #context: FederationContext;
   readonly #links: () => Promise<readonly Link[]>;
 

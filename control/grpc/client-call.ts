@@ -4,8 +4,9 @@
  *
  * Source: gRPC over HTTP/2.
  */
+
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { fromServiceError } from "../wire-error.ts";
 import { type MessageReader, MessageStream, type Method } from "./message-stream.ts";
 import { type CallStatus, fromHeaders, statusCode } from "./status.ts";
@@ -82,7 +83,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
   }
 
   override fail(error: unknown): void {
-    const details = error instanceof Error ? error.message : String(error);
+    const details = messageOf(error);
     this.#finish(isFabricError(error) ? error : this.#errorOf({ code: statusCode.unavailable, details }));
   }
 

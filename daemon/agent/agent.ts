@@ -148,7 +148,7 @@ export async function wireAgent(
     }),
     clock,
     knownNodeLease: () => dataplane.nodeLease.held,
-    statement: () => dataplane.statement(),
+    inventory: () => dataplane.inventory(),
     onJoined: (welcome) => dataplane.joined(welcome),
     onQuestion: (json) => tracer.answer(json),
     onRenewed: (nodeLease) => {

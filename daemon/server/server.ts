@@ -14,7 +14,7 @@ import {
 } from "../../api/index.ts";
 import { type Cidr, parseFqdn } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { PeerBook } from "../../bgp/index.ts";
+import { PeerStore } from "../../bgp/index.ts";
 import { CertificateIssuer, ControlServer, capabilities, Federation } from "../../control/index.ts";
 import { hostNetworks } from "../../host/index.ts";
 import { gatheringMark, isGathering, PoolAuthority, Recovery } from "../../ipam/index.ts";
@@ -131,7 +131,7 @@ export async function openServerCore(
     registry,
     writer,
     fabric,
-    bgp: guardedBgp(new PeerBook(store, (node) => fabricNodeName(registry, node)), registry),
+    bgp: guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry),
     autopilot: new AutopilotSettings(store),
     datacenters: federation,
     links: federation.book,

@@ -4,7 +4,9 @@
  * size limit, as for TCP, and then truncated for the client's transport. Rate limits and cookies depend on earlier
  * queries and are left out.
  */
+
 import type { Clock } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { type CatalogReader, type Choice, isNamed, placeOf, type ServiceInstance } from "../catalog/index.ts";
 import { Resolver, type ResolverOptions } from "../resolver/index.ts";
 import {
@@ -57,7 +59,7 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
     cache: { mark: () => 0, offer: () => undefined },
     onReply: () => undefined,
     onFailure: (_question, error) => {
-      failure = error instanceof Error ? error.message : String(error);
+      failure = messageOf(error);
     },
   });
   const query = queryOf(asked);

@@ -13,14 +13,14 @@ import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { answers } from "../../test/fixtures/name-server.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { exchangeUdp, type NameServer } from "../client/index.ts";
 import { dnsServer, LoopWatch, queryDns } from "../index.ts";
 import { decodeMessage, encodeMessage, type Message, rcodes } from "../wire/index.ts";
 
 const gateway = "10.72.0.1";
 beforeAll(() => {
-  requireWorld();
+  requireSandbox();
   execFileSync("ip", ["address", "add", gateway, "dev", "lo"]);
 });
 const stops: (() => unknown)[] = [];

@@ -2,9 +2,10 @@
  * Certificate and key for DNS over TLS, read from files. The files are checked periodically, so a renewed certificate
  * is used without a restart. An invalid pair is reported, and the previous one stays in use.
  */
+
 import { createSecureContext, type SecureContext } from "node:tls";
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readPem } from "../../base/files/index.ts";
 
 export interface CertificateFiles {
@@ -93,7 +94,7 @@ export class Certificate {
 
   #unusable(cause: unknown): FabricError {
     const { certFile, keyFile } = this.#files;
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = messageOf(cause);
     return new FabricError(
       "DNS_TLS_FAILED",
       `use ${certFile} and ${keyFile} for DNS over TLS: ${why}; provide a PEM certificate and its key`,

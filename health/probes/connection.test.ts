@@ -9,7 +9,7 @@ import { createServer as createTlsServer, type SecureContextOptions, type TlsOpt
 import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { testAuthority } from "../../test/fixtures/certificates.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { healthLimits } from "../limits.ts";
 import type { ProbeResult } from "./probe.ts";
 import { runProbe, type TimedProbe } from "./probe-types.ts";
@@ -52,7 +52,7 @@ describe("a name with several addresses", () => {
     execFileSync("nft", ["-f", "-"], { input: `table inet ${name} { ${chain} }` });
     closers.push(() => execFileSync("nft", ["delete", "table", "inet", name]));
   };
-  beforeAll(requireWorld);
+  beforeAll(requireSandbox);
 
   it.each(["one.test", "no-six.test", "silent.test"])("passes when one of them answers: %s", async (host) => {
     lose("silent", "ip daddr 127.0.0.9");

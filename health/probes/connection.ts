@@ -10,11 +10,13 @@
  * The name for SNI and verification is `tlsServerName`, otherwise the host of the connection, and never a `Host`
  * header.
  */
+
 import type { LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Timer } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import type { ProbeContext } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
@@ -135,7 +137,7 @@ function secure(
 /** A name with several unreachable addresses causes an AggregateError without its own message. */
 export function errorText(error: Error): string {
   if (error instanceof AggregateError && error.message === "") {
-    return error.errors.map((each) => (each instanceof Error ? each.message : String(each))).join("; ");
+    return error.errors.map((each) => messageOf(each)).join("; ");
   }
   return error.message;
 }

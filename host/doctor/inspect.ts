@@ -1,4 +1,5 @@
 /** Runs all checks in parallel. A check that fails or times out has the state `unknown` and does not affect the others. */
+import { messageOf } from "../../base/errors/index.ts";
 import type { Check, Obstacle } from "./check.ts";
 import { checks } from "./checks/index.ts";
 import type { HostView } from "./host-view.ts";
@@ -39,7 +40,7 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
     const obstacles = check.judge(facts, uses);
     return { name, state: obstacles.length === 0 ? "ok" : "obstacle", obstacles };
   } catch (error) {
-    return unknown(error instanceof Error ? error.message : String(error));
+    return unknown(messageOf(error));
   } finally {
     clearTimeout(timer);
   }

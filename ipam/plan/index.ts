@@ -16,7 +16,7 @@ export {
   defineNetwork,
   excludesMax,
   familiesOf,
-  type NetworkPolicy,
+  type Isolation,
   type NetworkRecord,
   type NetworkSpec,
   type PoolRecord,

@@ -31,7 +31,7 @@ import { changeLabels } from "./network-labels.ts";
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
  * own network.
  */
-export type NetworkPolicy = "isolated" | "open" | "internal";
+export type Isolation = "isolated" | "open" | "internal";
 
 export interface PoolRecord {
   readonly cidr: Cidr;
@@ -50,7 +50,7 @@ export interface NetworkRecord {
   readonly backend: string;
   readonly mtu?: number;
   readonly masquerade: boolean;
-  readonly policy: NetworkPolicy;
+  readonly policy: Isolation;
   /** BGP peers learn its blocks, as they do with backend `bgp`. */
   readonly advertise?: true;
   readonly labels?: Labels;
@@ -77,7 +77,7 @@ export interface NetworkSpec {
   /** Default true. */
   readonly masquerade?: boolean;
   /** Default `isolated`. */
-  readonly policy?: NetworkPolicy;
+  readonly policy?: Isolation;
   readonly advertise?: boolean;
   readonly labels?: Labels;
 }

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
 import { filteredFlowsMin } from "./index.ts";
 
@@ -17,7 +17,7 @@ const families = [
 let kernel: Kernel;
 
 beforeAll(() => {
-  requireWorld();
+  requireSandbox();
   for (const ip of families.flatMap(Object.values)) run(`ip address add ${ip} dev lo nodad 2>/dev/null`);
   run(`nft 'table inet t {
     chain zones { type filter hook output priority raw; udp dport 99 ct zone set 7; }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { cidrNth, hostCidr, type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { applyAll, type Kernel, type KernelOperation } from "../index.ts";
 import { openNetns, withinNetns } from "../libc/index.ts";
 import { messageType } from "./constants.ts";
@@ -20,7 +20,7 @@ const pool = parseCidr("10.0.0.0/8");
 let kernel: Kernel;
 
 beforeEach(async () => {
-  requireWorld();
+  requireSandbox();
   ip("netns", "add", "k1");
   kernel = openKernel({ netns: "/run/netns/k1" });
   await applyAll(kernel, [

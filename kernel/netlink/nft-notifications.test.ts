@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";
 import { withinNetns, withNetns } from "../libc/index.ts";
@@ -44,7 +44,7 @@ describe("topicOf()", () => {
 });
 
 test("lost notifications wake a reader only if a transaction of another program was among them", () => {
-  requireWorld();
+  requireSandbox();
   execFileSync("ip", ["netns", "add", "nf2"]);
   const commit = (name: string) =>
     execFileSync("ip", ["netns", "exec", "nf2", "nft", `add table inet ${name}`]);
@@ -68,7 +68,7 @@ test("lost notifications wake a reader only if a transaction of another program 
 });
 
 test("a flood of other changes wakes no reader, or once per second if notifications were lost", async () => {
-  requireWorld();
+  requireSandbox();
   execFileSync("ip", ["netns", "add", "nf1"]);
   const kernel = openKernel({ netns: "/run/netns/nf1" });
   const stop = new AbortController();

@@ -3,13 +3,13 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { withinNetns, withNetns } from "../libc/index.ts";
 import type { NftOptions } from "./nft.ts";
 import { NftSession } from "./nft-session.ts";
 import { RecentRuns } from "./recent-runs.ts";
 
-requireWorld();
+requireSandbox();
 
 const netns = "nft-session";
 const table = (name: string) => ({ table: { family: "inet", name } });

@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { createServer } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { echo, tryConnect } from "./index.ts";
 
-requireWorld();
+requireSandbox();
 
 const run = (command: string) => execFileSync("sh", ["-c", command], { encoding: "utf8" });
 const netns = "/run/netns/probe-a";

@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { type Kernel, type OutgoingPacket, openKernel } from "../index.ts";
 
-requireWorld();
+requireSandbox();
 
 const run = (command: string) => execFileSync("sh", ["-c", command], { encoding: "utf8" });
 const kernels: Kernel[] = [];

@@ -5,14 +5,14 @@ import { ipToBytes, parseCidr, parseIp, parseMac, parseVni } from "../../base/ad
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { closeDescriptor, openSocket, sendTo, setSocketOption, withNetns } from "../../kernel/libc/index.ts";
 import { withinNetns } from "../../kernel/libc/netns.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";
 import { hostInterfaceName } from "../entry/index.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 import type { HostState } from "./host-state.ts";
 
-requireWorld();
+requireSandbox();
 
 const run = (command: string) => execFileSync("sh", ["-ec", command], { encoding: "utf8" });
 

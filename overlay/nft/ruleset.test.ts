@@ -12,14 +12,14 @@ import {
   parseCidr,
   parseIp,
 } from "../../base/addr/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { canonicalTable } from "./canonical.ts";
 import { deleteTable, nodeTable, replaceTable, type TableInput } from "./ruleset.ts";
 import { frameTable } from "./segment.ts";
 
-requireWorld();
+requireSandbox();
 const directory = mkdtempSync(join(tmpdir(), "heddle-nft-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, expect, it } from "vitest";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { userChainCommands, userChainRemoval } from "./user-chain.ts";
 
-requireWorld();
+requireSandbox();
 const directory = mkdtempSync(join(tmpdir(), "heddle-user-chain-"));
 const netns = `user-chain-${process.pid}`;
 spawnSync("ip", ["netns", "add", netns]);

@@ -4,10 +4,10 @@ import { type Ip, ipAdd, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import { type BigNode, openBigNode } from "../../test/bench/big-node.ts";
 import { run } from "../../test/lab/command.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { lookUpPaths } from "./path-lookup.ts";
 
-requireWorld();
+requireSandbox();
 
 const ips = Array.from({ length: 1000 }, (_, i) => ipAdd(parseIp("100.64.0.0"), i));
 let node: BigNode;

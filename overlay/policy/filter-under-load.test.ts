@@ -5,11 +5,11 @@ import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import type { FilterInput } from "./design-filter.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
-requireWorld();
+requireSandbox();
 
 const kernel = openKernel();
 const [web, db] = [parseIp("10.1.0.1"), parseIp("10.1.0.2")];

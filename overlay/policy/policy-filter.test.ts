@@ -27,11 +27,11 @@ import {
   peerGroupsOf,
 } from "../../policy/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import type { FilterInput } from "./design-filter.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
-requireWorld();
+requireSandbox();
 
 interface Member {
   readonly name: string;

@@ -4,11 +4,11 @@ import { cidrNth, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { ServiceBalancer } from "./balancer.ts";
 import type { ServiceTarget } from "./service-address.ts";
 
-requireWorld();
+requireSandbox();
 
 const kernel = openKernel();
 const [range, pool, web] = [parseCidr("240.72.0.0/16"), parseCidr("10.1.0.0/16"), parseIp("240.72.0.1")];

@@ -6,14 +6,14 @@ import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostInterfaceName } from "../entry/index.ts";
 import { Reconciler } from "../reconcile/index.ts";
 import { ServiceBalancer } from "./balancer.ts";
 import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 
-requireWorld();
+requireSandbox();
 
 const who = new URL("../../test/lab/who.ts", import.meta.url).pathname;
 const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];

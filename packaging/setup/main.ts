@@ -2,7 +2,9 @@
  * `node packaging/setup/main.ts run|demo|test|bench`: installs the programs that the purpose needs, and makes the bundle that
  * `cli/heddle` runs.
  */
+
 import { join } from "node:path";
+import { messageOf } from "../../base/errors/index.ts";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "./packages.ts";
 
@@ -20,7 +22,3 @@ try {
 await bundle(join(import.meta.dirname, "..", "..")).catch((error: unknown) => {
   process.stderr.write(`bundle Heddle: ${messageOf(error)}; it runs from its sources, and starts slower\n`);
 });
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

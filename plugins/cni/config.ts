@@ -3,6 +3,7 @@
  * valid JSON (6), supported version (1), required keys (7), supported features (2, 7). Keys of other programs
  * are ignored. Source: SPEC.md sections 1 and 3.
  */
+
 import * as z from "zod";
 import {
   type Ip,
@@ -12,7 +13,7 @@ import {
   parseIpWithPrefix,
   parseMac,
 } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import type { CniEnvironment } from "./environment.ts";
 import { portMappings } from "./port-mappings.ts";
 import { misspelt } from "./spelling.ts";
@@ -215,11 +216,7 @@ function parsed<T>(what: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
-    throw new FabricError(
-      "CNI_CONFIG_INVALID",
-      `read the requested ${what}: ${cause instanceof Error ? cause.message : String(cause)}`,
-      { cause },
-    );
+    throw new FabricError("CNI_CONFIG_INVALID", `read the requested ${what}: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -1,5 +1,5 @@
 /** Maps errors of the fabric to the error numbers of the CNI protocol. */
-import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
+import { type ErrorCode, FabricError, messageOf } from "../../base/errors/index.ts";
 import { type CniAnswer, type CniErrorNumber, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import type { CniVersion } from "./version.ts";
 
@@ -52,7 +52,7 @@ export function failureAnswer(version: CniVersion, error: unknown): CniAnswer {
 
 function answerOf(cniVersion: CniVersion, error: unknown, code: CniErrorNumber): CniAnswer {
   const known = error instanceof FabricError;
-  const msg = error instanceof Error ? error.message : String(error);
+  const msg = messageOf(error);
   const details = known ? JSON.stringify({ code: error.code, ...error.details }) : "";
   return errorAnswer({ cniVersion, code, msg, ...(details ? { details } : {}) });
 }

@@ -6,9 +6,10 @@
  * The content identifies Heddle's files (network-list.ts). A list that an operator has extended stays
  * unchanged. A foreign file with the same name stops both operations before any change.
  */
+
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { pluginType } from "./config.ts";
 import { firstFileName, furtherFileName, mainFileName, ownFileNames } from "./list-names.ts";
@@ -138,7 +139,7 @@ function attempt<T>(what: string, path: string, act: () => T): T {
   } catch (cause) {
     throw new FabricError(
       "CNI_INSTALL_FAILED",
-      `${what} ${path}: ${cause instanceof Error ? cause.message : String(cause)}; run as root, or use another directory`,
+      `${what} ${path}: ${messageOf(cause)}; run as root, or use another directory`,
       { cause, details: { path } },
     );
   }

@@ -4,7 +4,7 @@ import { type CniAgent, startCniAgent } from "../../test/lab/cni-agent.ts";
 import { CniCallError, CniRuntime, type NetworkList } from "../../test/lab/cni-runtime.ts";
 import { run } from "../../test/lab/command.ts";
 import { Container } from "../../test/lab/container.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 
 const debianPlugins = "/usr/lib/cni";
 let agent: CniAgent;
@@ -12,7 +12,7 @@ let runtime: CniRuntime;
 const containers: Container[] = [];
 
 beforeAll(async () => {
-  requireWorld();
+  requireSandbox();
   agent = await startCniAgent({ name: "default", pools: [{ cidr: "10.1.0.0/16" }, { cidr: "fd10:1::/64" }] });
   runtime = new CniRuntime({ binDirs: [agent.binDir, debianPlugins], conf: agent.confDir });
 });

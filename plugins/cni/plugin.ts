@@ -4,9 +4,10 @@
  *
  * Source: https://github.com/containernetworking/cni/blob/spec-v1.1.0/SPEC.md
  */
+
 import { cidrFamily } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import {
   type AddressSource,
   type AttachRequest,
@@ -209,7 +210,7 @@ export class CniPlugin {
       .filter((request) => !isNodeGateway(request) && !keep.has(keyOf(request)));
     const errors = await endpoints.detachAll(stale);
     if (errors.length === 0) return;
-    const messages = errors.map((error) => (error instanceof Error ? error.message : String(error)));
+    const messages = errors.map((error) => messageOf(error));
     throw new FabricError(
       "CNI_GC_INCOMPLETE",
       `collect garbage: ${errors.length} of ${stale.length} endpoints could not be removed; try again: ${messages.slice(0, 3).join("; ")}`,

@@ -4,8 +4,9 @@
  * Cost: two commits. The intent is submitted before the leases and shares their commit: a store never keeps a later
  * change and loses an earlier one.
  */
+
 import { existsSync } from "node:fs";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import {
   type AttachedEndpoint,
   containerMac,
@@ -178,8 +179,4 @@ export class Attacher {
       );
     }
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

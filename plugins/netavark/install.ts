@@ -2,9 +2,10 @@
  * Installs Heddle's driver in netavark's driver directory, and removes it. The driver is the static binary of
  * the CNI plugin.
  */
+
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../base/files/index.ts";
 import { buildShim, failureTexts, type InstallAction, isShim } from "../cni/index.ts";
 import { errorAnswer, infoOf } from "./plugin.ts";
@@ -78,7 +79,7 @@ function attempt<T>(what: string, path: string, act: () => T): T {
   try {
     return act();
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = messageOf(cause);
     throw new FabricError(
       "CNI_INSTALL_FAILED",
       `${what} ${path}: ${why}; run as root, or use another directory`,

@@ -6,9 +6,10 @@
  * podman's own address management (`ipam_options`) and DNS server are disabled for these networks; Heddle
  * provides both.
  */
+
 import type * as z from "zod";
 import { familyOf } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { type AttachedEndpoint, prefixOf } from "../../overlay/index.ts";
 import type { CniAnswer } from "../cni/index.ts";
 import type {
@@ -51,7 +52,7 @@ export class NetavarkPlugin {
       const result = await this.#run(Buffer.from(request).toString());
       return { status: 0, stdout: result === undefined ? "" : `${JSON.stringify(result)}\n` };
     } catch (error) {
-      return errorAnswer(error instanceof Error ? error.message : String(error));
+      return errorAnswer(messageOf(error));
     }
   }
 

@@ -4,10 +4,11 @@
  *
  * Cost: the first pattern loads the engine (16 ms of CPU, 7 MB). Each pattern takes 20 to 600 µs, so keep it compiled.
  */
+
 import { createRequire } from "node:module";
 import { extname } from "node:path";
 import type { RE2JS } from "re2js";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { regexStepsMax, stepsOf } from "./pattern-steps.ts";
 
 /** Synchronous, because names are resolved and responses filtered in one step. */
@@ -25,7 +26,7 @@ export class LinearRegex {
     try {
       this.#compiled = engine.RE2JS.compile(pattern);
     } catch (cause) {
-      throw invalidPattern(cause instanceof Error ? cause.message : String(cause), cause);
+      throw invalidPattern(messageOf(cause), cause);
     }
   }
 

@@ -2,10 +2,12 @@
  * A module of the user's in a thread of its own. It may throw, never return or end its thread: the answer is then an outcome
  * that says so, and the next call starts a new thread. Edited files are loaded again.
  */
+
 import { statSync } from "node:fs";
 import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { renderLimits } from "../limits.ts";
 import type { Outcome } from "./evaluate.ts";
 import type { ModuleReply } from "./protocol.ts";
@@ -105,7 +107,7 @@ function answerOf(
     };
     const onError = (error: unknown) =>
       settle({
-        fault: `it failed in the background: ${error instanceof Error ? error.message : String(error)}`,
+        fault: `it failed in the background: ${messageOf(error)}`,
       });
     const onExit = () => settle({ fault: "it ended its thread; return a text instead" });
     const timer = clock.setTimer(moduleTimeoutMs, () =>

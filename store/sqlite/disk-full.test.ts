@@ -4,13 +4,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
 let directory: string | undefined;
 
 beforeAll(() => {
-  requireWorld();
+  requireSandbox();
   directory = mkdtempSync(join(tmpdir(), "heddle-full-"));
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=2m", "tmpfs", directory]);
 });

@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { copyFormat1 } from "../../test/fixtures/format-1.ts";
 import { run, tryRun } from "../../test/lab/command.ts";
-import { requireWorld } from "../../test/world.ts";
+import { requireSandbox } from "../../test/world.ts";
 import { Database } from "./database.ts";
 
 const [count, valueBytes] = [4000, 1024];
@@ -13,7 +13,7 @@ let directory: string;
 let path: string;
 
 beforeEach(() => {
-  requireWorld();
+  requireSandbox();
   directory = mkdtempSync(join(tmpdir(), "heddle-layout-"));
   run(["mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", directory]);
   path = join(directory, "store.sqlite");

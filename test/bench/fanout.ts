@@ -11,12 +11,14 @@
  * The run stops after `limitMs` at the latest and reports its results so far; `completed` shows whether it
  * finished.
  */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../base/errors/index.ts";
 import { type Background, waitFor } from "../lab/command.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import type { Settled } from "./fanout/crowd.ts";
 import { nowMs } from "./fanout/light-agent.ts";
 import {
@@ -66,7 +68,7 @@ export async function measureFanout({
   tls = false,
   profileDir,
 }: FanoutBenchOptions = {}): Promise<BenchResult> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-fanout-"));
   const crowds: Crowd[] = [];
   const rows: BenchRow[] = [];
@@ -202,7 +204,7 @@ export async function measureFanout({
     await Promise.race([measure(), late]);
     row("completed", 1);
   } catch (error) {
-    log(`ended early: ${error instanceof Error ? error.message : String(error)}`);
+    log(`ended early: ${messageOf(error)}`);
     row("completed", 0, { budget: 1, bound: "at least" });
   } finally {
     clearTimeout(limit);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { Background, runAsync, waitFor } from "../lab/command.ts";
 import { earlierReleases, programOf } from "../lab/releases.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
 import type { LoadResult, LoadSpec } from "./http-load.ts";
 
@@ -56,7 +56,7 @@ async function withServers<Name extends string, T>(
   starts: readonly ((directory: string) => Promise<KvServer<Name>>)[],
   measure: (servers: readonly KvServer<Name>[]) => Promise<T>,
 ): Promise<T> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-kv-"));
   const servers: KvServer<Name>[] = [];
   try {

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { insideWorld, runInWorld } from "../world.ts";
+import { insideSandbox, runInSandbox } from "../world.ts";
 import type { BenchResult } from "./result.ts";
 
 /** Texts of the options that a benchmark has of its own. */
@@ -113,11 +113,11 @@ async function main(): Promise<number> {
   if (!bench) return usage();
   const own = Object.keys(bench.options ?? {}).map((option) => [option, { type: "string" }] as const);
   const { values } = parseArgs({ args, options: { json: { type: "boolean" }, ...Object.fromEntries(own) } });
-  if (!insideWorld()) {
+  if (!insideSandbox()) {
     installFor("bench");
     if ("store" in values) (await import("../lab/releases.ts")).buildEarlierReleases();
     await bundle(projectRoot);
-    return runInWorld([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
+    return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }
   const { json = false, ...options } = values as OwnOptions & { readonly json?: boolean };
   const result = await bench.measure(options);

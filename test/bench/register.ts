@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../api/index.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 import { measureRegistrations } from "./registrations.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
@@ -28,9 +28,9 @@ export async function measureRegister(options: RegisterBenchOptions = {}): Promi
 }
 
 async function measureUntilNamed({ registrations = 200 }: RegisterBenchOptions): Promise<BenchRow[]> {
-  const stage = await Stage.open({ hosts: { h1: 1, h2: 1, h3: 2 } });
-  const [h1, ...others] = stage.hosts;
-  if (!h1) throw new Error("the stage has no host");
+  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 2 } });
+  const [h1, ...others] = cluster.hosts;
+  if (!h1) throw new Error("the cluster has no host");
   const watchers = others.map(startWatcher);
   try {
     const api = new ApiClient({ kind: "unix", path: join(h1.runDir, "api.sock") });
@@ -55,7 +55,7 @@ async function measureUntilNamed({ registrations = 200 }: RegisterBenchOptions):
     ];
   } finally {
     for (const watcher of watchers) await watcher.stop();
-    await stage.dispose();
+    await cluster.dispose();
   }
 }
 

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Background, runAsync, waitFor } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
 import { type BenchRow, benchRow } from "./result.ts";
 
@@ -17,7 +17,7 @@ const [serverCore, clientCore] = ["0", "1"];
 const ports = { heddle: 8500, consul: 25_403 } as const;
 
 export async function measureRegistrations(): Promise<BenchRow> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-registrations-"));
   const running: Background[] = [];
   const start = (command: readonly string[]) => {

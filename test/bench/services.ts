@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 import { type BenchResult, benchRow, machine } from "./result.ts";
 
 const who = [process.execPath, join(import.meta.dirname, "../lab/who.ts")];
@@ -20,12 +20,12 @@ const pauseMs = 150;
 const answers = { fail: "ECONNREFUSED", pass: "web" } as const;
 
 export async function measureServices(): Promise<BenchResult> {
-  const stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
+  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
   try {
-    const [h1, h2] = [stage.host("h1"), stage.host("h2")];
+    const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
     // The client sees a refusal by ICMP, which Linux would send only once a second.
     h1.run(["sysctl", "-qw", "net.ipv4.icmp_ratemask=0"]);
-    const [client, instance] = [await stage.attach(h1), await stage.attach(h2)];
+    const [client, instance] = [await cluster.attach(h1), await cluster.attach(h2)];
     instance.container.start([...who, "serve", answers.pass, `${port}`]);
     const api = new ApiClient({ kind: "unix", path: join(h2.runDir, "api.sock") });
     const names = Array.from({ length: serviceCount }, (_, i) => `web${i}`);
@@ -39,7 +39,10 @@ export async function measureServices(): Promise<BenchResult> {
     const tookMs = { fail: [] as number[], pass: [] as number[] };
     // One service per round, because an instance that flaps is suppressed.
     for (const name of names.slice(-rounds)) {
-      const address = await waitFor("the service address", () => stage.dig(h1, `${name}.virtual.consul`)[0]);
+      const address = await waitFor(
+        "the service address",
+        () => cluster.dig(h1, `${name}.virtual.consul`)[0],
+      );
       const stream = client.container.start([...who, "udp", address, `${port}`]);
       await waitFor("a first answer", () => answeredAtMs(stream.stdout, answers.pass, 0));
       for (const change of ["fail", "pass"] as const) {
@@ -59,7 +62,7 @@ export async function measureServices(): Promise<BenchResult> {
     ];
     return { bench: "services", machine: machine(), rows };
   } finally {
-    await stage.dispose();
+    await cluster.dispose();
   }
 }
 

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Background, waitFor } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { cpuSecondsOf, memoryOf } from "./fanout/processes.ts";
 import { type BenchResult, benchRow, machine, type RowSpec } from "./result.ts";
 
@@ -60,7 +60,7 @@ const places = (directory: string) => [
 ];
 
 export async function measureStart({ rounds = 10 } = {}): Promise<BenchResult> {
-  requireWorld();
+  requireSandbox();
   const started = new Map<Subject, Start[]>([...subjects, etcd].map((subject) => [subject, []]));
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-start-"));
   const listen = ["--insecure", "--grpc", serverGrpc, "--http", serverHttp];

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 
 export interface UpNode {
   readonly pid: number;
@@ -13,7 +13,7 @@ export interface UpNode {
 }
 
 export async function startUpNode(network: string, pool: string): Promise<UpNode> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-up-"));
   const heddle = join(projectRoot, "cli/heddle");
   const runDir = join(directory, "run");

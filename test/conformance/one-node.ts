@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { ApiClient } from "../../api/index.ts";
 import { Background, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 
 export const http = { host: "127.0.0.1", port: 8500 } as const;
 export const dns = { host: "127.0.0.1", port: 8600 } as const;
@@ -20,7 +20,7 @@ export class OneNode {
 
   /** Starts the node `n1`. `options` are passed to `heddle up`. */
   static async start(...options: readonly string[]): Promise<OneNode> {
-    requireWorld();
+    requireSandbox();
     const node = new OneNode();
     const places = ["--run-dir", node.path("run/"), "--data-dir", node.path("data/")];
     const up = node.run(heddleCommand("up", "--node", "n1", "--no-docker", ...places, "--json", ...options));

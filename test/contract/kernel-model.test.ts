@@ -11,7 +11,7 @@ import { expect, test } from "vitest";
 import { isLinkLocal, type Mac, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, openKernel, refusedErrno } from "../../kernel/index.ts";
 import { MemoryKernel } from "../fakes/kernel/memory-kernel.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 
 const names = ["lo", "va", "vb", "vap", "br", "vx", "none"] as const;
 const anyLink = fc.constantFrom(...names);
@@ -158,7 +158,7 @@ let made = 0;
 
 /** Applies the operations in a new namespace and to a new fake, and compares the two after each. */
 async function expectSame(operations: readonly KernelOperation[]): Promise<void> {
-  requireWorld();
+  requireSandbox();
   const netns = `fake${++made}`;
   execFileSync("ip", ["netns", "add", netns]);
   execFileSync("ip", ["-n", netns, "link", "set", "lo", "up"]);

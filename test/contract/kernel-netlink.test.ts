@@ -1,13 +1,13 @@
 /** Runs the kernel contract on Linux, with two new namespaces per test. */
 import { execFileSync } from "node:child_process";
 import { openKernel } from "../../kernel/index.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { kernelContract } from "./kernel.ts";
 
 let made = 0;
 
 kernelContract("netlink", async () => {
-  requireWorld();
+  requireSandbox();
   const [hostName, guestName] = [`host${++made}`, `guest${made}`];
   const ip = (...args: string[]) => execFileSync("ip", args);
   ip("netns", "add", hostName);

@@ -1,4 +1,5 @@
 /** Steps of a demonstration: each has a title, passes or fails with a reason, and is shown as it happens. */
+import { messageOf } from "../../base/errors/index.ts";
 
 export interface StepResult {
   readonly step: string;
@@ -22,7 +23,7 @@ export class Script {
     if (!this.#json && process.stdout.isTTY) process.stdout.write(`  …     ${step}`);
     const { ok, seen } = await act().then(
       (text) => ({ ok: true, seen: text }),
-      (error: unknown) => ({ ok: false, seen: error instanceof Error ? error.message : String(error) }),
+      (error: unknown) => ({ ok: false, seen: messageOf(error) }),
     );
     const ms = Math.round(performance.now() - startMs);
     this.results.push({ step, ok, seen, ms });

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let root = "";
 
@@ -12,22 +12,22 @@ const anonymous = "00000000-0000-0000-0000-000000000002";
 const bearing = (path: string, token: string) => `${path}${path.includes("?") ? "&" : "?"}token=${token}`;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
-  await stage.registered(h2, { ID: "web", Name: "web", Address: "10.1.1.1", Port: 80 });
-  await stage.resolves("web.service.consul", ["10.1.1.1"]);
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  await cluster.registered(h2, { ID: "web", Name: "web", Address: "10.1.1.1", Port: 80 });
+  await cluster.resolves("web.service.consul", ["10.1.1.1"]);
   await restartServer();
   root = await waitFor("the first token", async () => {
-    const { status, body } = await stage.http(h1, "PUT", "/v1/acl/bootstrap");
+    const { status, body } = await cluster.http(h1, "PUT", "/v1/acl/bootstrap");
     return status === 200 ? (JSON.parse(body) as { SecretID: string }).SecretID : undefined;
   });
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 async function restartServer(): Promise<void> {
-  await stage.fabric.server.stop();
-  await stage.fabric.startServer("--acl", "deny");
-  await stage.connected();
+  await cluster.fabric.server.stop();
+  await cluster.fabric.startServer("--acl", "deny");
+  await cluster.connected();
 }
 
 async function statusOf(
@@ -37,11 +37,11 @@ async function statusOf(
   token: string,
   body?: unknown,
 ): Promise<number> {
-  return (await stage.http(host, method, token === "" ? path : bearing(path, token), body)).status;
+  return (await cluster.http(host, method, token === "" ? path : bearing(path, token), body)).status;
 }
 
 async function policy(name: string, rules: string): Promise<void> {
-  const { status, body } = await stage.http(h1, "PUT", bearing("/v1/acl/policy", root), {
+  const { status, body } = await cluster.http(h1, "PUT", bearing("/v1/acl/policy", root), {
     Name: name,
     Rules: rules,
   });
@@ -49,7 +49,7 @@ async function policy(name: string, rules: string): Promise<void> {
 }
 
 async function token(name: string): Promise<{ readonly SecretID: string; readonly AccessorID: string }> {
-  const { body } = await stage.http(h1, "PUT", bearing("/v1/acl/token", root), {
+  const { body } = await cluster.http(h1, "PUT", bearing("/v1/acl/token", root), {
     Policies: [{ Name: name }],
   });
   return JSON.parse(body);
@@ -61,12 +61,12 @@ describe("two hosts that deny by default", () => {
       await waitFor(`${host.name} to refuse`, async () => {
         return (await statusOf(host, "GET", "/v1/agent/self", "")) === 403 || undefined;
       });
-      expect((await stage.http(host, "GET", "/v1/agent/services")).body).toBe("{}");
-      expect((await stage.http(host, "GET", "/v1/health/service/web")).body).toBe("[]");
+      expect((await cluster.http(host, "GET", "/v1/agent/services")).body).toBe("{}");
+      expect((await cluster.http(host, "GET", "/v1/health/service/web")).body).toBe("[]");
       expect(await statusOf(host, "PUT", "/v1/kv/a", "", "x")).toBe(403);
     }
-    await stage.resolves("web.service.consul", []);
-    await stage.resolves("h2.node.consul", []);
+    await cluster.resolves("web.service.consul", []);
+    await cluster.resolves("h2.node.consul", []);
   });
 
   it("honour a token at an agent, with and without a server, until it is revoked", async () => {
@@ -78,7 +78,7 @@ describe("two hosts that deny by default", () => {
     expect(await register("db", secret)).toBe(403);
     expect(await register("web", "nobody")).toBe(403);
     expect(await statusOf(h2, "PUT", "/v1/kv/web/a", secret, "x")).toBe(200);
-    await stage.fabric.server.killHard();
+    await cluster.fabric.server.killHard();
     expect(await register("web", secret)).toBe(200);
     expect(await register("db", secret)).toBe(403);
     expect(await register("web", "")).toBe(403);
@@ -93,7 +93,7 @@ describe("two hosts that deny by default", () => {
 
   it("apply a changed role and an expiry at an agent", async () => {
     const put = async (path: string, body: object) =>
-      JSON.parse((await stage.http(h1, "PUT", bearing(`/v1/acl/${path}`, root), body)).body);
+      JSON.parse((await cluster.http(h1, "PUT", bearing(`/v1/acl/${path}`, root), body)).body);
     const status = ({ SecretID }: { SecretID: string }) =>
       statusOf(h2, "GET", "/v1/agent/service/web", SecretID);
     const { ID } = await put("role", { Name: "deploy", Policies: [{ Name: "web" }] });
@@ -113,11 +113,11 @@ describe("two hosts that deny by default", () => {
     const statuses = (secret: string) =>
       Promise.all(["agent/self", "acl/tokens"].map((path) => statusOf(h2, "GET", `/v1/${path}`, secret)));
     await set("dns", root);
-    await stage.resolves("web.service.consul", ["10.1.1.1"]);
+    await cluster.resolves("web.service.consul", ["10.1.1.1"]);
     expect(await statuses("")).toEqual([403, 403]);
     await set("default", root);
     await set("dns", "anonymous");
-    await stage.resolves("web.service.consul", []);
+    await cluster.resolves("web.service.consul", []);
     expect(await statuses("")).toEqual([200, 200]);
     await set("agent_recovery", "rescue");
     expect(await statuses("rescue")).toEqual([200, 403]);
@@ -128,10 +128,10 @@ describe("two hosts that deny by default", () => {
   it("immediately serve in DNS the names that the anonymous token may read", async () => {
     await policy("names", 'service "web" { policy = "read" } node_prefix "" { policy = "read" }');
     const path = bearing(`/v1/acl/token/${anonymous}`, root);
-    expect((await stage.http(h1, "PUT", path, { Policies: [{ Name: "names" }] })).status).toBe(200);
-    await stage.resolves("web.service.consul", ["10.1.1.1"]);
-    await stage.resolves("h1.node.consul", [h1.address]);
-    expect((await stage.http(h1, "PUT", path, { Policies: [] })).status).toBe(200);
-    await stage.resolves("web.service.consul", []);
+    expect((await cluster.http(h1, "PUT", path, { Policies: [{ Name: "names" }] })).status).toBe(200);
+    await cluster.resolves("web.service.consul", ["10.1.1.1"]);
+    await cluster.resolves("h1.node.consul", [h1.address]);
+    expect((await cluster.http(h1, "PUT", path, { Policies: [] })).status).toBe(200);
+    await cluster.resolves("web.service.consul", []);
   });
 });

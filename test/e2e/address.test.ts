@@ -5,22 +5,22 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
+import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 import { joined, reaches } from "./conditions.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let [near, far]: [Member, Member] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
-  [near, far] = [await stage.attach(h1), await stage.attach(h2)];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  [near, far] = [await cluster.attach(h1), await cluster.attach(h2)];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 function partOf(host: Host, name: string): { readonly state: string; readonly summary: string } | undefined {
-  const { components } = stage.fabric.ask(host, "status") as {
+  const { components } = cluster.fabric.ask(host, "status") as {
     components: readonly { readonly name: string; readonly state: string; readonly summary: string }[];
   };
   return components.find((part) => part.name === name);
@@ -75,7 +75,7 @@ function ready(process: Background): Promise<true> {
 }
 
 function newToken(): string {
-  return (stage.fabric.ask(h1, "token", "create") as { token: string }).token;
+  return (cluster.fabric.ask(h1, "token", "create") as { token: string }).token;
 }
 
 describe("a host with two uplinks", () => {
@@ -83,8 +83,8 @@ describe("a host with two uplinks", () => {
 
   it("is reached by the other one when its default route moves there", async () => {
     // Makes the segment.
-    stage.lab.addHost("neighbour", 3);
-    const inCore = ["nsenter", `--net=${stage.lab.path("core")}`, "ip", "link"];
+    cluster.lab.addHost("neighbour", 3);
+    const inCore = ["nsenter", `--net=${cluster.lab.path("core")}`, "ip", "link"];
     const netns = h2.netns.split("/").at(-1) ?? "";
     run([...inCore, "add", "p-second", "type", "veth", "peer", "name", "eth1", "netns", netns]);
     run([...inCore, "set", "p-second", "master", "s3", "up"]);
@@ -107,7 +107,7 @@ describe("a host with two uplinks", () => {
 
 describe("heddle up under another name", () => {
   it("is refused while a container is attached, and continues under the old name without one", async () => {
-    const solo = stage.lab.addHost("solo", 1);
+    const solo = cluster.lab.addHost("solo", 1);
     const up = (...options: readonly string[]) =>
       solo.start(solo.heddle("up", "--data-dir", solo.dataDir, "--json", ...options));
     await ready(up("--node", "old"));
@@ -123,7 +123,7 @@ describe("heddle up under another name", () => {
     expect([await refused.ended, refused.stderr]).toEqual([1, expect.stringContaining("--node old")]);
     expect(container.run(["ip", "-o", "address", "show", "eth0"])).toContain(` ${ip}/`);
     await ready(up());
-    expect((stage.fabric.ask(solo, "status") as { node: string }).node).toBe("old");
+    expect((cluster.fabric.ask(solo, "status") as { node: string }).node).toBe("old");
     await waitFor(
       "the host to reach it",
       () => solo.tryRun(["ping", "-c1", "-W1", ip]).status === 0 || undefined,
@@ -133,7 +133,7 @@ describe("heddle up under another name", () => {
 
 describe("a host that has no address yet", () => {
   it("starts, reports it, and joins when the DHCP lease arrives", async () => {
-    const late = stage.lab.addHost("late", 2);
+    const late = cluster.lab.addHost("late", 2);
     late.run(["ip", "address", "flush", "dev", "eth0"]);
     await ready(startAgent(late, ["--node", "late", "--join-token", newToken()]));
     expect(partOf(late, "underlay")).toMatchObject({ state: "degraded" });
@@ -143,7 +143,7 @@ describe("a host that has no address yet", () => {
     await waitFor("the node to join", () => partOf(late, "server")?.state === "ok" || undefined);
     console.info(`joined ${Math.round(performance.now() - startMs)} ms after the lease`);
     expect(partOf(late, "underlay")).toMatchObject({ state: "ok", summary: late.address });
-    const nodes = stage.fabric.ask(h1, "node", "ls") as readonly {
+    const nodes = cluster.fabric.ask(h1, "node", "ls") as readonly {
       readonly name: string;
       readonly address: string;
     }[];
@@ -155,7 +155,7 @@ describe("a renamed host", () => {
   const start = (...options: readonly string[]) => startAgent(h2, options);
 
   it("is refused while its containers run, which keep their network", async () => {
-    await stage.fabric.agent(h2).stop();
+    await cluster.fabric.agent(h2).stop();
     const refused = start("--node", "other");
     expect([await refused.ended, refused.stderr]).toEqual([
       1,
@@ -168,7 +168,7 @@ describe("a renamed host", () => {
     const agent = start();
     await ready(agent);
     await joined(h2);
-    const { node } = stage.fabric.ask(h2, "status") as { node: string };
+    const { node } = cluster.fabric.ask(h2, "status") as { node: string };
     expect(node).toBe("h2");
     await reaches(near, far);
   });
@@ -182,7 +182,7 @@ describe("a machine that was cloned", () => {
     >;
 
   it("is a new node beside the original, which keeps its containers", async () => {
-    const clone = stage.lab.addHost("clone", 1);
+    const clone = cluster.lab.addHost("clone", 1);
     cpSync(h2.dataDir, clone.dataDir, { recursive: true });
     const machineId = join(clone.dataDir, "../machine-id");
     writeFileSync(machineId, "0123456789abcdef0123456789abcdef\n");
@@ -193,13 +193,13 @@ describe("a machine that was cloned", () => {
     const [one, other] = [identityOf(h2), identityOf(clone)];
     expect([one.name, other.name]).toEqual(["h2", "web9"]);
     expect([one.id === other.id, one.vtepMac === other.vtepMac]).toEqual([false, false]);
-    expect(stage.fabric.ask(clone, "ipam", "show")).toBeDefined();
+    expect(cluster.fabric.ask(clone, "ipam", "show")).toBeDefined();
     await reaches(near, far);
     expect(partOf(h2, "server")?.state).toBe("ok");
   });
 
   it("is refused if it cannot be told apart from the original", async () => {
-    const twin = stage.lab.addHost("twin", 1);
+    const twin = cluster.lab.addHost("twin", 1);
     cpSync(h2.dataDir, twin.dataDir, { recursive: true });
     await ready(startAgent(twin));
     const refused = () =>

@@ -4,16 +4,16 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Seen } from "../lab/consul-client.ts";
 import type { Host } from "../lab/host.ts";
-import { type HttpAnswer, Stage } from "../lab/test-cluster.ts";
+import { type HttpAnswer, TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 /** A request that may take its time, and whether it was answered. */
 function pending(answer: Promise<HttpAnswer>): {
@@ -28,18 +28,18 @@ function pending(answer: Promise<HttpAnswer>): {
 }
 
 async function indexOf(path: string): Promise<string> {
-  const { headers } = await stage.http(h2, "GET", path);
+  const { headers } = await cluster.http(h2, "GET", path);
   return headers["x-consul-index"] ?? "";
 }
 
 /** Makes unrelated writes and waits until the other host sees them. */
 async function writeUnrelated(): Promise<void> {
-  await stage.http(h1, "PUT", "/v1/kv/unrelated", "x");
-  await stage.registered(h1, { ID: "unrelated", Name: "unrelated", Port: 1 });
+  await cluster.http(h1, "PUT", "/v1/kv/unrelated", "x");
+  await cluster.registered(h1, { ID: "unrelated", Name: "unrelated", Port: 1 });
   await waitFor("the unrelated writes on h2", async () => {
     const [key, service] = await Promise.all([
-      stage.http(h2, "GET", "/v1/kv/unrelated?raw"),
-      stage.http(h2, "GET", "/v1/catalog/service/unrelated"),
+      cluster.http(h2, "GET", "/v1/kv/unrelated?raw"),
+      cluster.http(h2, "GET", "/v1/catalog/service/unrelated"),
     ]);
     return (key.body === "x" && service.body.includes("unrelated")) || undefined;
   });
@@ -47,18 +47,18 @@ async function writeUnrelated(): Promise<void> {
 
 describe("a blocking query on one host", () => {
   it.each([
-    ["a key", "/v1/kv/app/mode", () => stage.http(h1, "PUT", "/v1/kv/app/mode", "fast")],
+    ["a key", "/v1/kv/app/mode", () => cluster.http(h1, "PUT", "/v1/kv/app/mode", "fast")],
     [
       "a service's health",
       "/v1/health/service/app",
-      () => stage.registered(h1, { ID: "app", Name: "app", Port: 80 }),
+      () => cluster.registered(h1, { ID: "app", Name: "app", Port: 80 }),
     ],
-    ["a prefix", "/v1/kv/conf/?recurse", () => stage.http(h1, "PUT", "/v1/kv/conf/deep/key", "new")],
+    ["a prefix", "/v1/kv/conf/?recurse", () => cluster.http(h1, "PUT", "/v1/kv/conf/deep/key", "new")],
   ])("for %s wakes by a write on the other, and by no other write", async (_, path, write) => {
     const sign = path.includes("?") ? "&" : "?";
     const before = await indexOf(path);
     // The wait is longer than the test, so only the write can end it.
-    const query = pending(stage.http(h2, "GET", `${path}${sign}index=${before}&wait=10m`));
+    const query = pending(cluster.http(h2, "GET", `${path}${sign}index=${before}&wait=10m`));
     await writeUnrelated();
     expect(query.done()).toBe(false);
     await write();
@@ -69,7 +69,7 @@ describe("a blocking query on one host", () => {
 
   it("times out after its wait time when nothing changes", async () => {
     const before = await indexOf("/v1/kv/app/mode");
-    const { status, headers } = await stage.http(h2, "GET", `/v1/kv/app/mode?index=${before}&wait=100ms`);
+    const { status, headers } = await cluster.http(h2, "GET", `/v1/kv/app/mode?index=${before}&wait=100ms`);
     expect({ status, index: headers["x-consul-index"] }).toEqual({ status: 200, index: before });
   });
 });
@@ -77,26 +77,26 @@ describe("a blocking query on one host", () => {
 describe("keys", () => {
   it("written on one host are read on the other at once, bytes and all", async () => {
     for (let i = 0; i < 10; i++) {
-      await stage.http(h1, "PUT", "/v1/kv/order", `${i}`);
-      expect((await stage.http(h2, "GET", "/v1/kv/order?raw")).body).toBe(`${i}`);
+      await cluster.http(h1, "PUT", "/v1/kv/order", `${i}`);
+      expect((await cluster.http(h2, "GET", "/v1/kv/order?raw")).body).toBe(`${i}`);
     }
   });
 
   it("change only at the expected index, from any host", async () => {
-    await stage.http(h1, "PUT", "/v1/kv/cas", "one");
-    const [{ ModifyIndex = 0 } = {}] = JSON.parse((await stage.http(h2, "GET", "/v1/kv/cas")).body) as {
+    await cluster.http(h1, "PUT", "/v1/kv/cas", "one");
+    const [{ ModifyIndex = 0 } = {}] = JSON.parse((await cluster.http(h2, "GET", "/v1/kv/cas")).body) as {
       ModifyIndex?: number;
     }[];
-    expect((await stage.http(h2, "PUT", `/v1/kv/cas?cas=${ModifyIndex}`, "two")).body).toBe("true");
-    expect((await stage.http(h1, "PUT", `/v1/kv/cas?cas=${ModifyIndex}`, "three")).body).toBe("false");
-    expect((await stage.http(h1, "GET", "/v1/kv/cas?raw")).body).toBe("two");
+    expect((await cluster.http(h2, "PUT", `/v1/kv/cas?cas=${ModifyIndex}`, "two")).body).toBe("true");
+    expect((await cluster.http(h1, "PUT", `/v1/kv/cas?cas=${ModifyIndex}`, "three")).body).toBe("false");
+    expect((await cluster.http(h1, "GET", "/v1/kv/cas?raw")).body).toBe("two");
   });
 
   it("that do not exist return 404 with an index, and a bad request returns 400 with a message", async () => {
-    const { status, headers, body } = await stage.http(h2, "GET", "/v1/kv/nothing");
+    const { status, headers, body } = await cluster.http(h2, "GET", "/v1/kv/nothing");
     expect({ status, body }).toEqual({ status: 404, body: "" });
     expect(Number(headers["x-consul-index"])).toBeGreaterThan(0);
-    expect(await stage.http(h2, "GET", "/v1/kv/order?index=soon")).toMatchObject({
+    expect(await cluster.http(h2, "GET", "/v1/kv/order?index=soon")).toMatchObject({
       status: 400,
       body: expect.stringContaining("index"),
     });
@@ -105,17 +105,17 @@ describe("keys", () => {
 
 describe("the catalog", () => {
   it("is the same from every host, and /v1/agent is the host's own", async () => {
-    await stage.registered(h1, { ID: "own-1", Name: "own", Port: 1 });
-    await stage.registered(h2, { ID: "own-2", Name: "own", Port: 2 });
+    await cluster.registered(h1, { ID: "own-1", Name: "own", Port: 1 });
+    await cluster.registered(h2, { ID: "own-2", Name: "own", Port: 2 });
     await waitFor("both instances on both hosts", async () => {
       const answers = await Promise.all(
-        [h1, h2].map((host) => stage.http(host, "GET", "/v1/catalog/service/own")),
+        [h1, h2].map((host) => cluster.http(host, "GET", "/v1/catalog/service/own")),
       );
       const [first, second] = answers.map(({ body }) => body);
       return (first === second && JSON.parse(first ?? "[]").length === 2) || undefined;
     });
     const agents = await Promise.all(
-      [h1, h2].map((host) => stage.http(host, "GET", "/v1/agent/service/own-1")),
+      [h1, h2].map((host) => cluster.http(host, "GET", "/v1/agent/service/own-1")),
     );
     expect(agents.map(({ status }) => status)).toEqual([200, 404]);
   });
@@ -123,25 +123,25 @@ describe("the catalog", () => {
 
 describe("sessions", () => {
   const session = async (host: Host, body: object): Promise<string> => {
-    const answer = await stage.http(host, "PUT", "/v1/session/create", body);
+    const answer = await cluster.http(host, "PUT", "/v1/session/create", body);
     expect(answer.status, answer.body).toBe(200);
     return (JSON.parse(answer.body) as { ID: string }).ID;
   };
   const acquire = async (host: Host, id: string) =>
-    (await stage.http(host, "PUT", `/v1/kv/leader?acquire=${id}`, id)).body;
+    (await cluster.http(host, "PUT", `/v1/kv/leader?acquire=${id}`, id)).body;
 
   it("belong to the host that created them; one holds a key, and its end wakes the other host", async () => {
     const first = await session(h1, { LockDelay: "0s", Behavior: "delete" });
     const second = await session(h2, { TTL: "1h" });
-    const { body } = await stage.http(h1, "GET", "/v1/session/node/h2");
+    const { body } = await cluster.http(h1, "GET", "/v1/session/node/h2");
     expect((JSON.parse(body) as { ID: string }[]).map(({ ID }) => ID)).toEqual([second]);
     expect([await acquire(h1, first), await acquire(h2, second)]).toEqual(["true", "false"]);
     const poll = pending(
-      stage.http(h2, "GET", `/v1/kv/leader?index=${await indexOf("/v1/kv/leader")}&wait=10m`),
+      cluster.http(h2, "GET", `/v1/kv/leader?index=${await indexOf("/v1/kv/leader")}&wait=10m`),
     );
     await writeUnrelated();
     expect(poll.done()).toBe(false);
-    await stage.http(h1, "PUT", `/v1/session/destroy/${first}`);
+    await cluster.http(h1, "PUT", `/v1/session/destroy/${first}`);
     expect((await poll.answer).status).toBe(404);
     expect(await acquire(h2, second)).toBe("true");
   });

@@ -8,21 +8,21 @@ import { DatabaseSync } from "node:sqlite";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
 /** Generous, because each test starts many commands and processes, possibly on a slow machine. */
 const timeoutMs = 180_000;
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({
+  cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 1 },
     agent: (host) => (host.name === "h2" ? ["--https", `${host.address}:8501`] : []),
   });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 interface AuthorityStatus {
   readonly step: string;
@@ -31,10 +31,10 @@ interface AuthorityStatus {
   readonly authorities: readonly { readonly fingerprint: string; readonly role: string }[];
 }
 
-const statusOf = () => stage.fabric.ask(h1, "ca", "status") as AuthorityStatus;
+const statusOf = () => cluster.fabric.ask(h1, "ca", "status") as AuthorityStatus;
 
 function isConnected(host: Host): boolean {
-  const { components } = stage.fabric.ask(host, "status") as {
+  const { components } = cluster.fabric.ask(host, "status") as {
     components: readonly { readonly name: string; readonly state: string }[];
   };
   return components.find(({ name }) => name === "server")?.state === "ok";
@@ -65,7 +65,7 @@ it(
     expect(statusOf().authorities).toHaveLength(1);
     expect(statusOf().authorities[0]?.fingerprint).not.toBe(before.authorities[0]?.fingerprint);
     for (const host of [h1, h2]) expect(isConnected(host)).toBe(true);
-    expect(stage.fabric.logs()).not.toMatch(/disconnected/);
+    expect(cluster.fabric.logs()).not.toMatch(/disconnected/);
     const curl = (ca: string) =>
       h1.tryRun(["curl", "-sS", "--cacert", ca, `https://${h2.address}:8501/v1/status/leader`]);
     // The rotation waits for the certificates of nodes, but not for those of HTTPS.
@@ -79,16 +79,16 @@ it(
 it(
   "is reset after it was lost: nodes rejoin with one token, with their containers and addresses",
   async () => {
-    const [near, far] = [await stage.attach(h1), await stage.attach(h2)];
+    const [near, far] = [await cluster.attach(h1), await cluster.attach(h2)];
     const refused = h1.tryRun(h1.heddle("ca", "reset"));
     expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining("--force")]);
     const elsewhere = h2.tryRun(h2.heddle("ca", "reset", "--force"));
     expect([elsewhere.status, elsewhere.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
-    const { token } = stage.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
+    const { token } = cluster.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
     for (const host of [h1, h2]) {
       await waitFor(`${host.name} to be cut off`, () => !isConnected(host) || undefined);
-      await stage.fabric.agent(host).stop();
-      await stage.fabric.startAgent(host, "--join-token", token);
+      await cluster.fabric.agent(host).stop();
+      await cluster.fabric.startAgent(host, "--join-token", token);
       await waitFor(`${host.name} to be in again`, () => isConnected(host) || undefined);
     }
     near.container.run(["ping", "-c", "1", "-W", "5", far.ipv4]);
@@ -100,17 +100,17 @@ it(
 it(
   "is reported missing from the store, and a starting server says what to do",
   async () => {
-    await stage.fabric.server.stop();
+    await cluster.fabric.server.stop();
     const store = new DatabaseSync(join(h1.dataDir, "store.sqlite"));
     expect(store.prepare("DELETE FROM items WHERE key = ?").run("trust/authority").changes).toBe(1);
     store.close();
-    const server = await stage.fabric.startServer();
+    const server = await cluster.fabric.startServer();
     await waitFor("the log", () => server.stderr.includes("CONTROL_AUTHORITY_LOST") || undefined);
     const shown = h1.tryRun(h1.heddle("ca", "status"));
     expect([shown.status, shown.stderr]).toEqual([1, expect.stringMatching(/heddle ca reset/)]);
-    const { token } = stage.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
-    await stage.fabric.agent(h2).stop();
-    await stage.fabric.startAgent(h2, "--join-token", token);
+    const { token } = cluster.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
+    await cluster.fabric.agent(h2).stop();
+    await cluster.fabric.startAgent(h2, "--join-token", token);
     await waitFor("h2 to be in again", () => isConnected(h2) || undefined);
   },
   timeoutMs,

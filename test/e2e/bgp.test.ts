@@ -15,7 +15,7 @@ import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
-import { difference, Stage } from "../lab/test-cluster.ts";
+import { difference, TestCluster } from "../lab/test-cluster.ts";
 
 interface Member {
   readonly container: Container;
@@ -26,28 +26,32 @@ interface Member {
 const routerAddress = "10.77.1.1";
 const password = "a b;{}'";
 
-let stage: Stage;
+let cluster: TestCluster;
 let router: BgpRouter;
 let [h1, h2, client]: [Host, Host, Host] = [] as never;
 let [first, second, near, far]: [Member, Member, Member, Member] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 1 } });
-  [h1, h2, client] = [stage.host("h1"), stage.host("h2"), stage.lab.addOutsider("client", "10.99.0.0/24")];
-  stage.lab.router.run(["ip", "address", "add", "fd99::1/64", "dev", "p-client", "nodad"]);
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 } });
+  [h1, h2, client] = [
+    cluster.host("h1"),
+    cluster.host("h2"),
+    cluster.lab.addOutsider("client", "10.99.0.0/24"),
+  ];
+  cluster.lab.router.run(["ip", "address", "add", "fd99::1/64", "dev", "p-client", "nodad"]);
   client.run(["ip", "address", "add", "fd99::2/64", "dev", "eth0", "nodad"]);
   client.run(["ip", "-6", "route", "add", "default", "via", "fd99::1"]);
   // Another port of the switch: the router must not notice lost links by its own carrier.
-  stage.lab.router.run(["ip", "link", "add", "spare", "type", "veth", "peer", "name", "spare-end"]);
-  stage.lab.router.run(["ip", "link", "set", "spare-end", "up"]);
-  stage.lab.router.run(["ip", "link", "set", "spare", "master", "s1", "up"]);
+  cluster.lab.router.run(["ip", "link", "add", "spare", "type", "veth", "peer", "name", "spare-end"]);
+  cluster.lab.router.run(["ip", "link", "set", "spare-end", "up"]);
+  cluster.lab.router.run(["ip", "link", "set", "spare", "master", "s1", "up"]);
   const session = ({ name, address }: Host, options: string) =>
     `protocol bgp ${name} {
       local as 65000; neighbor ${address} as 64512; hold time 6; ${options}
       connect delay time 1; connect retry time 1; error wait time 1, 1;
       ipv4 { import all; export all; }; ipv6 { import all; export all; };
     }`;
-  router = await BgpRouter.start(stage.lab.router, {
+  router = await BgpRouter.start(cluster.lab.router, {
     as: 65_000,
     statements: [
       'protocol bfd { interface "*" { interval 300 ms; multiplier 3; }; }',
@@ -56,21 +60,21 @@ beforeAll(async () => {
     ],
   });
   const pools = ["10.95.0.0/16", "fd95::/64"];
-  stage.fabric.ask(h1, "network", "create", "shop", "--pool", ...pools, "--advertise");
-  stage.fabric.ask(h1, "network", "create", "flat", "--pool", "10.96.0.0/16", "--backend", "bgp");
+  cluster.fabric.ask(h1, "network", "create", "shop", "--pool", ...pools, "--advertise");
+  cluster.fabric.ask(h1, "network", "create", "flat", "--pool", "10.96.0.0/16", "--backend", "bgp");
   [first, second] = [await attach(h1, "shop"), await attach(h2, "shop")];
   [near, far] = [await attach(h1, "flat"), await attach(h2, "flat")];
 });
 afterAll(async () => {
   // BIRD survives the agents, so it must be stopped on purpose.
-  for (const host of stage?.hosts ?? []) await purge(host);
-  await stage?.dispose();
+  for (const host of cluster?.hosts ?? []) await purge(host);
+  await cluster?.dispose();
 });
 
 async function attach(host: Host, network: string): Promise<Member> {
-  const [plugin] = stage.cni(host).list.plugins;
-  const container = stage.container(host);
-  const runtime = stage.cniWith(host, { ...plugin, type: "heddle", network });
+  const [plugin] = cluster.cni(host).list.plugins;
+  const container = cluster.container(host);
+  const runtime = cluster.cniWith(host, { ...plugin, type: "heddle", network });
   const { ips = [] } = await runtime.add(container.attachment);
   return {
     container,
@@ -84,7 +88,7 @@ function ipOf({ ips }: Member): string {
 }
 
 function sessions(host: Host): readonly BgpSession[] {
-  return (stage.fabric.ask(host, "bgp", "status") as { sessions: readonly BgpSession[] }).sessions;
+  return (cluster.fabric.ask(host, "bgp", "status") as { sessions: readonly BgpSession[] }).sessions;
 }
 
 async function reaches(from: Host | Container, ip: string): Promise<void> {
@@ -96,7 +100,7 @@ async function reaches(from: Host | Container, ip: string): Promise<void> {
 
 /** The router's routes to blocks of the node. */
 function routesTo({ address }: Host): string {
-  return stage.lab.router.run(["ip", "route", "show", "proto", "bird", "via", address]);
+  return cluster.lab.router.run(["ip", "route", "show", "proto", "bird", "via", address]);
 }
 
 function learned(host: Host): string {
@@ -136,7 +140,7 @@ describe("a top-of-rack router", () => {
     const file = join(h1.dataDir, "password");
     writeFileSync(file, password);
     const add = (name: string, ...options: readonly string[]) =>
-      stage.fabric.ask(
+      cluster.fabric.ask(
         h1,
         ...["bgp", "peer", "add", name, "--address", routerAddress, "--as", "65000"],
         ...options,
@@ -154,7 +158,7 @@ describe("a top-of-rack router", () => {
   });
 
   it("does not learn networks that are not advertised", async () => {
-    await stage.attach(h1);
+    await cluster.attach(h1);
     expect(routesTo(h1)).toContain("10.95.");
     expect(routesTo(h1)).not.toContain("10.90.");
   });
@@ -179,8 +183,8 @@ describe("no packet is lost", () => {
   it("while the agent is killed and started again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
-      await stage.fabric.agent(h1).killHard();
-      await stage.startAgent(h1);
+      await cluster.fabric.agent(h1).killHard();
+      await cluster.startAgent(h1);
       expect(sessions(h1)).toMatchObject([{ isEstablished: true }]);
     });
     expect(lost).toEqual([]);
@@ -219,16 +223,16 @@ describe("a network with backend `bgp`", () => {
 
 describe("the blocks of a node are withdrawn", () => {
   it("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
-    for (const host of [h1, h2]) stage.lab.cable(host, false);
+    for (const host of [h1, h2]) cluster.lab.cable(host, false);
     await waitFor("the router to miss h2", () => routesTo(h2) === "" || undefined);
     expect(routesTo(h1)).toContain("10.95.");
     await waitFor("the router to miss h1", () => routesTo(h1) === "" || undefined);
-    for (const host of [h1, h2]) stage.lab.cable(host, true);
+    for (const host of [h1, h2]) cluster.lab.cable(host, true);
     for (const member of [first, second]) await reaches(client, ipOf(member));
   });
 
   it("when it is in maintenance and their last container has gone", async () => {
-    const maintenance = (isOn: boolean) => stage.http(h2, "PUT", `/v1/agent/maintenance?enable=${isOn}`);
+    const maintenance = (isOn: boolean) => cluster.http(h2, "PUT", `/v1/agent/maintenance?enable=${isOn}`);
     expect(await maintenance(true)).toMatchObject({ status: 200 });
     await reaches(client, ipOf(second));
     await second.detach();
@@ -239,7 +243,7 @@ describe("the blocks of a node are withdrawn", () => {
   });
 
   it("when its last peer is removed, which ends BIRD", async () => {
-    for (const name of ["tor1", "tor2"]) stage.fabric.ask(h1, "bgp", "peer", "rm", name);
+    for (const name of ["tor1", "tor2"]) cluster.fabric.ask(h1, "bgp", "peer", "rm", name);
     for (const host of [h1, h2]) {
       await waitFor("BIRD to end", () => !existsSync(join(host.runDir, "bird.pid")) || undefined);
       await waitFor("learned routes to go", () => learned(host) === "" || undefined);
@@ -252,7 +256,7 @@ describe("the blocks of a node are withdrawn", () => {
 
 describe("a mesh", () => {
   it("makes each node a peer of the others, without a router", async () => {
-    stage.fabric.ask(h1, "bgp", "peer", "add", "mesh", "--mesh");
+    cluster.fabric.ask(h1, "bgp", "peer", "add", "mesh", "--mesh");
     await crosses();
     expect(sessions(h2)).toMatchObject([{ peer: "mesh h1", as: 64_512, isEstablished: true }]);
   });
@@ -260,7 +264,7 @@ describe("a mesh", () => {
   it("leaves no trace on a node from which Heddle is removed", async () => {
     for (const { container } of [second, far]) await container.dispose();
     await purge(h2);
-    expect(difference(stage.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
+    expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
     await waitFor("h1 to forget the node's blocks", () => learned(h1) === "" || undefined);
   });
 });

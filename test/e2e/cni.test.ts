@@ -7,25 +7,25 @@ import type { CniCallError, CniRuntime, NetworkList, PluginConf } from "../lab/c
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, ipv4Of, Stage } from "../lab/test-cluster.ts";
+import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let h1: Host;
 let cni: CniRuntime;
 let before: readonly string[];
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1 } });
-  h1 = stage.host("h1");
-  cni = stage.cni(h1);
-  stage.fabric.ask(h1, "network", "create", "tiny", "--pool", "10.91.0.0/30");
-  stage.fabric.ask(h1, "network", "create", "plain", "--pool", "10.92.0.0/24");
+  cluster = await TestCluster.open({ hosts: { h1: 1 } });
+  h1 = cluster.host("h1");
+  cni = cluster.cni(h1);
+  cluster.fabric.ask(h1, "network", "create", "tiny", "--pool", "10.91.0.0/30");
+  cluster.fabric.ask(h1, "network", "create", "plain", "--pool", "10.92.0.0/24");
   // The agent applies a network after the command has returned.
   for (const command of ["ip rule", "ip route show table all", "nft list ruleset"])
     await waitFor(`the last pool in "${command}"`, () => h1.run(command.split(" ")).includes("10.92.0.0/24"));
   before = h1.snapshot();
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 async function refused(call: Promise<unknown>): Promise<CniCallError> {
   return call.then(
@@ -36,7 +36,7 @@ async function refused(call: Promise<unknown>): Promise<CniCallError> {
 
 /** The plugin alone, with a configuration of the test's own. */
 function only(conf: Readonly<Record<string, unknown>>): CniRuntime {
-  return stage.cniWith(h1, { type: "heddle", ...conf });
+  return cluster.cniWith(h1, { type: "heddle", ...conf });
 }
 
 /** Makes one call with arbitrary variables and input. */
@@ -56,27 +56,27 @@ async function raw(command: string, { containerId, netns }: Container["attachmen
 
 describe("ADD and DEL", () => {
   it("a repeated ADD returns the same result", async () => {
-    const { attachment } = stage.container(h1);
+    const { attachment } = cluster.container(h1);
     const first = await cni.add(attachment);
     expect(await cni.add(attachment)).toEqual(first);
     await cni.del(attachment);
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 
   it("DEL works without a namespace, twice, and for a container that never existed", async () => {
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     await cni.add(container.attachment);
     await container.dispose();
     await cni.del({ containerId: container.id, netns: "" });
     await cni.del({ containerId: container.id, netns: "" });
     await cni.del({ containerId: "never-was", netns: "/run/netns/never-was" });
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 
   it("ADD into a missing namespace is refused, names it and keeps no address", async () => {
     const error = await refused(cni.add({ containerId: "ghost", netns: "/run/netns/ghost" }));
     expect(error).toMatchObject({ code: 3, message: expect.stringContaining("/run/netns/ghost") });
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 
   it.each([
@@ -97,12 +97,12 @@ describe("ADD and DEL", () => {
       'write it "network"',
     ],
   ])("%s on standard input is refused with a message", async (_, stdin, code, sentence) => {
-    const { status, answer } = await raw("ADD", stage.container(h1).attachment, stdin);
+    const { status, answer } = await raw("ADD", cluster.container(h1).attachment, stdin);
     expect({ status, answer }).toMatchObject({
       status: 1,
       answer: { code, msg: expect.stringContaining(sentence) },
     });
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 });
 
@@ -110,12 +110,12 @@ describe("a pool of four addresses", () => {
   it("allocates its two usable addresses, then reports exhaustion to ADD and to STATUS", async () => {
     const tiny = only({ network: "tiny" });
     await tiny.status();
-    const containers = [stage.container(h1), stage.container(h1)];
+    const containers = [cluster.container(h1), cluster.container(h1)];
     const ips = [];
     for (const { attachment } of containers) ips.push(ipv4Of(await tiny.add(attachment)));
     expect(ips.toSorted()).toEqual(["10.91.0.1", "10.91.0.2"]);
 
-    const error = await refused(tiny.add(stage.container(h1).attachment));
+    const error = await refused(tiny.add(cluster.container(h1).attachment));
     expect(error.code).toBe(101);
     expect(error.message).toContain("10.91.0.0/30");
     expect(await refused(tiny.status())).toMatchObject({
@@ -127,13 +127,13 @@ describe("a pool of four addresses", () => {
       code: 50,
       message: expect.stringContaining("0 in use and 2 in quarantine"),
     });
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 });
 
 describe("CHECK", () => {
   it("fails for a container that lost its route, and passes when ADD has repaired it", async () => {
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     const result = await cni.add(container.attachment);
     await cni.check(container.attachment);
     container.run(["ip", "route", "del", "default"]);
@@ -145,32 +145,32 @@ describe("CHECK", () => {
   });
 
   it("fails for a container that is not attached", async () => {
-    expect(await refused(cni.check(stage.container(h1).attachment))).toMatchObject({ code: 3 });
+    expect(await refused(cni.check(cluster.container(h1).attachment))).toMatchObject({ code: 3 });
   });
 });
 
 describe("GC", () => {
   it("removes unlisted attachments and keeps listed ones", async () => {
-    const [kept, stale] = [stage.container(h1), stage.container(h1)];
+    const [kept, stale] = [cluster.container(h1), cluster.container(h1)];
     await cni.add(kept.attachment);
     await cni.add(stale.attachment);
     await cni.gc([kept.attachment]);
-    expect((await stage.leases(h1)).every(({ owner }) => owner.containerId === kept.id)).toBe(true);
+    expect((await cluster.leases(h1)).every(({ owner }) => owner.containerId === kept.id)).toBe(true);
     await waitFor(
       "the interface to go",
       () => !stale.run(["ip", "-br", "link"]).includes("eth0") || undefined,
     );
     await cni.check(kept.attachment);
     await cni.gc([]);
-    expect(await stage.leases(h1)).toEqual([]);
+    expect(await cluster.leases(h1)).toEqual([]);
   });
 });
 
 describe("an agent that does not run", () => {
   it("is named by every call, and DEL succeeds when it is back", async () => {
-    const { attachment } = stage.container(h1);
+    const { attachment } = cluster.container(h1);
     const result = await cni.add(attachment);
-    await stage.fabric.agent(h1).killHard();
+    await cluster.fabric.agent(h1).killHard();
     const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle" });
     for (const [command, code] of Object.entries({ ADD: 11, DEL: 11, CHECK: 11, STATUS: 50 })) {
       const { status, answer } = await raw(command, attachment, conf);
@@ -180,14 +180,14 @@ describe("an agent that does not run", () => {
         answer: { code, msg: expect.stringContaining("it is not running; start it") },
       });
     }
-    await stage.startAgent(h1);
+    await cluster.startAgent(h1);
     expect(await cni.add(attachment)).toEqual(result);
     await cni.del(attachment);
   });
 });
 
 it("once all containers are gone, nothing is left on the host and no address is in use", async () => {
-  expect(await stage.leases(h1)).toEqual([]);
+  expect(await cluster.leases(h1)).toEqual([]);
   // A link that was withdrawn when the agent was killed remains for 30 s unless its namespace ends.
   await Promise.all(h1.containers.map((container) => container.dispose()));
   let left: readonly string[] = [];
@@ -209,9 +209,9 @@ describe("as the IPAM plugin of another plugin", () => {
   it.each<PluginConf>([{ type: "bridge", bridge: "br-plain", isGateway: true }, { type: "ptp" }])(
     "$type gets its addresses from the fabric, and releases them",
     async (conf) => {
-      const held = (await stage.leases(h1)).length;
-      const runtime = stage.cniWith(h1, delegating(conf), [debian]);
-      const containers = [stage.container(h1), stage.container(h1)];
+      const held = (await cluster.leases(h1)).length;
+      const runtime = cluster.cniWith(h1, delegating(conf), [debian]);
+      const containers = [cluster.container(h1), cluster.container(h1)];
       const results = [];
       for (const { attachment } of containers) results.push(await runtime.add(attachment));
       const ips = results.map((result) => ipv4Of(result));
@@ -227,8 +227,8 @@ describe("as the IPAM plugin of another plugin", () => {
         await runtime.del(attachment);
       }
       // The node keeps one address as the gateway.
-      expect((await stage.leases(h1)).length - held).toBeLessThanOrEqual(1);
-      const kept = (await stage.leases(h1)).filter(({ owner }) =>
+      expect((await cluster.leases(h1)).length - held).toBeLessThanOrEqual(1);
+      const kept = (await cluster.leases(h1)).filter(({ owner }) =>
         containers.some(({ id }) => id === owner.containerId),
       );
       expect(kept).toEqual([]);

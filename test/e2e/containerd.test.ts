@@ -8,22 +8,22 @@ import { waitFor } from "../lab/command.ts";
 import { Containerd, containerdImage } from "../lab/containerd.ts";
 import type { CriClient } from "../lab/cri-client.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, outside]: [Host, Host] = [] as never;
 let containerd: Containerd;
 let cri: CriClient;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
   containerd = await Containerd.start(h1);
   cri = containerd.cri;
 });
 afterAll(async () => {
   await containerd?.dispose();
-  await stage?.dispose();
+  await cluster?.dispose();
 });
 
 const get = (host: Host, url: string) => host.tryRun(["curl", "-gsS", "--max-time", "5", url]).stdout;
@@ -47,7 +47,7 @@ it("a pod has an address of each family, and its hostPort answers to other hosts
   for (const url of urls.slice(1))
     await expect.poll(() => get(outside, `http://${url}/`), { message: url }).toBe(greeting);
   await remove(pod);
-  expect(await stage.leases(h1)).toEqual([]);
+  expect(await cluster.leases(h1)).toEqual([]);
 });
 
 it("50 pods at a time have 50 addresses, and leave nothing", async () => {
@@ -55,17 +55,17 @@ it("50 pods at a time have 50 addresses, and leave nothing", async () => {
   const addresses = await Promise.all(pods.map((pod) => cri.addressesOf(pod)));
   expect(new Set(addresses.map(([ipv4]) => ipv4)).size).toBe(50);
   await Promise.all(pods.map(remove));
-  expect(await stage.leases(h1)).toEqual([]);
+  expect(await cluster.leases(h1)).toEqual([]);
 });
 
 it("a pod that ends while the agent is down is removed when it is back", async () => {
   expect((await cri.status()).find(({ type }) => type === "NetworkReady")?.ok).toBe(true);
   const pod = await cri.runPod("ends");
-  await stage.fabric.agent(h1).killHard();
+  await cluster.fabric.agent(h1).killHard();
   await expect(cri.runPod("waits")).rejects.toThrow(/it is not running; start it/);
   await expect(cri.stopPod(pod)).rejects.toThrow(/it is not running; start it/);
-  await stage.startAgent(h1);
+  await cluster.startAgent(h1);
   await remove(pod);
   await remove(await cri.runPod("comes-later"));
-  expect(await stage.leases(h1)).toEqual([]);
+  expect(await cluster.leases(h1)).toEqual([]);
 });

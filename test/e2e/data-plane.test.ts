@@ -11,7 +11,7 @@ import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { difference, Stage } from "../lab/test-cluster.ts";
+import { difference, TestCluster } from "../lab/test-cluster.ts";
 
 interface Member {
   readonly container: Container;
@@ -28,14 +28,14 @@ const backends = ["bgp", "bridge"] as const;
 const reflector = "10.77.1.1";
 const port = 5432;
 
-let stage: Stage;
+let cluster: TestCluster;
 let router: BgpRouter;
 let [h1, h2]: [Host, Host] = [] as never;
 const members = {} as Record<(typeof backends)[number], Members>;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   const client = ({ name, address }: Host) =>
     `protocol bgp ${name} {
       local ${reflector} as 64512; neighbor ${address} as 64512; rr client;
@@ -43,19 +43,30 @@ beforeAll(async () => {
       ipv4 { import all; export where source = RTS_BGP; }; ipv6 { import all; export where source = RTS_BGP; };
     }`;
   const statements = ["protocol direct { ipv4; ipv6; }", client(h1), client(h2)];
-  router = await BgpRouter.start(stage.lab.router, { as: 64_512, statements });
+  router = await BgpRouter.start(cluster.lab.router, { as: 64_512, statements });
   // Node names are not case-sensitive.
   const nodes = ["--node", "H1", "h2"];
-  stage.fabric.ask(h1, "bgp", "peer", "add", "reflector", "--address", reflector, "--as", "64512", ...nodes);
+  cluster.fabric.ask(
+    h1,
+    "bgp",
+    "peer",
+    "add",
+    "reflector",
+    "--address",
+    reflector,
+    "--as",
+    "64512",
+    ...nodes,
+  );
   for (const name of backends) {
-    stage.fabric.ask(h1, "network", "create", name, "--pool", ...pools[name], "--backend", name);
+    cluster.fabric.ask(h1, "network", "create", name, "--pool", ...pools[name], "--backend", name);
     applyPolicy(name, "db", { ingress: [{ from: [app("web")] }] });
     const db = await attach(h2, name, "app=db");
     const [web, nearWeb] = [await attach(h1, name, "app=web"), await attach(h2, name, "app=web")];
     const [guest, nearGuest] = [await attach(h1, name, "app=guest"), await attach(h2, name, "app=guest")];
     members[name] = { db, web, nearWeb, guest, nearGuest };
     db.container.start([...who, "serve", "db", `${port}`]);
-    await stage.registered(h2, {
+    await cluster.registered(h2, {
       ...{ Name: name, Address: db.ipv4, Port: port },
       Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80" },
       Check: { CheckID: name, TTL: "24h", Status: "passing" },
@@ -64,8 +75,8 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   // BIRD outlives the agents.
-  for (const host of stage?.hosts ?? []) await purge(host);
-  await stage?.dispose();
+  for (const host of cluster?.hosts ?? []) await purge(host);
+  await cluster?.dispose();
 });
 
 function app(name: string) {
@@ -73,18 +84,18 @@ function app(name: string) {
 }
 
 function applyPolicy(namespace: string, name: string, rules: object): void {
-  const file = join(stage.lab.directory, "policy.json");
+  const file = join(cluster.lab.directory, "policy.json");
   const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
   writeFileSync(
     file,
     JSON.stringify({ ...kind, metadata: { name, namespace }, spec: { ...app(name), ...rules } }),
   );
-  stage.fabric.ask(h1, "policy", "apply", file);
+  cluster.fabric.ask(h1, "policy", "apply", file);
 }
 
 async function attach(host: Host, network: string, args: string): Promise<Member> {
-  const container = stage.container(host);
-  const { ips = [] } = await stage
+  const container = cluster.container(host);
+  const { ips = [] } = await cluster
     .cniWith(host, { type: "heddle", network })
     .add({ ...container.attachment, args });
   const [ipv4 = "", ipv6 = ""] = ips.map(({ address }) => address.split("/")[0]);
@@ -142,7 +153,7 @@ describe.each(backends)("a %s network", (name) => {
 
   it("applies the policy to the clients of a service address, and lets an instance reach itself", async () => {
     const { db, web, nearWeb, guest, nearGuest } = members[name];
-    const address = await waitFor("the service address", () => stage.dig(h1, virtual)[0]);
+    const address = await waitFor("the service address", () => cluster.dig(h1, virtual)[0]);
     const answerTo = (from: Member) =>
       waitFor(`an answer to ${from.ipv4}`, async () => (await connect(from, address)) || undefined);
     for (const from of [web, nearWeb]) expect(await answerTo(from)).toBe(`db ${from.ipv4}`);
@@ -201,7 +212,7 @@ describe("a policy in a layer-2 network", () => {
       false,
       false,
     ]);
-    stage.fabric.ask(h1, "policy", "rm", "bridge/guest");
+    cluster.fabric.ask(h1, "policy", "rm", "bridge/guest");
     await reaches(guest, nearGuest.ipv4);
   });
 
@@ -220,7 +231,7 @@ describe("a policy in a layer-2 network", () => {
     const hasTable = () => h2.run(["nft", "list", "tables"]).includes("bridge heddle_policy");
     h2.run(["nft", "delete table bridge heddle_policy"]);
     await waitFor("the table to return", hasTable);
-    stage.fabric.ask(h1, "policy", "rm", "bridge/db");
+    cluster.fabric.ask(h1, "policy", "rm", "bridge/db");
     await waitFor("the table to go", () => !hasTable());
     await reaches(members.bridge.guest, members.bridge.db.ipv4);
     applyPolicy("bridge", "db", { ingress: [{ from: [app("web")] }] });
@@ -232,9 +243,9 @@ describe("trace names", () => {
   it("a port that a service lacks, and a service without a healthy instance", async () => {
     const { web } = members.bgp;
     await traced(web, "bgp.virtual.consul:81", /^h1 service: service bgp has no port 81/);
-    await stage.http(h2, "PUT", "/v1/agent/check/fail/bgp");
+    await cluster.http(h2, "PUT", "/v1/agent/check/fail/bgp");
     await traced(web, "bgp.virtual.consul", /^h1 service: service bgp has no healthy instance/);
-    await stage.http(h2, "PUT", "/v1/agent/check/pass/bgp");
+    await cluster.http(h2, "PUT", "/v1/agent/check/pass/bgp");
   });
 
   it("a lost BGP session on its node, and the missing route on the other", async () => {
@@ -272,10 +283,10 @@ it("containers lose no packet over learned routes while BIRD is killed and recov
 });
 
 it("down --purge leaves a host as it was with all of it in use, with a running and with a killed agent", async () => {
-  await stage.fabric.agent(h1).killHard();
+  await cluster.fabric.agent(h1).killHard();
   for (const host of [h2, h1]) {
     expect(await purge(host)).toMatchObject({ status: 0 });
-    expect(difference(stage.before.get(host) ?? [], host.snapshot())).toEqual([]);
+    expect(difference(cluster.before.get(host) ?? [], host.snapshot())).toEqual([]);
     expect(host.run(["ss", "-Hltn", "sport = 179"])).toBe("");
   }
   await waitFor("the router to forget the blocks", () => !router.ask("show route").includes("10.96."));

@@ -6,23 +6,23 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
-import { type Member, Stage } from "../lab/test-cluster.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const router = "10.77.1.1";
 /** Ethernet's 1500 bytes minus the VXLAN overhead over IPv4. */
 const mtu = 1450;
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2, far]: [Host, Host, Host] = [] as never;
 let [own, sibling, near, remote]: [Member, Member, Member, Member] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 1, far: 2 } });
-  [h1, h2, far] = [stage.host("h1"), stage.host("h2"), stage.host("far")];
-  [own, sibling] = [await stage.attach(h1), await stage.attach(h1)];
-  [near, remote] = [await stage.attach(h2), await stage.attach(far)];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 } });
+  [h1, h2, far] = [cluster.host("h1"), cluster.host("h2"), cluster.host("far")];
+  [own, sibling] = [await cluster.attach(h1), await cluster.attach(h1)];
+  [near, remote] = [await cluster.attach(h2), await cluster.attach(far)];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 /** Waits until one container reaches an address: routes appear shortly after a block is claimed. */
 async function reaches({ container }: Member, address: string, ...options: readonly string[]): Promise<void> {
@@ -89,7 +89,7 @@ describe("paths", () => {
 
 describe("the external network", () => {
   it("sees the host's address, not the container's", async () => {
-    const sniffer = await Sniffer.start(stage.lab.path("core"), "s1", "icmp");
+    const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp");
     await reaches(own, router);
     expect(await sniffer.seen("echo request")).toContain(`${h1.address} > ${router}`);
     expect(sniffer.lines.filter((line) => line.includes(own.ipv4))).toEqual([]);
@@ -97,7 +97,7 @@ describe("the external network", () => {
   });
 
   it("receives no packets for unallocated addresses of the pool", async () => {
-    const sniffer = await Sniffer.start(stage.lab.path("core"), "s1", "icmp");
+    const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp");
     expect(own.container.tryRun(["ping", "-c1", "-W1", "10.90.255.254"]).status).not.toBe(0);
     await reaches(own, router);
     await sniffer.seen(`> ${router}`);
@@ -122,7 +122,7 @@ describe("the host itself", () => {
       const [, src = "none"] = / src (\S+)/.exec(way(h1, ip())) ?? [];
       return ownAddresses().includes(` ${src}/`) ? src : undefined;
     });
-    const sniffer = await Sniffer.start(stage.lab.path("core"), "s1", "icmp or icmp6 or udp port 4789");
+    const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp or icmp6 or udp port 4789");
     await waitFor("an answer", async () => {
       const { status } = await h1.runAsync(["ping", "-c1", "-W1", ip()]);
       return status === 0 || undefined;
@@ -137,15 +137,15 @@ describe("the host itself", () => {
   it("keeps its addresses over a restart of the agent", async () => {
     const before = ownAddresses();
     expect(before).toMatch(/inet .*inet6 /s);
-    await stage.fabric.agent(h1).killHard();
-    await stage.startAgent(h1);
+    await cluster.fabric.agent(h1).killHard();
+    await cluster.startAgent(h1);
     expect(ownAddresses()).toBe(before);
   });
 });
 
 describe("a cloud that drops packets whose source is not the port's own address", () => {
   const nft = (...rule: readonly string[]) =>
-    run(["nsenter", `--net=${stage.lab.path("core")}`, "nft", ...rule]);
+    run(["nsenter", `--net=${cluster.lab.path("core")}`, "nft", ...rule]);
 
   it("is crossed by VXLAN, and `heddle status` says why", async () => {
     nft("add table bridge cloud");
@@ -163,7 +163,7 @@ describe("a cloud that drops packets whose source is not the port's own address"
         await reaches(from, ipv6Of(to));
       }
       await goes(h1, near.ipv4, "dev heddle0");
-      const { components } = stage.fabric.ask(h1, "status") as {
+      const { components } = cluster.fabric.ask(h1, "status") as {
         components: readonly {
           readonly name: string;
           readonly details?: { readonly paths?: readonly object[] };
@@ -236,13 +236,13 @@ describe("an uplink", () => {
     ["of the same segment", () => h2, () => near],
     ["of another segment", () => far, () => remote],
   ])("of a host %s interrupts traffic only while it is down", async (_, host, member) => {
-    stage.lab.cable(host(), false);
+    cluster.lab.cable(host(), false);
     expect(own.container.tryRun(["ping", "-c1", "-W1", member().ipv4]).status).not.toBe(0);
     await reaches(own, sibling.ipv4);
-    stage.lab.cable(host(), true);
+    cluster.lab.cable(host(), true);
     await reaches(own, member().ipv4);
     await reaches(member(), own.ipv4);
-    const back = await stage.attach(host());
+    const back = await cluster.attach(host());
     await reaches(back, own.ipv4);
   });
 });

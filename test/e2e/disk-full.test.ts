@@ -9,15 +9,15 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/test-cluster.ts";
-import { requireWorld } from "../world.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { requireSandbox } from "../world.ts";
 import { reaches } from "./conditions.ts";
 
 const timeoutMs = 120_000;
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle", network: "demo" });
 
 let [serverDisk, agentDisk] = ["", ""];
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 function smallDisk(): string {
@@ -40,17 +40,17 @@ function fill(directory: string): () => void {
 const serverStore = () => ["--store", `sqlite:${join(serverDisk, "store.sqlite")}`];
 
 beforeAll(async () => {
-  requireWorld();
+  requireSandbox();
   [serverDisk, agentDisk] = [smallDisk(), smallDisk()];
-  stage = await Stage.open({
+  cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     server: serverStore(),
     agent: ({ name }) => (name === "h2" ? ["--data-dir", agentDisk] : []),
   });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
 }, timeoutMs);
 afterAll(async () => {
-  await stage?.dispose();
+  await cluster?.dispose();
   for (const directory of [serverDisk, agentDisk]) {
     if (directory === "") continue;
     run(["umount", "-l", directory]);
@@ -60,19 +60,19 @@ afterAll(async () => {
 
 /** ADD as a runtime calls it: the address, or why there is none. */
 async function add(host: Host): Promise<{ readonly status: number; readonly text: string }> {
-  const { containerId, netns } = stage.container(host).attachment;
+  const { containerId, netns } = cluster.container(host).attachment;
   const variables = {
     CNI_COMMAND: "ADD",
     CNI_CONTAINERID: containerId,
     CNI_NETNS: netns,
     CNI_IFNAME: "eth0",
   };
-  const { status, stdout } = await stage.cni(host).run("heddle", variables, conf);
+  const { status, stdout } = await cluster.cni(host).run("heddle", variables, conf);
   return { status: status ?? -1, text: stdout };
 }
 
 async function leases(host: Host): Promise<readonly string[]> {
-  const { body } = await stage.http(host, "GET", "/v1/heddle/leases");
+  const { body } = await cluster.http(host, "GET", "/v1/heddle/leases");
   return (JSON.parse(body) as { ip: string }[]).map(({ ip }) => ip).toSorted();
 }
 
@@ -80,11 +80,11 @@ describe("an agent on a full disk", () => {
   it("refuses ADD with a clear error, keeps containers connected, and recovers when space is freed", {
     timeout: timeoutMs,
   }, async () => {
-    const [left, right]: [Member, Member] = [await stage.attach(h1), await stage.attach(h2)];
-    const ends = await stage.attach(h2);
+    const [left, right]: [Member, Member] = [await cluster.attach(h1), await cluster.attach(h2)];
+    const ends = await cluster.attach(h2);
     await reaches(left, right);
     await waitFor("the node's own address", async () =>
-      (await stage.http(h2, "GET", "/v1/heddle/leases")).body.includes("heddle:node"),
+      (await cluster.http(h2, "GET", "/v1/heddle/leases")).body.includes("heddle:node"),
     );
     const free = fill(agentDisk);
     let refused = { status: 0, text: "" };
@@ -93,27 +93,27 @@ describe("an agent on a full disk", () => {
     expect(refused.status).not.toBe(0);
     expect(JSON.parse(refused.text)).toMatchObject({ msg: expect.stringMatching(/journal|disk|store/) });
     expect(left.container.run(["ping", "-c3", "-W3", right.ipv4])).toContain("3 received");
-    await expect(stage.cni(h2).status()).rejects.toMatchObject({ code: 50 });
-    const { components } = stage.fabric.ask(h2, "status") as { components: { name: string }[] };
+    await expect(cluster.cni(h2).status()).rejects.toMatchObject({ code: 50 });
+    const { components } = cluster.fabric.ask(h2, "status") as { components: { name: string }[] };
     expect(components.find(({ name }) => name === "cni")).toMatchObject({ state: "degraded" });
-    await stage.cni(h2).del(ends.container.attachment);
+    await cluster.cni(h2).del(ends.container.attachment);
     expect(ends.container.run(["ip", "-o", "link"])).not.toContain("eth0");
     const held = await leases(h2);
     expect(new Set(held).size).toBe(held.length);
     free();
     const again = await add(h2);
     expect([again.status, again.text]).toEqual([0, expect.stringContaining("10.90.")]);
-    await stage.cni(h2).status();
+    await cluster.cni(h2).status();
     await waitFor("the address of the container that ended to be free", async () => {
       return !(await leases(h2)).includes(ends.ipv4) || undefined;
     });
     const before = await leases(h2);
     const stays = held.filter((ip) => !ends.result.ips?.some(({ address }) => address.startsWith(`${ip}/`)));
     expect(before).toEqual(expect.arrayContaining(stays));
-    await stage.fabric.agent(h2).killHard();
-    await stage.startAgent(h2);
+    await cluster.fabric.agent(h2).killHard();
+    await cluster.startAgent(h2);
     expect(await leases(h2)).toEqual(before);
-    await stage.cni(h2).check(right.container.attachment);
+    await cluster.cni(h2).check(right.container.attachment);
   });
 });
 
@@ -121,26 +121,26 @@ describe("a server on a full disk", () => {
   it("refuses writes, answers reads, and has everything that it acknowledged", {
     timeout: timeoutMs,
   }, async () => {
-    expect((await stage.http(h1, "PUT", "/v1/kv/before", "1")).status).toBe(200);
+    expect((await cluster.http(h1, "PUT", "/v1/kv/before", "1")).status).toBe(200);
     const free = fill(serverDisk);
     const value = "x".repeat(100_000);
     const acknowledged = ["before"];
     let refused = { status: 200, body: "" };
     for (let at = 0; at < 200; at++) {
-      refused = await stage.http(h1, "PUT", `/v1/kv/k/${at}`, value);
+      refused = await cluster.http(h1, "PUT", `/v1/kv/k/${at}`, value);
       if (refused.status !== 200) break;
       acknowledged.push(`k/${at}`);
     }
     expect([refused.status, refused.body]).toEqual([500, expect.stringContaining("full")]);
-    expect(JSON.parse((await stage.http(h1, "GET", "/v1/kv/?keys")).body)).toEqual(acknowledged.toSorted());
+    expect(JSON.parse((await cluster.http(h1, "GET", "/v1/kv/?keys")).body)).toEqual(acknowledged.toSorted());
     free();
-    expect((await stage.http(h1, "PUT", "/v1/kv/later", "1")).status).toBe(200);
-    await stage.fabric.server.killHard();
-    await stage.fabric.startServer(...serverStore());
+    expect((await cluster.http(h1, "PUT", "/v1/kv/later", "1")).status).toBe(200);
+    await cluster.fabric.server.killHard();
+    await cluster.fabric.startServer(...serverStore());
     const keys = await waitFor(
       "the agent to be back at its server",
       async () => {
-        const { status, body } = await stage.http(h1, "GET", "/v1/kv/?keys");
+        const { status, body } = await cluster.http(h1, "GET", "/v1/kv/?keys");
         return status === 200 ? (JSON.parse(body) as string[]) : undefined;
       },
       60_000,
@@ -151,12 +151,12 @@ describe("a server on a full disk", () => {
   it("does not start where it cannot write, says so, and starts when it can", {
     timeout: timeoutMs,
   }, async () => {
-    await stage.fabric.server.killHard();
+    await cluster.fabric.server.killHard();
     run(["mount", "-o", "remount,ro", serverDisk]);
-    await expect(stage.fabric.startServer(...serverStore())).rejects.toThrow(
+    await expect(cluster.fabric.startServer(...serverStore())).rejects.toThrow(
       /store\.sqlite.*\[STORE_|\bSTORE_/s,
     );
     run(["mount", "-o", "remount,rw", serverDisk]);
-    await stage.fabric.startServer(...serverStore());
+    await cluster.fabric.startServer(...serverStore());
   });
 });

@@ -6,7 +6,7 @@
  */
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/test-cluster.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const table = `
 table ip docker-bridges {
@@ -33,15 +33,16 @@ table ip docker-bridges {
 }
 `;
 
-let stage: Stage;
+let cluster: TestCluster;
 let members: Member[] = [];
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  for (const host of stage.hosts) host.run(["nft", "-f", "-"], { input: table });
-  for (const host of stage.hosts) members = [...members, await stage.attach(host), await stage.attach(host)];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  for (const host of cluster.hosts) host.run(["nft", "-f", "-"], { input: table });
+  for (const host of cluster.hosts)
+    members = [...members, await cluster.attach(host), await cluster.attach(host)];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 function dockersRules(host: Host): string {
   return host.run(["nft", "--stateless", "list", "table", "ip", "docker-bridges"]);
@@ -50,8 +51,8 @@ function dockersRules(host: Host): string {
 it("containers of the fabric reach each other and the outside beside Docker's nftables rules", async () => {
   const [first] = members;
   const others = members.slice(1).map(({ ipv4 }) => ipv4);
-  const outside = stage.host("h2").address;
+  const outside = cluster.host("h2").address;
   for (const address of [...others, outside])
     await expect.poll(() => first?.container.run(["ping", "-c1", "-W1", address])).toContain("1 received");
-  for (const host of stage.hosts) expect(dockersRules(host)).not.toContain("hd");
+  for (const host of cluster.hosts) expect(dockersRules(host)).not.toContain("hd");
 });

@@ -7,24 +7,24 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
+import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const who = [process.execPath, join(import.meta.dirname, "../lab/who.ts")];
 const echo = [process.execPath, join(import.meta.dirname, "../lab/tcp-echo.ts")];
 const whoPort = 8080;
 const echoPort = 9000;
 
-let stage: Stage;
+let cluster: TestCluster;
 let h1: Host;
 let h2: Host;
 let outside: Host;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 1 }, agent: () => ["--no-docker"] });
-  h1 = stage.host("h1");
-  h2 = stage.host("h2");
-  outside = stage.lab.addHost("outside", 1);
-  stage.fabric.ask(
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 }, agent: () => ["--no-docker"] });
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  outside = cluster.lab.addHost("outside", 1);
+  cluster.fabric.ask(
     h1,
     "network",
     "create",
@@ -36,7 +36,7 @@ beforeAll(async () => {
     "bridge",
   );
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 interface Workload extends Member {
   readonly ipv6: string;
@@ -46,9 +46,9 @@ async function attach(
   host: Host,
   args = "",
   portMappings: readonly object[] = [],
-  runtime = stage.cni(host),
+  runtime = cluster.cni(host),
 ): Promise<Workload> {
-  const container = stage.container(host);
+  const container = cluster.container(host);
   const result = await runtime.add({ ...container.attachment, args, capabilityArgs: { portMappings } });
   const ipv6 = result.ips?.find(({ address }) => address.includes(":"))?.address.split("/")[0] ?? "";
   return { host, container, result, ipv4: ipv4Of(result), ipv6 };
@@ -57,13 +57,23 @@ async function attach(
 /** Attaches a container to the layer-2 network. */
 function attachToLan(host: Host): Promise<Workload> {
   const conf = join(host.confDir, "lan");
-  stage.fabric.ask(host, "cni", "install", "--network", "lan", "--bin-dir", host.binDir, "--conf-dir", conf);
+  cluster.fabric.ask(
+    host,
+    "cni",
+    "install",
+    "--network",
+    "lan",
+    "--bin-dir",
+    host.binDir,
+    "--conf-dir",
+    conf,
+  );
   return attach(host, "", [], new CniRuntime({ binDirs: [host.binDir], conf, enter: host.enter }));
 }
 
 async function remove({ host, container }: Member): Promise<void> {
   await container.stopProcesses();
-  await stage.cni(host).del(container.attachment);
+  await cluster.cni(host).del(container.attachment);
 }
 
 async function serve(on: Container | Host, command: readonly string[]): Promise<Background> {
@@ -107,7 +117,7 @@ async function register(
   instances: readonly Workload[],
 ): Promise<readonly string[]> {
   for (const { host, ipv4, ipv6 } of instances)
-    await stage.registered(host, {
+    await cluster.registered(host, {
       Name: name,
       Address: ipv4,
       Port: port,
@@ -119,7 +129,7 @@ async function register(
       h1.tryRun(["nft", "list table inet heddle_services"]).stdout.includes(`${ipv6} . ${port}`),
     );
   const dig = (type: string) =>
-    waitFor("the address", () => stage.dig(h1, `${name}.virtual.consul`, type)[0]);
+    waitFor("the address", () => cluster.dig(h1, `${name}.virtual.consul`, type)[0]);
   return [await dig("A"), await dig("AAAA")];
 }
 
@@ -130,7 +140,7 @@ function applyPolicy(name: string, spec: object): void {
     file,
     JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
   );
-  stage.fabric.ask(h1, "policy", "apply", file);
+  cluster.fabric.ask(h1, "policy", "apply", file);
 }
 
 describe("a published UDP port", () => {
@@ -165,10 +175,10 @@ describe("a published UDP port", () => {
     // From here on, only its flow leads the client to the container.
     h2.run(["nft", "flush chain ip foreign in"]);
 
-    await stage.fabric.agent(h2).killHard();
+    await cluster.fabric.agent(h2).killHard();
     await holder.container.dispose();
     await serve(h2, [...who, "serve", "host", "5140"]);
-    await stage.startAgent(h2);
+    await cluster.startAgent(h2);
     for (const client of clients) await answered(client, "host");
     await answered(foreign, "other", 20);
     for (const client of [foreign, ...clients]) await client.killHard();
@@ -243,7 +253,7 @@ describe("a TCP segment outside of the window", () => {
       "net.ipv4.conf.all.accept_redirects=0",
       "net.ipv4.conf.eth0.accept_redirects=0",
     ]);
-    const far = stage.lab.addHost("far", 2);
+    const far = cluster.lab.addHost("far", 2);
     await serve(far, [...echo, "serve", `${echoPort}`]);
     outside.run(["ip", "route", "add", far.address, "via", h1.address]);
     await continues(outside.start([...echo, "connect", far.address, `${echoPort}`]));
@@ -322,10 +332,10 @@ describe("a container that inherits an address", () => {
     const inherited = () => flowsOf(h2, ({ original }) => addresses.includes(original.source));
     expect(new Set((await inherited()).map(({ protocol }) => protocol))).toEqual(new Set(["udp", "other"]));
 
-    if (isDown) await stage.fabric.agent(h2).stop();
+    if (isDown) await cluster.fabric.agent(h2).stop();
     await remove(friend);
     const heir = await attach(hostOf(), `app=stranger;IP=${friend.ipv4}`);
-    if (isDown) await stage.startAgent(h2);
+    if (isDown) await cluster.startAgent(h2);
     // Its own node has deleted the flows before the interface exists.
     if (hostOf() === h2)
       expect(await flowsOf(h2, ({ original }) => original.source === heir.ipv4)).toEqual([]);
@@ -351,8 +361,8 @@ describe("a purge", () => {
     await answered(foreign, "host");
     for (const client of [foreign, ...clients]) await client.killHard();
 
-    await stage.fabric.agent(h2).killHard();
-    stage.fabric.ask(h2, "down", "--purge", "--data-dir", h2.dataDir);
+    await cluster.fabric.agent(h2).killHard();
+    cluster.fabric.ask(h2, "down", "--purge", "--data-dir", h2.dataDir);
     expect(await flowsOf(h2, ({ reply }) => reply.source === holder.ipv4)).toEqual([]);
     expect(await flowsOf(h2, toPort(5143))).toHaveLength(1);
   });

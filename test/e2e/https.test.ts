@@ -6,25 +6,25 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { testAuthority } from "../fixtures/certificates.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
 const [serverPort, agentPort] = [8511, 8501];
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let bundle: string;
 
 beforeAll(async () => {
-  stage = await Stage.open({
+  cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 1 },
     server: ["--https", `0.0.0.0:${serverPort}`, "--http-host", "api.example"],
     agent: (host) => (host.name === "h2" ? ["--https", `${host.address}:${agentPort}`] : []),
   });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   const directory = mkdtempSync(join(tmpdir(), "heddle-https-"));
   bundle = join(directory, "ca.pem");
   writeFileSync(bundle, h2.run(h2.heddle("ca", "show")));
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 function curl(host: Host, url: string, ...options: readonly string[]): Promise<Finished> {
   return host.runAsync(["curl", "-sS", "--max-time", "10", "--cacert", bundle, ...options, url]);
@@ -44,7 +44,7 @@ async function asks(
 }
 
 it("an agent and a server are reached from other hosts by address and by the names that clients expect", async () => {
-  await stage.http(h1, "PUT", "/v1/kv/x", "1");
+  await cluster.http(h1, "PUT", "/v1/kv/x", "1");
   const answers = [
     () => asks(h1, h2.address, h2, agentPort),
     ...["h2", "h2.node.consul", "h2.node.dc1.heddle"].map((name) => () => asks(h1, name, h2, agentPort)),
@@ -85,20 +85,20 @@ it("the command line talks to it as Consul's does", () => {
 
 it("the authority is shown in Consul's shape, by agents too", async () => {
   for (const path of ["/v1/connect/ca/roots", "/v1/agent/connect/ca/roots"]) {
-    const { body } = await stage.http(h2, "GET", path);
+    const { body } = await cluster.http(h2, "GET", path);
     const { ActiveRootID, Roots } = JSON.parse(body) as { ActiveRootID: string; Roots: { ID: string }[] };
     expect(Roots).toMatchObject([{ ID: ActiveRootID, RootCert: readFileSync(bundle, "utf8"), Active: true }]);
-    expect((await stage.http(h2, "GET", `${path}?pem=true`)).body).toBe(readFileSync(bundle, "utf8"));
+    expect((await cluster.http(h2, "GET", `${path}?pem=true`)).body).toBe(readFileSync(bundle, "utf8"));
   }
 });
 
 it("an agent that finds no server presents its previous certificate", async () => {
-  await stage.fabric.agent(h2).stop();
-  await stage.fabric.server.killHard();
-  await stage.startAgent(h2);
+  await cluster.fabric.agent(h2).stop();
+  await cluster.fabric.server.killHard();
+  await cluster.startAgent(h2);
   expect(await asks(h1, h2.address, h2, agentPort, "/v1/agent/self")).toContain('"NodeName":"h2"');
-  await stage.fabric.startServer("--https", `0.0.0.0:${serverPort}`);
-  await stage.connected();
+  await cluster.fabric.startServer("--https", `0.0.0.0:${serverPort}`);
+  await cluster.connected();
 });
 
 describe("a certificate of the operator's own", () => {
@@ -123,8 +123,8 @@ describe("a certificate of the operator's own", () => {
     const me = await people.identify("me");
     writeFileSync(mine, me.cert);
     writeFileSync(mineKey, me.key);
-    await stage.fabric.agent(h2).stop();
-    const agent = await stage.fabric.startAgent(
+    await cluster.fabric.agent(h2).stop();
+    const agent = await cluster.fabric.startAgent(
       h2,
       ...["--https", `${h2.address}:${agentPort}`, ...files, "--https-client-ca", clients],
     );

@@ -2,13 +2,13 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/test-cluster.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
 /** TTL of a node lease, and the time allowed from its expiry until the node is critical. */
 const [leaseTtlMs, removalMs] = [10_000, 3000];
 const router = "10.77.1.1";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let both: readonly Host[];
 let [first, second]: [Member, Member] = [] as never;
@@ -20,11 +20,18 @@ beforeAll(async () => {
     // An address that external clients can query.
     ...(name === "open" ? ["--dns", `${address}:8600`] : []),
   ];
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2, open: 1 }, agent });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2, open: 1 }, agent });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   both = [h1, h2];
   upstream = new Background([
-    ...["nsenter", `--net=${stage.lab.path("core")}`, "dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts"],
+    ...[
+      "nsenter",
+      `--net=${cluster.lab.path("core")}`,
+      "dnsmasq",
+      "--no-daemon",
+      "--no-resolv",
+      "--no-hosts",
+    ],
     ...[
       "--user=root",
       "--bind-interfaces",
@@ -32,29 +39,31 @@ beforeAll(async () => {
       "--address=/example.test/198.51.100.7",
     ],
   ]);
-  [first, second] = [await stage.attach(h1), await stage.attach(h2)];
+  [first, second] = [await cluster.attach(h1), await cluster.attach(h2)];
   for (const [{ host, ipv4 }, tags] of [
     [first, ["blue"]],
     [second, ["green"]],
   ] as const)
-    await stage.registered(host, {
+    await cluster.registered(host, {
       ID: `web-${host.name}`,
       Name: "web",
       Address: ipv4,
       Port: 8080,
       Tags: tags,
     });
-  await stage.resolves("web.service.consul", [first.ipv4, second.ipv4], both);
+  await cluster.resolves("web.service.consul", [first.ipv4, second.ipv4], both);
 });
 afterAll(async () => {
   await upstream?.stop();
-  await stage?.dispose();
+  await cluster?.dispose();
 });
 
 describe("on both hosts", () => {
   it.each([["+notcp"], ["+tcp"]])("web.service.consul has both instances (%s)", (transport) => {
     for (const host of both)
-      expect(stage.dig(host, "web.service.consul", transport)).toEqual([first.ipv4, second.ipv4].toSorted());
+      expect(cluster.dig(host, "web.service.consul", transport)).toEqual(
+        [first.ipv4, second.ipv4].toSorted(),
+      );
   });
 
   it.each([["blue.web.service.consul"], ["web.service.dc1.consul"], ["_web._blue.service.consul"]])(
@@ -62,7 +71,7 @@ describe("on both hosts", () => {
     (name) => {
       const type = name.startsWith("_") ? "SRV" : "A";
       for (const host of both) {
-        const answers = stage.dig(host, name, type);
+        const answers = cluster.dig(host, name, type);
         if (name === "web.service.dc1.consul") expect(answers).toHaveLength(2);
         else expect(answers).toHaveLength(1);
       }
@@ -71,7 +80,7 @@ describe("on both hosts", () => {
 
   it("SRV names port and target, and the target's address is in the additional section", () => {
     for (const host of both) {
-      const { stdout } = stage.digWhole(host, "SRV", "_web._tcp.service.consul");
+      const { stdout } = cluster.digWhole(host, "SRV", "_web._tcp.service.consul");
       const targets = [...stdout.matchAll(/IN\s+SRV\s+\d+ \d+ 8080 (\S+)/g)].map((match) => match[1] ?? "");
       expect(targets).toHaveLength(2);
       const [, additional = ""] = stdout.split(";; ADDITIONAL SECTION:");
@@ -79,31 +88,31 @@ describe("on both hosts", () => {
         expect(additional).toMatch(
           new RegExp(`^${target.replaceAll(".", "\\.")}\\s+\\d+\\s+IN\\s+A\\s`, "m"),
         );
-      expect(stage.dig(host, targets[0] ?? "")).toHaveLength(1);
+      expect(cluster.dig(host, targets[0] ?? "")).toHaveLength(1);
     }
   });
 
   it("nodes have names and reverse records", () => {
     for (const host of both) {
-      expect(stage.dig(host, "h2.node.consul")).toEqual([h2.address]);
-      expect(stage.dig(host, "-x", h1.address)).toEqual(["h1.node.dc1.consul."]);
-      expect(stage.dig(host, "-x", first.ipv4)).toEqual(["web.service.dc1.consul."]);
+      expect(cluster.dig(host, "h2.node.consul")).toEqual([h2.address]);
+      expect(cluster.dig(host, "-x", h1.address)).toEqual(["h1.node.dc1.consul."]);
+      expect(cluster.dig(host, "-x", first.ipv4)).toEqual(["web.service.dc1.consul."]);
     }
   });
 
   it("a missing name is NXDOMAIN with SOA; a missing type is an empty answer with SOA", () => {
     for (const host of both) {
-      const missing = stage.digWhole(host, "nothing.service.consul").stdout;
+      const missing = cluster.digWhole(host, "nothing.service.consul").stdout;
       expect(missing).toContain("status: NXDOMAIN");
       expect(missing).toMatch(/^consul\.\s+\d+\s+IN\s+SOA\s/m);
-      const empty = stage.digWhole(host, "web.service.consul", "MX").stdout;
+      const empty = cluster.digWhole(host, "web.service.consul", "MX").stdout;
       expect(empty).toContain("status: NOERROR");
       expect(empty).toMatch(/^consul\.\s+\d+\s+IN\s+SOA\s/m);
     }
   });
 
   it("the case of the question is kept", () => {
-    const { stdout } = stage.digWhole(h2, "WeB.sErViCe.CoNsUl");
+    const { stdout } = cluster.digWhole(h2, "WeB.sErViCe.CoNsUl");
     expect(stdout.match(/^WeB\.sErViCe\.CoNsUl\.\s/gm)).toHaveLength(2);
   });
 });
@@ -113,9 +122,9 @@ describe("many instances", () => {
 
   it("fill 512 bytes and set TC without EDNS, more with EDNS, and are complete over TCP", async () => {
     for (let i = 0; i < count; i++)
-      await stage.registered(h1, { ID: `many-${i}`, Name: "many", Address: `10.99.0.${i + 1}`, Port: 80 });
+      await cluster.registered(h1, { ID: `many-${i}`, Name: "many", Address: `10.99.0.${i + 1}`, Port: 80 });
     const answered = (...options: readonly string[]) =>
-      stage.digWhole(h2, "many.service.consul", ...options).stdout;
+      cluster.digWhole(h2, "many.service.consul", ...options).stdout;
     const countOf = (text: string) => [...text.matchAll(/IN\s+A\s+10\.99\./g)].length;
     await waitFor("all instances over TCP", () => countOf(answered("+tcp")) === count || undefined);
 
@@ -132,12 +141,12 @@ describe("many instances", () => {
 
 describe("other names", () => {
   it("are forwarded for this host and for containers, and refused to external clients", () => {
-    expect(stage.dig(h1, "www.example.test")).toEqual(["198.51.100.7"]);
+    expect(cluster.dig(h1, "www.example.test")).toEqual(["198.51.100.7"]);
     const inside = first.container.run(["dig", "+short", "@169.254.1.1", "www.example.test"]);
     expect(inside.trim()).toBe("198.51.100.7");
-    const outsider = stage.lab.addHost("out", 2);
+    const outsider = cluster.lab.addHost("out", 2);
     const ask = (name: string) =>
-      outsider.run(["dig", "+tries=1", "+time=2", `@${stage.host("open").address}`, "-p", "8600", name]);
+      outsider.run(["dig", "+tries=1", "+time=2", `@${cluster.host("open").address}`, "-p", "8600", name]);
     expect(ask("www.example.test")).toContain("status: REFUSED");
     expect(ask("web.service.consul")).toContain(first.ipv4);
   });
@@ -155,20 +164,20 @@ describe("inside of a container", () => {
 describe("a TTL check", () => {
   it("decides by pass and fail whether the instance is in DNS, and expires by itself", async () => {
     const register = (Check: object) =>
-      stage.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check });
+      cluster.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check });
     await register({ TTL: "1h" });
-    expect(stage.dig(h2, "beat.service.consul")).toEqual([]);
+    expect(cluster.dig(h2, "beat.service.consul")).toEqual([]);
     const report = async (verb: string) =>
-      expect((await stage.http(h1, "PUT", `/v1/agent/check/${verb}/service:beat`)).status).toBe(200);
+      expect((await cluster.http(h1, "PUT", `/v1/agent/check/${verb}/service:beat`)).status).toBe(200);
     await report("pass");
-    await stage.resolves("beat.service.consul", ["10.99.1.1"], both);
+    await cluster.resolves("beat.service.consul", ["10.99.1.1"], both);
     await report("fail");
-    await stage.resolves("beat.service.consul", [], both);
+    await cluster.resolves("beat.service.consul", [], both);
     await report("pass");
-    await stage.resolves("beat.service.consul", ["10.99.1.1"], both);
+    await cluster.resolves("beat.service.consul", ["10.99.1.1"], both);
     await register({ TTL: "500ms", Status: "passing" });
-    await stage.resolves("beat.service.consul", [], both);
-    expect((await stage.http(h1, "GET", "/v1/agent/checks")).body).toContain("TTL expired");
+    await cluster.resolves("beat.service.consul", [], both);
+    expect((await cluster.http(h1, "GET", "/v1/agent/checks")).body).toContain("TTL expired");
   });
 });
 
@@ -178,19 +187,19 @@ describe("a registration", () => {
   it("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {
       const [name, address] = [`fresh-${i}.service.consul`, `10.99.2.${i + 1}`];
-      expect(stage.digWhole(h2, name).stdout).toContain("status: NXDOMAIN");
-      await stage.registered(h1, { ID: `fresh-${i}`, Name: `fresh-${i}`, Address: address, Port: 80 });
+      expect(cluster.digWhole(h2, name).stdout).toContain("status: NXDOMAIN");
+      await cluster.registered(h1, { ID: `fresh-${i}`, Name: `fresh-${i}`, Address: address, Port: 80 });
       // Ends before any periodic repair: anti-entropy runs once per minute, and a view in use is never reopened.
-      await stage.resolves(name, [address], [h2], 30_000);
+      await cluster.resolves(name, [address], [h2], 30_000);
     }
   });
 });
 
 describe("a node that dies", () => {
   it("is in no answer of another host when its lease has expired", async () => {
-    await stage.fabric.agent(h2).killHard();
+    await cluster.fabric.agent(h2).killHard();
     // The deadline is a key in the same store, so a pause of the machine delays it as much as the lease.
-    const deadline = await stage.http(
+    const deadline = await cluster.http(
       h1,
       "PUT",
       `/v1/heddle/kv/deadline?ttl=${(leaseTtlMs + removalMs) / 1000}s`,
@@ -198,17 +207,17 @@ describe("a node that dies", () => {
     );
     expect(deadline.status, deadline.body).toBe(200);
     const status = await waitFor("the lease or the deadline to expire", async () => {
-      const isLate = (await stage.http(h1, "GET", "/v1/kv/deadline")).status === 404;
-      const { body } = await stage.http(h1, "GET", "/v1/health/node/h2");
+      const isLate = (await cluster.http(h1, "GET", "/v1/kv/deadline")).status === 404;
+      const { body } = await cluster.http(h1, "GET", "/v1/health/node/h2");
       const checks = JSON.parse(body) as { CheckID: string; Status: string }[];
       const found = checks.find(({ CheckID }) => CheckID === "serfHealth")?.Status;
       return isLate || found === "critical" ? found : undefined;
     });
     expect(status).toBe("critical");
-    await stage.resolves("web.service.consul", [first.ipv4], [h1]);
-    await stage.resolves("h2.node.consul", [], [h1]);
+    await cluster.resolves("web.service.consul", [first.ipv4], [h1]);
+    await cluster.resolves("h2.node.consul", [], [h1]);
 
-    await stage.startAgent(h2);
-    await stage.resolves("web.service.consul", [first.ipv4, second.ipv4], both);
+    await cluster.startAgent(h2);
+    await cluster.resolves("web.service.consul", [first.ipv4, second.ipv4], both);
   });
 });

@@ -3,20 +3,24 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
   const agent = ({ name }: Host) => (name === "plain" ? [] : ["--naming", "skydns", "mesos"]);
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2, plain: 1 }, agent, server: ["--naming", "mesos"] });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({
+    hosts: { h1: 1, h2: 2, plain: 1 },
+    agent,
+    server: ["--naming", "mesos"],
+  });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 const put = async (path: string, record: object) => {
-  const { status } = await stage.http(h1, "PUT", `/v1/kv/skydns/${path}`, record);
+  const { status } = await cluster.http(h1, "PUT", `/v1/kv/skydns/${path}`, record);
   expect(status).toBe(200);
 };
 
@@ -24,46 +28,46 @@ describe("SkyDNS", () => {
   it("answers on every host what was written on one, and follows each write", async () => {
     await put("local/skydns/prod/web/1", { host: "10.1.0.1", port: 8080 });
     await put("local/skydns/prod/web/2", { host: "10.1.0.2", port: 8080, priority: 20 });
-    await stage.resolves("web.prod.skydns.local", ["10.1.0.1", "10.1.0.2"], [h1, h2]);
-    expect(stage.dig(h2, "web.*.skydns.local", "SRV")).toEqual([
+    await cluster.resolves("web.prod.skydns.local", ["10.1.0.1", "10.1.0.2"], [h1, h2]);
+    expect(cluster.dig(h2, "web.*.skydns.local", "SRV")).toEqual([
       "10 100 8080 1.web.prod.skydns.local.",
       "20 100 8080 2.web.prod.skydns.local.",
     ]);
     await put("local/skydns/prod/web/2", { host: "10.1.0.3", port: 8080 });
-    await stage.resolves("web.prod.skydns.local", ["10.1.0.1", "10.1.0.3"], [h1, h2]);
-    await stage.http(h1, "DELETE", "/v1/kv/skydns/local/skydns/prod?recurse");
-    await stage.resolves("web.prod.skydns.local", [], [h1, h2]);
-    expect(stage.digWhole(h2, "web.prod.skydns.local").stdout).toContain("status: NXDOMAIN");
+    await cluster.resolves("web.prod.skydns.local", ["10.1.0.1", "10.1.0.3"], [h1, h2]);
+    await cluster.http(h1, "DELETE", "/v1/kv/skydns/local/skydns/prod?recurse");
+    await cluster.resolves("web.prod.skydns.local", [], [h1, h2]);
+    expect(cluster.digWhole(h2, "web.prod.skydns.local").stdout).toContain("status: NXDOMAIN");
   });
 
   it("answers stored reverse names", async () => {
     await put("arpa/in-addr/10/1/0/9", { host: "nine.example.com" });
-    expect(stage.dig(h2, "-x", "10.1.0.9")).toEqual(["nine.example.com."]);
+    expect(cluster.dig(h2, "-x", "10.1.0.9")).toEqual(["nine.example.com."]);
   });
 
   it("is off unless it was switched on", async () => {
     await put("local/skydns/solo", { host: "10.1.0.4" });
-    await stage.resolves("solo.skydns.local", ["10.1.0.4"], [h1]);
-    expect(stage.dig(stage.host("plain"), "solo.skydns.local")).toEqual([]);
+    await cluster.resolves("solo.skydns.local", ["10.1.0.4"], [h1]);
+    expect(cluster.dig(cluster.host("plain"), "solo.skydns.local")).toEqual([]);
   });
 });
 
 describe("Mesos-DNS", () => {
   it("names instances as tasks, nodes as slaves and the server as leader, on every host", async () => {
     const task = { ID: "web-1", Name: "web", Port: 8080, Meta: { framework: "prod" } };
-    await stage.registered(h1, task);
-    await stage.resolves("web.prod.mesos", [h1.address], [h1, h2]);
-    const [srv = ""] = stage.dig(h2, "_web._tcp.prod.mesos", "SRV");
+    await cluster.registered(h1, task);
+    await cluster.resolves("web.prod.mesos", [h1.address], [h1, h2]);
+    const [srv = ""] = cluster.dig(h2, "_web._tcp.prod.mesos", "SRV");
     expect(srv).toMatch(/^0 1 8080 web-[0-9a-z]{7}-s[0-9a-z]{7}\.prod\.mesos\.$/);
-    expect(stage.dig(h2, srv.split(" ")[3] ?? "")).toEqual([h1.address]);
-    expect(stage.dig(h2, "leader.mesos")).toEqual([h1.address]);
-    expect(stage.dig(h2, "h1.slave.mesos")).toEqual([h1.address]);
-    expect(stage.dig(h2, "slave.mesos")).toEqual(stage.hosts.map(({ address }) => address).toSorted());
-    expect(stage.digWhole(h2, "web.marathon.mesos").stdout).toContain("status: NXDOMAIN");
+    expect(cluster.dig(h2, srv.split(" ")[3] ?? "")).toEqual([h1.address]);
+    expect(cluster.dig(h2, "leader.mesos")).toEqual([h1.address]);
+    expect(cluster.dig(h2, "h1.slave.mesos")).toEqual([h1.address]);
+    expect(cluster.dig(h2, "slave.mesos")).toEqual(cluster.hosts.map(({ address }) => address).toSorted());
+    expect(cluster.digWhole(h2, "web.marathon.mesos").stdout).toContain("status: NXDOMAIN");
   });
 
   it("answers its HTTP interface by the server, through any agent", async () => {
-    const get = async (path: string) => JSON.parse((await stage.http(h2, "GET", path)).body) as unknown;
+    const get = async (path: string) => JSON.parse((await cluster.http(h2, "GET", path)).body) as unknown;
     expect(await get("/v1/hosts/web.prod.mesos")).toContainEqual({ host: "web.prod.mesos.", ip: h1.address });
     expect(await get("/v1/services/_web._tcp.prod.mesos.")).toMatchObject([
       { service: "_web._tcp.prod.mesos.", ip: h1.address, port: "8080" },
@@ -78,10 +82,15 @@ describe("Mesos-DNS", () => {
 
 describe("heddle explain", () => {
   it("shows on any host how a name was parsed, what was found and what is answered", async () => {
-    await stage.registered(h1, { ID: "api-1", Name: "api", Port: 8080, Check: { Name: "ttl", TTL: "60s" } });
-    await stage.registered(h2, { ID: "api-2", Name: "api", Port: 8080 });
-    await stage.resolves("api.service.consul", [h2.address], [h1, h2]);
-    expect(stage.fabric.ask(h2, "explain", "api.service.consul")).toMatchObject({
+    await cluster.registered(h1, {
+      ID: "api-1",
+      Name: "api",
+      Port: 8080,
+      Check: { Name: "ttl", TTL: "60s" },
+    });
+    await cluster.registered(h2, { ID: "api-2", Name: "api", Port: 8080 });
+    await cluster.resolves("api.service.consul", [h2.address], [h1, h2]);
+    expect(cluster.fabric.ask(h2, "explain", "api.service.consul")).toMatchObject({
       parsed: { dialect: "consul", kind: "service", parts: { name: "api" } },
       lookups: [{ source: "service/api", found: 2, ageMs: expect.any(Number) as number }],
       choices: [

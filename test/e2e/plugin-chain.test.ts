@@ -2,30 +2,30 @@
  * The reference plugins of Debian chained behind Heddle, and with Heddle as their IPAM. With HEDDLE_TEST_CNITOOL=PATH also cnitool, the
  * command line of the reference library (go install github.com/containernetworking/cni/cnitool@latest).
  */
-import { symlinkSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { CniRuntime, PluginConf } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, Stage } from "../lab/test-cluster.ts";
+import { ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 
 const debian = "/usr/lib/cni";
 const heddle: PluginConf = { type: "heddle", network: "demo" };
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, outside]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [stage.host("h1"), stage.host("h2")];
-  stage.fabric.ask(h1, "network", "create", "blue", "--pool", "10.94.0.0/24");
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
+  cluster.fabric.ask(h1, "network", "create", "blue", "--pool", "10.94.0.0/24");
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 const chain = (...plugins: readonly PluginConf[]): CniRuntime =>
-  stage.cniWith(h1, { cniVersion: "1.0.0", name: "demo", plugins }, [debian]);
+  cluster.cniWith(h1, { cniVersion: "1.0.0", name: "demo", plugins }, [debian]);
 
 /** Whether the host and a container reach each other. */
 function talks(container: Container, ip: string): readonly boolean[] {
@@ -59,7 +59,7 @@ describe("behind Heddle", () => {
     ["firewall", { type: "firewall" }, () => h1.run(["iptables", "-S"]), "CNI-FORWARD"],
   ])("%s does its work, the container has connectivity and CHECK passes", async (_, plugin, look, sign) => {
     const runtime = chain(heddle, plugin);
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     const ip = ipv4Of(await runtime.add(container.attachment));
     expect(look(container)).toContain(sign);
     expect(talks(container, ip)).toEqual([true, true]);
@@ -70,7 +70,7 @@ describe("behind Heddle", () => {
   it("portmap publishes a port that Heddle publishes as well", async () => {
     const capabilities = { portMappings: true };
     const runtime = chain({ ...heddle, capabilities }, { type: "portmap", capabilities });
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     const portMappings = [{ hostPort: 8088, containerPort: 80, protocol: "tcp" }];
     await runtime.add({ ...container.attachment, capabilityArgs: { portMappings } });
     container.serveHttp(80, h1.confDir);
@@ -86,15 +86,15 @@ describe("behind Heddle", () => {
 
 describe("with Heddle as IPAM", () => {
   it("the source rules accept the pool when ADD returns, before the other plugin has a route", async () => {
-    // Under another name, the binary is a plugin that asks for addresses and does nothing else.
-    symlinkSync("heddle", join(h1.binDir, "idle"));
-    const runtime = chain({ type: "idle", ipam: { type: "heddle", network: "blue" } });
+    const ipam = { type: "heddle", network: "blue" };
+    const config = JSON.stringify({ cniVersion: "1.0.0", name: "demo", type: "bridge", ipam });
+    const variables = { CNI_CONTAINERID: "c1", CNI_NETNS: cluster.container(h1).netns, CNI_IFNAME: "eth0" };
+    const call = (CNI_COMMAND: string) => chain(heddle).run("heddle", { ...variables, CNI_COMMAND }, config);
     const sharedPools = () => h1.run(["nft", "list", "set", "inet", "heddle", "shared4"]);
     for (let round = 0; round < 2; round++) {
-      const { attachment } = stage.container(h1);
-      await runtime.add(attachment);
+      expect(await call("ADD")).toMatchObject({ status: 0 });
       expect(sharedPools()).toContain("10.94.0.0/24");
-      await runtime.del(attachment);
+      expect(await call("DEL")).toMatchObject({ status: 0 });
       await expect.poll(sharedPools).not.toContain("10.94.0.0/24");
     }
   });
@@ -104,10 +104,10 @@ describe("with Heddle as IPAM", () => {
     { type: "ptp", ipMasq: true },
   ])("$type reaches the outside, and the node reports no problem", async (plugin) => {
     const runtime = chain({ ...plugin, ipam: { type: "heddle", network: "blue" } });
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     const ip = ipv4Of(await runtime.add(container.attachment));
     expect(talks(container, ip)).toEqual([true, true]);
-    const { components } = stage.fabric.ask(h1, "status") as {
+    const { components } = cluster.fabric.ask(h1, "status") as {
       components: { name: string; state: string }[];
     };
     expect(components.find(({ name }) => name === "overlay")).toMatchObject({ state: "ok" });
@@ -117,7 +117,7 @@ describe("with Heddle as IPAM", () => {
 });
 
 it("another plugin can use the interface's name as soon as DEL has returned", async () => {
-  const container = stage.container(h1);
+  const container = cluster.container(h1);
   const [first, second] = [chain(heddle), chain({ type: "ptp", ipam: { type: "heddle", network: "blue" } })];
   for (let round = 0; round < 3; round++) {
     await first.add(container.attachment);
@@ -131,7 +131,7 @@ it("another plugin can use the interface's name as soon as DEL has returned", as
 const cnitool = process.env["HEDDLE_TEST_CNITOOL"];
 if (cnitool !== undefined) {
   it("cnitool adds, checks and deletes a container", () => {
-    const container = stage.container(h1);
+    const container = cluster.container(h1);
     const list = { cniVersion: "1.1.0", name: "tool", plugins: [heddle] };
     writeFileSync(join(h1.confDir, "90-tool.conflist"), JSON.stringify(list));
     const env = { CNI_PATH: `${h1.binDir}:${debian}`, NETCONFPATH: h1.confDir };

@@ -6,18 +6,18 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, outside]: [Host, Host] = [] as never;
 let podman: Podman;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [stage.host("h1"), stage.host("h2")];
-  stage.fabric.ask(h1, "network", "create", "blue", "--pool", "10.93.0.0/24");
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
+  cluster.fabric.ask(h1, "network", "create", "blue", "--pool", "10.93.0.0/24");
   const { binDir, confDir } = h1;
-  stage.fabric.ask(
+  cluster.fabric.ask(
     h1,
     ...["cni", "install", "--network", "demo", "--bin-dir", binDir, "--conf-dir", confDir, "--also", "blue"],
   );
@@ -25,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   podman?.dispose();
-  await stage?.dispose();
+  await cluster?.dispose();
 });
 
 /** Returns the response that a host gets from the URL, or the error. */
@@ -119,15 +119,15 @@ it("containers keep running and can stop without an agent, and start again when 
   podman.serve("goes");
   await listens("stays");
   const [ip = ""] = podman.addressesOf("stays", "eth0");
-  await stage.fabric.agent(h1).killHard();
+  await cluster.fabric.agent(h1).killHard();
   expect(get(h1, `http://${ip}/`)).toBe(greeting);
   expect(get(outside, `http://${h1.address}:8080/`)).toBe(greeting);
   podman.podman("rm", "-f", "-t", "0", "goes");
   expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
-  await stage.startAgent(h1);
+  await cluster.startAgent(h1);
   podman.podman("start", "stays");
   await listens("stays");
   expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
   podman.podman("rm", "-f", "-t", "0", "stays");
-  expect(await stage.leases(h1)).toEqual([]);
+  expect(await cluster.leases(h1)).toEqual([]);
 });

@@ -7,15 +7,15 @@ import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let engine: Engine;
 let podman: Podman;
 
 beforeAll(async () => {
-  stage = await Stage.open({
+  cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     agent: (host) => {
       if (host.name !== "h1") return ["--no-docker"];
@@ -23,7 +23,7 @@ beforeAll(async () => {
       return ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
     },
   });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   await engine.start();
   engine.loadImage();
   const subnets = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64"];
@@ -36,7 +36,7 @@ afterAll(async () => {
   for (const id of engine?.docker("ps", "-aq").split("\n").filter(Boolean) ?? [])
     engine.docker("rm", "-f", id);
   await engine?.stop();
-  await stage?.dispose();
+  await cluster?.dispose();
 });
 
 /** Starts a Docker container that answers HTTP on port 80, and returns its address. */
@@ -64,7 +64,7 @@ function apply(name: string, spec: object): void {
     file,
     JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
   );
-  stage.fabric.ask(h1, "policy", "apply", file);
+  cluster.fabric.ask(h1, "policy", "apply", file);
 }
 
 function selects(labels: Readonly<Record<string, string>>) {

@@ -8,30 +8,30 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, ipv4Of, Stage } from "../lab/test-cluster.ts";
+import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 
 const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let database: { readonly container: Container; readonly ip: string };
 let log: Background;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   database = await attach(h1, "app=db");
   log = database.container.start([process.execPath, program, "listen", `${port}`]);
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 async function attach(
   host: Host,
   args: string,
 ): Promise<{ readonly container: Container; readonly ip: string }> {
-  const container = stage.container(host);
-  return { container, ip: ipv4Of(await stage.cni(host).add({ ...container.attachment, args })) };
+  const container = cluster.container(host);
+  return { container, ip: ipv4Of(await cluster.cni(host).add({ ...container.attachment, args })) };
 }
 
 function send(container: Container, name: string): void {
@@ -72,7 +72,7 @@ function apply(...rules: readonly string[]): void {
     ...rules.map((rule) => `  - ${rule}`),
   ];
   writeFileSync(file, [...head, ...spec, ""].join("\r\n"));
-  expect(stage.fabric.ask(h1, "policy", "apply", file)).toEqual({ applied: ["demo/db"] });
+  expect(cluster.fabric.ask(h1, "policy", "apply", file)).toEqual({ applied: ["demo/db"] });
 }
 
 const fromWeb = "from: [{podSelector: {matchLabels: {app: web}}}]";
@@ -111,24 +111,24 @@ it("nothing leaks and nothing is lost while agents are killed, stopped and start
   nothingChanges(async () => {
     for (const host of [h1, h2])
       for (const end of ["killHard", "stop"] as const) {
-        await stage.fabric.agent(host)[end]();
+        await cluster.fabric.agent(host)[end]();
         for (const name of ["near", "far"]) await arrives(name);
-        await stage.startAgent(host);
+        await cluster.startAgent(host);
         for (const name of ["near", "far"]) await arrives(name);
       }
   }));
 
 it("nor while agents start without a server, and it comes back", () =>
   nothingChanges(async () => {
-    await stage.fabric.server.killHard();
+    await cluster.fabric.server.killHard();
     for (const host of [h1, h2]) {
-      await stage.fabric.agent(host).killHard();
-      await stage.startAgent(host);
+      await cluster.fabric.agent(host).killHard();
+      await cluster.startAgent(host);
     }
     for (const name of ["near", "far"]) await arrives(name);
-    await stage.fabric.startServer();
-    await stage.connected();
-    expect(stage.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
+    await cluster.fabric.startServer();
+    await cluster.connected();
+    expect(cluster.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
   }));
 
 it("nor while the policy is replaced", () =>
@@ -155,7 +155,7 @@ it.each([
   ["whole networks", ""],
   ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
 ])("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
-  const label = (...options: string[]) => stage.fabric.ask(h2, "network", "update", "demo", ...options);
+  const label = (...options: string[]) => cluster.fabric.ask(h2, "network", "update", "demo", ...options);
   const allButDev = "namespaceSelector: {matchExpressions: [{key: stage, operator: NotIn, values: [dev]}]}";
   label("--label", "stage=prod");
   apply(`from: [{${allButDev}${containers}}]`, "from: [{podSelector: {matchLabels: {app: late}}}]");
@@ -172,17 +172,17 @@ it.each([
 it("a changed policy applies at once, and without it everybody gets through again", async () => {
   apply(fromWeb, "from: [{podSelector: {matchLabels: {app: late}}}]");
   await arrives("late");
-  expect(stage.fabric.ask(h2, "policy", "ls")).toMatchObject([
+  expect(cluster.fabric.ask(h2, "policy", "ls")).toMatchObject([
     { metadata: { name: "db", namespace: "demo" } },
   ]);
   apply("from: [{ipBlock: {cidr: 192.0.2.0/24}}]");
   await waitFor("everybody to be closed out", async () => {
     const before = log.stdout;
     // An answered request of the agent takes longer than the streams' pause.
-    for (let i = 0; i < 5; i++) await stage.http(h1, "GET", "/v1/heddle/status");
+    for (let i = 0; i < 5; i++) await cluster.http(h1, "GET", "/v1/heddle/status");
     return log.stdout === before || undefined;
   });
-  stage.fabric.ask(h1, "policy", "rm", "demo/db");
+  cluster.fabric.ask(h1, "policy", "rm", "demo/db");
   for (const name of ["far", "stranger", "guest"]) await arrives(name);
   await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
@@ -200,7 +200,7 @@ it("a manifest in UTF-16 on standard input is applied, and the status counts eac
     stderr: "heddle: skipped other objects: 1 Service\n",
   });
   await expect.poll(() => h1.tryRun(h1.heddle("status")).stdout).toContain("ingress of 1 endpoint and");
-  stage.fabric.ask(h1, "policy", "rm", "demo/db");
+  cluster.fabric.ask(h1, "policy", "rm", "demo/db");
 });
 
 it("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
@@ -226,8 +226,8 @@ it("a purge leaves the host as it was", async () => {
   apply(fromWeb);
   const tables = () => h2.run(["nft", "list", "tables"]);
   await waitFor("the table on the other host", () => tables().includes("heddle_policy") || undefined);
-  await stage.fabric.agent(h2).stop();
+  await cluster.fabric.agent(h2).stop();
   expect(tables()).toContain("heddle_policy");
   h2.run(h2.heddle("down", "--purge", "--data-dir", h2.dataDir));
-  expect(difference(stage.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
+  expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
 });

@@ -5,27 +5,27 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
-  for (const host of [h1, h2]) await stage.registered(host, { ID: "web", Name: "web", Port: 80 });
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  for (const host of [h1, h2]) await cluster.registered(host, { ID: "web", Name: "web", Port: 80 });
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 async function json(host: Host, method: string, path: string, body?: object) {
-  const answer = await stage.http(host, method, path, body && JSON.stringify(body));
+  const answer = await cluster.http(host, method, path, body && JSON.stringify(body));
   expect(answer.status, answer.body).toBe(200);
   return answer.body === "" ? undefined : JSON.parse(answer.body);
 }
 
 /** In the order of the answer. */
 const asked = (host: Host, name: string) =>
-  stage.digWhole(host, name).stdout.match(/(?<=\sIN\sA\s)\S+/g) ?? [];
+  cluster.digWhole(host, name).stdout.match(/(?<=\sIN\sA\s)\S+/g) ?? [];
 
 it("a template made on one host answers names on the other, until it is gone", async () => {
   const { ID } = await json(h1, "POST", "/v1/query", {
@@ -36,12 +36,12 @@ it("a template made on one host answers names on the other, until it is gone", a
   });
   await waitFor("the query's name", async () => asked(h2, "of-web.query.consul").length === 2 || undefined);
   expect(asked(h2, "of-web.query.consul").toSorted()).toEqual([h1.address, h2.address].toSorted());
-  expect(stage.digWhole(h2, "of-web.query.consul").stdout).toMatch(/of-web\.query\.consul\.\s+17\s+IN/);
-  expect(stage.digWhole(h2, "of-none.query.consul").stdout).toContain("status: NXDOMAIN");
+  expect(cluster.digWhole(h2, "of-web.query.consul").stdout).toMatch(/of-web\.query\.consul\.\s+17\s+IN/);
+  expect(cluster.digWhole(h2, "of-none.query.consul").stdout).toContain("status: NXDOMAIN");
   await json(h1, "DELETE", `/v1/query/${ID}`);
   await waitFor(
     "the name to go",
-    async () => stage.digWhole(h2, "of-web.query.consul").stdout.includes("NXDOMAIN") || undefined,
+    async () => cluster.digWhole(h2, "of-web.query.consul").stdout.includes("NXDOMAIN") || undefined,
   );
 });
 
@@ -70,9 +70,14 @@ it("_agent is the host where the question was asked, in HTTP and in DNS", async 
 
 it("an alias follows a service of another host", async () => {
   const Check = { CheckID: "beat", TTL: "10m", Status: "passing" };
-  await stage.registered(h1, { ID: "db", Name: "db", Port: 1, Check });
+  await cluster.registered(h1, { ID: "db", Name: "db", Port: 1, Check });
   const alias = { AliasNode: "h1", AliasService: "db" };
-  await stage.registered(h2, { ID: "front", Name: "front", Port: 2, Check: { CheckID: "alias", ...alias } });
+  await cluster.registered(h2, {
+    ID: "front",
+    Name: "front",
+    Port: 2,
+    Check: { CheckID: "alias", ...alias },
+  });
   const status = (wanted: string) =>
     waitFor(`the alias to be ${wanted}`, async () => {
       const checks = await json(h2, "GET", "/v1/agent/checks");

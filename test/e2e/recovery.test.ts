@@ -9,7 +9,7 @@ import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, Stage } from "../lab/test-cluster.ts";
+import { type Member, TestCluster } from "../lab/test-cluster.ts";
 import { reaches } from "./conditions.ts";
 
 /** Agents wait up to ten seconds between two tries; three rounds of that on a busy machine. */
@@ -52,15 +52,15 @@ function loseStore(host: Host): void {
   for (const suffix of ["", "-wal", "-shm"]) rmSync(`${storeOf(host)}${suffix}`, { force: true });
 }
 
-function report(stage: Stage, host: Host): Report {
-  return stage.fabric.ask(host, "recover", "status") as Report;
+function report(lab: TestCluster, host: Host): Report {
+  return lab.fabric.ask(host, "recover", "status") as Report;
 }
 
-async function gathered(stage: Stage, host: Host, nodes: readonly string[]): Promise<void> {
+async function gathered(lab: TestCluster, host: Host, nodes: readonly string[]): Promise<void> {
   const stating = waitFor(
     "the nodes to report their inventories",
     () => {
-      const { phase, nodes: stated, missing } = report(stage, host);
+      const { phase, nodes: stated, missing } = report(lab, host);
       expect(phase).toBe("gathering");
       const names = stated.map(({ node }) => node).toSorted();
       return (missing.length === 0 && names.join() === nodes.join()) || undefined;
@@ -68,26 +68,26 @@ async function gathered(stage: Stage, host: Host, nodes: readonly string[]): Pro
     60_000,
   );
   await stating.catch((error: unknown) => {
-    throw new Error(`${JSON.stringify(report(stage, host))}\n${stage.fabric.logs()}`, { cause: error });
+    throw new Error(`${JSON.stringify(report(lab, host))}\n${lab.fabric.logs()}`, { cause: error });
   });
 }
 
 /** The servers have a different authority than the nodes, which report this and rejoin with a token. */
-async function readmit(stage: Stage, server: Host, hosts: readonly Host[]): Promise<void> {
+async function readmit(lab: TestCluster, server: Host, hosts: readonly Host[]): Promise<void> {
   for (const host of hosts)
     await waitFor(
       `${host.name} to say that it does not know the authority`,
-      () => stage.fabric.agent(host).stderr.includes("heddle ca reset --force") || undefined,
+      () => lab.fabric.agent(host).stderr.includes("heddle ca reset --force") || undefined,
       60_000,
     );
-  await joinAgain(stage, server, hosts);
+  await joinAgain(lab, server, hosts);
 }
 
-async function joinAgain(stage: Stage, server: Host, hosts: readonly Host[]): Promise<void> {
-  const { token } = stage.fabric.ask(server, "ca", "reset", "--force") as { token: string };
+async function joinAgain(lab: TestCluster, server: Host, hosts: readonly Host[]): Promise<void> {
+  const { token } = lab.fabric.ask(server, "ca", "reset", "--force") as { token: string };
   const restart = async (host: Host) => {
-    await stage.fabric.agent(host).stop();
-    await stage.fabric.startAgent(host, "--join-token", token);
+    await lab.fabric.agent(host).stop();
+    await lab.fabric.startAgent(host, "--join-token", token);
   };
   await Promise.all(hosts.map(restart));
 }
@@ -141,10 +141,10 @@ class Etcd {
 }
 
 /** Addresses in use on all hosts, each once. */
-async function leased(stage: Stage, hosts: readonly Host[]): Promise<readonly string[]> {
+async function leased(lab: TestCluster, hosts: readonly Host[]): Promise<readonly string[]> {
   const all: string[] = [];
   for (const host of hosts) {
-    const { body } = await stage.http(host, "GET", "/v1/heddle/leases");
+    const { body } = await lab.http(host, "GET", "/v1/heddle/leases");
     all.push(...(JSON.parse(body) as { ip: string }[]).map(({ ip }) => ip));
   }
   expect(new Set(all).size).toBe(all.length);
@@ -153,26 +153,26 @@ async function leased(stage: Stage, hosts: readonly Host[]): Promise<readonly st
 
 /** Checks that the previous state is intact, and that new containers work and get unique addresses. */
 async function expectWhole(
-  stage: Stage,
+  lab: TestCluster,
   members: readonly Member[],
   before: readonly string[],
 ): Promise<void> {
-  const { hosts } = stage;
-  expect(await leased(stage, hosts)).toEqual(before);
+  const { hosts } = lab;
+  expect(await leased(lab, hosts)).toEqual(before);
   for (const { host, container, result } of members) {
-    await stage.cni(host).check(container.attachment);
-    expect(await stage.cni(host).add(container.attachment)).toEqual(result);
+    await lab.cni(host).check(container.attachment);
+    expect(await lab.cni(host).add(container.attachment)).toEqual(result);
   }
   for (const host of hosts) {
-    const fresh = await stage.attach(host);
+    const fresh = await lab.attach(host);
     expect(before).not.toContain(fresh.ipv4);
     for (const member of members) await reaches(fresh, member);
   }
-  await leased(stage, hosts);
+  await leased(lab, hosts);
 }
 
-async function openStage(): Promise<Stage> {
-  return Stage.open({
+async function openStage(): Promise<TestCluster> {
+  return TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     // Blocks of four, so that each node needs several.
     pools: ["10.90.0.0/26"],
@@ -180,86 +180,86 @@ async function openStage(): Promise<Stage> {
 }
 
 describe("a store that is lost without a backup", () => {
-  let stage: Stage;
+  let lab: TestCluster;
   let [h1, h2]: [Host, Host] = [] as never;
   let members: Member[] = [];
 
   beforeAll(async () => {
-    stage = await openStage();
-    [h1, h2] = [stage.host("h1"), stage.host("h2")];
+    lab = await openStage();
+    [h1, h2] = [lab.host("h1"), lab.host("h2")];
     for (const host of [h1, h2, h1, h2, h1, h2, h1, h2, h1, h2, h1, h2])
-      members = [...members, await stage.attach(host)];
+      members = [...members, await lab.attach(host)];
   });
-  afterAll(() => stage?.dispose());
+  afterAll(() => lab?.dispose());
 
   it("is rebuilt from the nodes' inventories while containers stay connected", {
     timeout: timeoutMs,
   }, async () => {
     const [left, right] = members as [Member, Member];
-    await stage.registered(h1, { ID: "web-1", Name: "web", Address: left.ipv4, Port: 80 });
-    await stage.resolves("web.service.consul", [left.ipv4]);
-    const before = await leased(stage, stage.hosts);
+    await lab.registered(h1, { ID: "web-1", Name: "web", Address: left.ipv4, Port: 80 });
+    await lab.resolves("web.service.consul", [left.ipv4]);
+    const before = await leased(lab, lab.hosts);
     const startMs = performance.now();
     const lost = await lostDuring([left, right], async () => {
-      await stage.fabric.server.killHard();
+      await lab.fabric.server.killHard();
       loseStore(h1);
       h1.run(h1.heddle("recover", "begin", "--store", `sqlite:${storeOf(h1)}`));
-      await stage.fabric.startServer();
-      await readmit(stage, h1, [h1, h2]);
-      await gathered(stage, h1, ["h1", "h2"]);
+      await lab.fabric.startServer();
+      await readmit(lab, h1, [h1, h2]);
+      await gathered(lab, h1, ["h1", "h2"]);
       // Nothing is allocated and no node is admitted until the operator confirms.
-      expect((await stage.http(h2, "GET", "/v1/kv/?keys")).status).toBe(500);
-      stage.fabric.ask(h1, "recover", "finish");
-      await stage.connected([h1, h2]);
+      expect((await lab.http(h2, "GET", "/v1/kv/?keys")).status).toBe(500);
+      lab.fabric.ask(h1, "recover", "finish");
+      await lab.connected([h1, h2]);
       console.info(`disconnected for ${Math.round(performance.now() - startMs)} ms`);
-      await stage.resolves("web.service.consul", [left.ipv4]);
-      await expectWhole(stage, members, before);
+      await lab.resolves("web.service.consul", [left.ipv4]);
+      await expectWhole(lab, members, before);
     });
     expect(lost).toBe(0);
-    expect(report(stage, h1).phase).toBe("done");
+    expect(report(lab, h1).phase).toBe("done");
   });
 
   it("does not finish recovery while a node is missing, even on a different store engine", {
     timeout: timeoutMs,
   }, async () => {
-    await stage.fabric.server.killHard();
-    await stage.fabric.agent(h2).killHard();
-    const before = await leased(stage, [h1]);
+    await lab.fabric.server.killHard();
+    await lab.fabric.agent(h2).killHard();
+    const before = await leased(lab, [h1]);
     const etcd = new Etcd(h1);
     await etcd.start();
     const { store } = etcd;
     h1.run(h1.heddle("recover", "begin", "--store", store));
-    await stage.fabric.startServer("--store", store);
-    await joinAgain(stage, h1, [h1]);
+    await lab.fabric.startServer("--store", store);
+    await joinAgain(lab, h1, [h1]);
     await waitFor(
       "the remaining node to report its inventory",
-      () => report(stage, h1).nodes.some(({ node }) => node === "h1") || undefined,
+      () => report(lab, h1).nodes.some(({ node }) => node === "h1") || undefined,
     );
-    expect(report(stage, h1).missing).toEqual(["h2"]);
+    expect(report(lab, h1).missing).toEqual(["h2"]);
     const refused = h1.tryRun(h1.heddle("recover", "finish"));
     expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("h2")]);
-    const { token } = stage.fabric.ask(h1, "token", "create") as { token: string };
-    await stage.fabric.startAgent(h2, "--join-token", token);
-    await gathered(stage, h1, ["h1", "h2"]);
-    stage.fabric.ask(h1, "recover", "finish");
-    await stage.connected([h1, h2]);
-    expect(await leased(stage, [h1])).toEqual(before);
-    const [fresh, far] = [await stage.attach(h1), members[1] as Member];
+    const { token } = lab.fabric.ask(h1, "token", "create") as { token: string };
+    await lab.fabric.startAgent(h2, "--join-token", token);
+    await gathered(lab, h1, ["h1", "h2"]);
+    lab.fabric.ask(h1, "recover", "finish");
+    await lab.connected([h1, h2]);
+    expect(await leased(lab, [h1])).toEqual(before);
+    const [fresh, far] = [await lab.attach(h1), members[1] as Member];
     await reaches(fresh, far);
   });
 });
 
 describe("a store that is lost with a backup", () => {
-  let stage: Stage;
+  let lab: TestCluster;
   let [h1, h2]: [Host, Host] = [] as never;
   let members: Member[] = [];
 
   beforeAll(async () => {
-    stage = await openStage();
-    [h1, h2] = [stage.host("h1"), stage.host("h2")];
-    for (const host of [h1, h2, h1, h2]) members = [...members, await stage.attach(host)];
+    lab = await openStage();
+    [h1, h2] = [lab.host("h1"), lab.host("h2")];
+    for (const host of [h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
   });
-  afterAll(() => stage?.dispose());
+  afterAll(() => lab?.dispose());
 
   const archive = () => join(h1.dataDir, "backup.heddle");
 
@@ -267,55 +267,53 @@ describe("a store that is lost with a backup", () => {
     timeout: timeoutMs,
   }, async () => {
     const [left, right] = members as [Member, Member];
-    expect((await stage.http(h1, "PUT", "/v1/kv/a?flags=7", "1")).status).toBe(200);
-    const session = JSON.parse((await stage.http(h1, "PUT", "/v1/session/create", { TTL: "60s" })).body) as {
+    expect((await lab.http(h1, "PUT", "/v1/kv/a?flags=7", "1")).status).toBe(200);
+    const session = JSON.parse((await lab.http(h1, "PUT", "/v1/session/create", { TTL: "60s" })).body) as {
       ID: string;
     };
-    expect((await stage.http(h1, "PUT", `/v1/kv/lock?acquire=${session.ID}`, "held")).body.trim()).toBe(
-      "true",
-    );
-    await stage.http(h1, "PUT", "/v1/catalog/register", {
+    expect((await lab.http(h1, "PUT", `/v1/kv/lock?acquire=${session.ID}`, "held")).body.trim()).toBe("true");
+    await lab.http(h1, "PUT", "/v1/catalog/register", {
       Node: "printer",
       Address: "192.0.2.9",
       Service: { Service: "print", Port: 9100 },
     });
-    await stage.registered(h2, { ID: "web-1", Name: "web", Address: right.ipv4, Port: 80 });
-    stage.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/24");
+    await lab.registered(h2, { ID: "web-1", Name: "web", Address: right.ipv4, Port: 80 });
+    lab.fabric.ask(h1, "network", "create", "other", "--pool", "10.91.0.0/24");
     h1.run(h1.heddle("snapshot", "save", archive(), "--all"));
     const [head = ""] = gunzipSync(readFileSync(archive())).toString().split("\n");
     expect(JSON.parse(head)).toMatchObject({ version: 2, content: "whole" });
     // A backup is available only on a server's socket.
-    expect((await stage.http(h2, "GET", "/v1/heddle/backup")).status).toBe(403);
+    expect((await lab.http(h2, "GET", "/v1/heddle/backup")).status).toBe(403);
 
-    for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await stage.attach(host)];
-    const before = await leased(stage, stage.hosts);
+    for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
+    const before = await leased(lab, lab.hosts);
     const lost = await lostDuring([left, right], async () => {
-      await stage.fabric.server.killHard();
+      await lab.fabric.server.killHard();
       loseStore(h1);
       h1.run(h1.heddle("snapshot", "restore", archive(), "--store", `sqlite:${storeOf(h1)}`));
-      await stage.fabric.startServer();
-      await gathered(stage, h1, ["h1", "h2"]);
-      stage.fabric.ask(h1, "recover", "finish");
-      await stage.connected([h1, h2]);
-      await expectWhole(stage, members, before);
+      await lab.fabric.startServer();
+      await gathered(lab, h1, ["h1", "h2"]);
+      lab.fabric.ask(h1, "recover", "finish");
+      await lab.connected([h1, h2]);
+      await expectWhole(lab, members, before);
     });
     expect(lost).toBe(0);
-    expect(await stage.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
-    const [lock] = JSON.parse((await stage.http(h2, "GET", "/v1/kv/lock")).body) as { Session?: string }[];
+    expect(await lab.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
+    const [lock] = JSON.parse((await lab.http(h2, "GET", "/v1/kv/lock")).body) as { Session?: string }[];
     expect(lock).not.toHaveProperty("Session");
-    expect(JSON.parse((await stage.http(h2, "GET", `/v1/session/info/${session.ID}`)).body)).toEqual([]);
-    expect(JSON.parse((await stage.http(h2, "GET", "/v1/catalog/service/print")).body)).toHaveLength(1);
-    await stage.resolves("web.service.consul", [right.ipv4]);
-    const networks = stage.fabric.ask(h1, "network", "ls") as { name: string }[];
+    expect(JSON.parse((await lab.http(h2, "GET", `/v1/session/info/${session.ID}`)).body)).toEqual([]);
+    expect(JSON.parse((await lab.http(h2, "GET", "/v1/catalog/service/print")).body)).toHaveLength(1);
+    await lab.resolves("web.service.consul", [right.ipv4]);
+    const networks = lab.fabric.ask(h1, "network", "ls") as { name: string }[];
     expect(networks.map(({ name }) => name)).toEqual(["default", "demo", "other"]);
   });
 
   it("can also be saved and restored offline, and only into an empty store", {
     timeout: timeoutMs,
   }, async () => {
-    await joinAgain(stage, h1, [h1, h2]);
-    await stage.connected();
-    await stage.fabric.server.killHard();
+    await joinAgain(lab, h1, [h1, h2]);
+    await lab.connected();
+    await lab.fabric.server.killHard();
     const offline = join(h1.dataDir, "offline.heddle");
     const store = `sqlite:${storeOf(h1)}`;
     h1.run(h1.heddle("snapshot", "save", offline, "--all", "--store", store));
@@ -329,56 +327,56 @@ describe("a store that is lost with a backup", () => {
     loseStore(h1);
     // It has another authority than the nodes by now, as after a rotation.
     h1.run(h1.heddle("snapshot", "restore", archive(), "--store", store));
-    await stage.fabric.startServer();
-    await joinAgain(stage, h1, [h1, h2]);
-    await gathered(stage, h1, ["h1", "h2"]);
-    stage.fabric.ask(h1, "recover", "finish");
-    await stage.connected([h1, h2]);
-    expect(await stage.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
+    await lab.fabric.startServer();
+    await joinAgain(lab, h1, [h1, h2]);
+    await gathered(lab, h1, ["h1", "h2"]);
+    lab.fabric.ask(h1, "recover", "finish");
+    await lab.connected([h1, h2]);
+    expect(await lab.http(h2, "GET", "/v1/kv/a?raw")).toMatchObject({ status: 200, body: "1" });
   });
 });
 
 describe("an etcd that is restored in place under a running server", () => {
-  let stage: Stage;
+  let lab: TestCluster;
   let [h1, h2]: [Host, Host] = [] as never;
   let etcd: Etcd;
   let members: Member[] = [];
 
   beforeAll(async () => {
-    stage = await openStage();
-    [h1, h2] = [stage.host("h1"), stage.host("h2")];
+    lab = await openStage();
+    [h1, h2] = [lab.host("h1"), lab.host("h2")];
     // The same fabric over etcd: moved by a backup, as an operator would.
     const archive = join(h1.dataDir, "move.heddle");
     h1.run(h1.heddle("snapshot", "save", archive, "--all"));
-    await stage.fabric.server.killHard();
+    await lab.fabric.server.killHard();
     etcd = new Etcd(h1);
     await etcd.start();
     h1.run(h1.heddle("snapshot", "restore", archive, "--store", etcd.store));
-    await stage.fabric.startServer("--store", etcd.store);
-    await gathered(stage, h1, ["h1", "h2"]);
-    stage.fabric.ask(h1, "recover", "finish");
-    await stage.connected([h1, h2]);
-    for (const host of [h1, h2, h1, h2]) members = [...members, await stage.attach(host)];
+    await lab.fabric.startServer("--store", etcd.store);
+    await gathered(lab, h1, ["h1", "h2"]);
+    lab.fabric.ask(h1, "recover", "finish");
+    await lab.connected([h1, h2]);
+    for (const host of [h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
   });
-  afterAll(() => stage?.dispose());
+  afterAll(() => lab?.dispose());
 
   it("is not trusted as the current address plan: nodes report their inventories, and containers are unaffected", {
     timeout: timeoutMs,
   }, async () => {
     const backup = join(h1.dataDir, "backup.db");
     etcd.save(backup);
-    for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await stage.attach(host)];
-    const before = await leased(stage, stage.hosts);
+    for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
+    const before = await leased(lab, lab.hosts);
     const lost = await lostDuring(members as unknown as [Member, Member], async () => {
       await etcd.restore(backup);
       await waitFor(
         "the server to begin a recovery",
-        () => report(stage, h1).phase === "gathering" || undefined,
+        () => report(lab, h1).phase === "gathering" || undefined,
       );
-      await gathered(stage, h1, ["h1", "h2"]);
-      stage.fabric.ask(h1, "recover", "finish");
-      await stage.connected([h1, h2]);
-      await expectWhole(stage, members, before);
+      await gathered(lab, h1, ["h1", "h2"]);
+      lab.fabric.ask(h1, "recover", "finish");
+      await lab.connected([h1, h2]);
+      await expectWhole(lab, members, before);
     });
     expect(lost).toBe(0);
   });

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 
 interface Server {
   readonly grpc: string;
@@ -87,7 +87,7 @@ async function connected(): Promise<void> {
 }
 
 beforeAll(async () => {
-  requireWorld();
+  requireSandbox();
   directory = mkdtempSync(join(tmpdir(), "heddle-servers-"));
   run(["ip", "link", "add", "under0", "type", "veth", "peer", "name", "under1"]);
   run(["ip", "address", "add", `${underlay}/24`, "dev", "under0"]);

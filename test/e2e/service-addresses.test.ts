@@ -2,36 +2,36 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { difference, type Member, Stage } from "../lab/test-cluster.ts";
+import { difference, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const who = new URL("../lab/who.ts", import.meta.url).pathname;
 const program = [process.execPath, who];
 const instancePort = 8080;
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2, far]: [Host, Host, Host] = [] as never;
 /** Instances `one` to `three`, each on its own host, and a client on the first and the last one. */
 let [one, two, three, near, remote]: [Member, Member, Member, Member, Member] = [] as never;
 let address = "";
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 1, far: 2 } });
-  [h1, h2, far] = [stage.host("h1"), stage.host("h2"), stage.host("far")];
-  [one, two, three] = [await stage.attach(h1), await stage.attach(h2), await stage.attach(far)];
-  [near, remote] = [await stage.attach(h1), await stage.attach(far)];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 } });
+  [h1, h2, far] = [cluster.host("h1"), cluster.host("h2"), cluster.host("far")];
+  [one, two, three] = [await cluster.attach(h1), await cluster.attach(h2), await cluster.attach(far)];
+  [near, remote] = [await cluster.attach(h1), await cluster.attach(far)];
   for (const [name, member] of Object.entries({ one, two, three })) {
     const server = member.container.start([...program, "serve", name, `${instancePort}`]);
     await waitFor(`${name} to serve`, () => server.stdout.includes("ready") || undefined);
     await register("web", name, member);
   }
-  address = await waitFor("the service to have an address", () => stage.dig(h1, "web.virtual.consul")[0]);
+  address = await waitFor("the service to have an address", () => cluster.dig(h1, "web.virtual.consul")[0]);
   await balances(address, ["one", "three", "two"]);
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 function register(service: string, name: string, { host, ipv4, result }: Member, meta = {}): Promise<void> {
   const ipv6 = result.ips?.map((ip) => ip.address.split("/")[0] ?? "").find((ip) => ip.includes(":"));
-  return stage.registered(host, {
+  return cluster.registered(host, {
     ...{ Name: service, ID: `${service}-${name}`, Address: ipv4, Port: instancePort },
     TaggedAddresses: { lan_ipv6: { Address: ipv6, Port: instancePort } },
     Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80", ...meta },
@@ -40,7 +40,7 @@ function register(service: string, name: string, { host, ipv4, result }: Member,
 }
 
 async function turn(state: "pass" | "fail", host: Host, id: string): Promise<void> {
-  expect((await stage.http(host, "PUT", `/v1/agent/check/${state}/${id}`)).status).toBe(200);
+  expect((await cluster.http(host, "PUT", `/v1/agent/check/${state}/${id}`)).status).toBe(200);
 }
 
 /** Returns the replies to sequential connections, without the client's address. */
@@ -76,17 +76,17 @@ function linesOf(client: Background): { readonly atMs: number; readonly answer: 
 
 describe("the address of a service", () => {
   it("has a name on every node, and is in the catalog and in `heddle service ls`", async () => {
-    await stage.resolves("web.virtual.consul", [address]);
-    expect(stage.dig(far, "web.virtual.consul", "AAAA")).toHaveLength(1);
-    const [entry] = JSON.parse((await stage.http(h2, "GET", "/v1/catalog/service/web")).body);
+    await cluster.resolves("web.virtual.consul", [address]);
+    expect(cluster.dig(far, "web.virtual.consul", "AAAA")).toHaveLength(1);
+    const [entry] = JSON.parse((await cluster.http(h2, "GET", "/v1/catalog/service/web")).body);
     expect(entry.ServiceTaggedAddresses["consul-virtual"]).toEqual({ Address: address, Port: 80 });
-    expect(stage.fabric.ask(h2, "service", "ls")).toContainEqual(
+    expect(cluster.fabric.ask(h2, "service", "ls")).toContainEqual(
       expect.objectContaining({ service: "web", virtual: `${address}:80` }),
     );
   });
 
   it("leads to all instances, over IPv6 too", async () => {
-    const [ipv6 = ""] = stage.dig(h1, "web.virtual.consul", "AAAA");
+    const [ipv6 = ""] = cluster.dig(h1, "web.virtual.consul", "AAAA");
     await balances(ipv6, ["one", "three", "two"]);
   });
 
@@ -144,13 +144,13 @@ describe("a service without healthy instances", () => {
   it("refuses connections at once, keeps its address, and serves UDP clients as soon as it has an instance", async () => {
     await register("lone", "one", one);
     const [lone = ""] = await waitFor("the address", () => {
-      const found = stage.dig(h1, "lone.virtual.consul");
+      const found = cluster.dig(h1, "lone.virtual.consul");
       return found.length > 0 ? found : undefined;
     });
     await balances(lone, ["one"]);
     await turn("fail", h1, "lone-one");
     await balances(lone, ["ECONNREFUSED"]);
-    await stage.resolves("lone.virtual.consul", [lone]);
+    await cluster.resolves("lone.virtual.consul", [lone]);
     const clients = [near.container, h1].map((on) => on.start([...program, "udp", lone, "80"]));
     for (const client of clients)
       await waitFor("a refusal", () => linesOf(client).at(-1)?.answer === "ECONNREFUSED" || undefined);
@@ -166,9 +166,9 @@ describe("a sticky service", () => {
   it("sends each client to the same instance from now on, and only those of a lost instance elsewhere", async () => {
     for (const [name, member] of Object.entries({ one, two, three }))
       await register("cart", name, member, { "heddle-virtual-sticky": "true" });
-    const cart = await waitFor("the address", () => stage.dig(h1, "cart.virtual.consul")[0]);
+    const cart = await waitFor("the address", () => cluster.dig(h1, "cart.virtual.consul")[0]);
     // An instance that a node learns later would take clients from the others.
-    for (const host of stage.hosts)
+    for (const host of cluster.hosts)
       for (const { ipv4 } of [one, two, three])
         await expect
           .poll(() => host.run(["nft", "list set inet heddle_services own4"]))
@@ -196,25 +196,25 @@ describe("processes that are killed", () => {
     const isServed = (count: number) =>
       waitFor("more answers", () => linesOf(stream).length > count + 20 || undefined);
     await isServed(0);
-    await stage.fabric.agent(h1).killHard();
+    await cluster.fabric.agent(h1).killHard();
     await isServed(linesOf(stream).length);
-    await stage.startAgent(h1);
+    await cluster.startAgent(h1);
     await isServed(linesOf(stream).length);
-    await stage.fabric.server.killHard();
-    await stage.fabric.startServer();
-    await stage.connected();
-    await stage.resolves("web.virtual.consul", [address]);
+    await cluster.fabric.server.killHard();
+    await cluster.fabric.startServer();
+    await cluster.connected();
+    await cluster.resolves("web.virtual.consul", [address]);
     await balances(address, ["one", "three", "two"]);
     expect(linesOf(stream).filter(({ answer }) => !["one", "two", "three"].includes(answer))).toEqual([]);
     await stream.killHard();
   });
 
   it("leave nothing on the host after a purge", async () => {
-    await stage.cni(far).del(remote.container.attachment);
-    await stage.cni(far).del(three.container.attachment);
-    await stage.fabric.agent(far).killHard();
+    await cluster.cni(far).del(remote.container.attachment);
+    await cluster.cni(far).del(three.container.attachment);
+    await cluster.fabric.agent(far).killHard();
     expect(far.run(["nft", "list", "tables"])).toContain("heddle_services");
-    stage.fabric.ask(far, "down", "--purge", "--data-dir", far.dataDir);
-    expect(difference(stage.before.get(far) ?? [], far.snapshot())).toEqual([]);
+    cluster.fabric.ask(far, "down", "--purge", "--data-dir", far.dataDir);
+    expect(difference(cluster.before.get(far) ?? [], far.snapshot())).toEqual([]);
   });
 });

@@ -7,18 +7,18 @@ import type { ProcessStatus } from "../../api/index.ts";
 import { SqliteStore } from "../../store/index.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { Stage } from "../lab/test-cluster.ts";
-import { requireWorld } from "../world.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
+import { requireSandbox } from "../world.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 const disks = { server: "", agent: "" };
 const ofServer = ["--http", "http://127.0.0.1:8510"];
-let stage: Stage;
+let cluster: TestCluster;
 let host: Host;
 
 beforeAll(async () => {
-  requireWorld();
+  requireSandbox();
   for (const name of ["server", "agent"] as const) {
     disks[name] = mkdtempSync(join(tmpdir(), "heddle-shortage-"));
     run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", disks[name]]);
@@ -29,15 +29,15 @@ beforeAll(async () => {
     success: [{ op: "put", key: "registration/services/deep", value: Buffer.from(deep) }],
   });
   await journal.close();
-  stage = await Stage.open({
+  cluster = await TestCluster.open({
     hosts: { h1: 1 },
     server: ["--store", `sqlite:${join(disks.server, "store.sqlite")}`],
     agent: () => ["--data-dir", disks.agent, "--no-docker"],
   });
-  host = stage.host("h1");
+  host = cluster.host("h1");
 });
 afterAll(async () => {
-  await stage?.dispose();
+  await cluster?.dispose();
   for (const directory of Object.values(disks).filter((path) => path !== "")) {
     run(["umount", "-l", directory]);
     rmSync(directory, { recursive: true });
@@ -46,7 +46,7 @@ afterAll(async () => {
 
 /** Returns the summary of a component that is not ok. */
 function problem(component: string, ...options: readonly string[]): string | undefined {
-  const { components } = stage.fabric.ask(host, "status", ...options) as ProcessStatus;
+  const { components } = cluster.fabric.ask(host, "status", ...options) as ProcessStatus;
   return components.find(({ name, state }) => name === component && state !== "ok")?.summary;
 }
 
@@ -56,37 +56,37 @@ async function whileFull(disk: string, action: () => Promise<void>): Promise<voi
 }
 
 it("a journal entry that cannot be sent is reported, and blocks no other service", async () => {
-  await stage.registered(host, { Name: "web", Address: "192.0.2.1" });
-  await stage.resolves("web.service.consul", ["192.0.2.1"]);
+  await cluster.registered(host, { Name: "web", Address: "192.0.2.1" });
+  await cluster.resolves("web.service.consul", ["192.0.2.1"]);
   expect(problem("registrations")).toContain('service "deep"');
-  expect(stage.fabric.agent(host).stderr).toContain("nested too deeply");
-  expect((await stage.http(host, "PUT", "/v1/agent/service/deregister/deep")).status).toBe(200);
+  expect(cluster.fabric.agent(host).stderr).toContain("nested too deeply");
+  expect((await cluster.http(host, "PUT", "/v1/agent/service/deregister/deep")).status).toBe(200);
   expect(problem("registrations")).toBeUndefined();
 });
 
 it("a server's full disk is reported by the server, and by the agent whose registration waits", async () => {
   await whileFull(disks.server, async () => {
-    await stage.registered(host, { Name: "db", Address: "192.0.2.2" });
+    await cluster.registered(host, { Name: "db", Address: "192.0.2.2" });
     expect(await waitFor("the agent's report", () => problem("catalog-sync"))).toMatch(/disk.*full/);
     expect(problem("store", ...ofServer)).toMatch(/disk.*full/);
-    expect(stage.fabric.agent(host).stderr).toMatch(/store\.sqlite: the disk/);
-    expect(stage.fabric.server.stderr.match(/full.*the store refuses writes/g)).toHaveLength(1);
+    expect(cluster.fabric.agent(host).stderr).toMatch(/store\.sqlite: the disk/);
+    expect(cluster.fabric.server.stderr.match(/full.*the store refuses writes/g)).toHaveLength(1);
   });
   await waitFor("both to recover", () => !problem("store", ...ofServer) && !problem("catalog-sync"));
-  await stage.resolves("db.service.consul", ["192.0.2.2"]);
+  await cluster.resolves("db.service.consul", ["192.0.2.2"]);
 });
 
 it("an agent's full disk is reported", async () => {
   await whileFull(disks.agent, async () => {
-    await expect(stage.attach(host)).rejects.toThrow("full");
+    await expect(cluster.attach(host)).rejects.toThrow("full");
     expect(problem("journal")).toMatch(/disk.*full/);
-    expect(stage.fabric.agent(host).stderr).toMatch(/full.*the journal refuses writes/);
+    expect(cluster.fabric.agent(host).stderr).toMatch(/full.*the journal refuses writes/);
   });
   await waitFor("the journal to recover", () => !problem("journal"));
 });
 
 it.each(["agent", "server"])("a lack of file descriptors in the %s is reported", async (role) => {
-  const program = role === "agent" ? stage.fabric.agent(host) : stage.fabric.server;
+  const program = role === "agent" ? cluster.fabric.agent(host) : cluster.fabric.server;
   run(["prlimit", `--pid=${program.pid}`, "--nofile=100:"]);
   const port = role === "agent" ? 8500 : 8510;
   const idle = `for i in {1..150}; do exec {fd}<>/dev/tcp/127.0.0.1/${port}; done; exec sleep 100`;
@@ -101,5 +101,5 @@ it.each(["agent", "server"])("a lack of file descriptors in the %s is reported",
     problem("descriptors", ...(role === "agent" ? [] : ofServer)),
   );
   expect(summary).toContain("too many open files");
-  await stage.attach(host);
+  await cluster.attach(host);
 });

@@ -84,14 +84,14 @@ it("a container that publishes port 53 does not get the DNS queries of the other
 it("no tunnel carries the address of a node's own layer-2 container once its network has a policy", async () => {
   const { target } = await lab.network("bridge");
   applyPolicy("open-bridge", "web");
-  onTestFinished(() => void lab.stage.fabric.ask(lab.h1, "policy", "rm", "open-bridge/closed"));
+  onTestFinished(() => void lab.cluster.fabric.ask(lab.h1, "policy", "rm", "open-bridge/closed"));
   await waitFor("the policy", () => lab.h2.run(["nft", "list", "ruleset"]).includes("open-bridge/closed"));
   for (const ip of [target[4], target[6]])
     for (const by of [byVxlan, bySegment]) await lab.isDropped("returned", by(lab, ip, ip));
 });
 
 describe("a ruleset that an administrator saved", () => {
-  const file = () => join(lab.stage.lab.directory, "saved.nft");
+  const file = () => join(lab.cluster.lab.directory, "saved.nft");
   const tables = [
     "inet heddle",
     "bridge heddle",
@@ -122,15 +122,15 @@ describe("a ruleset that an administrator saved", () => {
 
   it("is replaced by the agent when it is outdated, also at a boot", async () => {
     for (const name of ["open-bridge", "open-auto"])
-      lab.stage.fabric.ask(lab.h1, "policy", "rm", `${name}/closed`);
+      lab.cluster.fabric.ask(lab.h1, "policy", "rm", `${name}/closed`);
     const { far, target } = await lab.network("direct", "bare");
     await waitFor("the policies to go", () => !words().includes("heddle_policy"));
     const isCurrent = () => !words().includes("heddle_policy") && words().includes(target[4]);
     const service = await lab.service(far[4], port);
     for (const isBoot of [false, true]) {
-      if (isBoot) await lab.stage.fabric.agent(lab.h2).killHard();
+      if (isBoot) await lab.cluster.fabric.agent(lab.h2).killHard();
       lab.h2.run(["nft", "-f", file()]);
-      if (isBoot) await lab.stage.startAgent(lab.h2);
+      if (isBoot) await lab.cluster.startAgent(lab.h2);
       await waitFor("the current tables", isCurrent);
       await lab.isAnswered({ from: target, to: service, port });
     }
@@ -141,10 +141,10 @@ function applyPolicy(name: string, app: string): void {
   const from = [{ podSelector: { matchLabels: { app } } }, { ipBlock: { cidr: "192.0.2.0/24" } }];
   const spec = { podSelector: {}, ingress: [{ from, ports: [{ port: 80 }] }], egress: [{ to: from }] };
   const metadata = { name: "closed", namespace: name };
-  const policy = join(lab.stage.lab.directory, "policy.json");
+  const policy = join(lab.cluster.lab.directory, "policy.json");
   writeFileSync(
     policy,
     JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
   );
-  lab.stage.fabric.ask(lab.h1, "policy", "apply", policy);
+  lab.cluster.fabric.ask(lab.h1, "policy", "apply", policy);
 }

@@ -9,32 +9,32 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { ipv4Of, type Member, Stage } from "../lab/test-cluster.ts";
+import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const service = "db.service.consul";
 const port = 5432;
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let [web, db]: [Member, Member] = [] as never;
 let files: string;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
-  [web, db] = [await stage.attach(h1), await stage.attach(h2)];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  [web, db] = [await cluster.attach(h1), await cluster.attach(h2)];
   files = mkdtempSync(join(tmpdir(), "heddle-trace-"));
   db.container.serveHttp(port, files);
-  await stage.registered(h2, {
+  await cluster.registered(h2, {
     ...{ ID: "db-1", Name: "db", Address: db.ipv4, Port: port },
     Check: { CheckID: "db-alive", Name: "alive", TTL: "10m", Status: "passing" },
   });
-  await stage.resolves(service, [db.ipv4]);
+  await cluster.resolves(service, [db.ipv4]);
   await waitFor("a first answer", async () => (await trace(web.container.id, service)).broken === undefined);
 });
 afterAll(async () => {
   rmSync(files, { recursive: true, force: true });
-  await stage?.dispose();
+  await cluster?.dispose();
 });
 
 async function trace(from: string, to: string, host = h1): Promise<Trace> {
@@ -95,7 +95,7 @@ function restrictIngress(rule: object): void {
       spec: { ingress: [rule] },
     }),
   );
-  stage.fabric.ask(h1, "policy", "apply", file);
+  cluster.fabric.ask(h1, "policy", "apply", file);
 }
 
 describe("a connection that works", () => {
@@ -121,10 +121,10 @@ describe("a connection that works", () => {
   });
 
   it("follows a published port of a node to its container", async () => {
-    const runtime = stage.cniWith(h2, {
+    const runtime = cluster.cniWith(h2, {
       ...{ type: "heddle", network: "demo", capabilities: { portMappings: true } },
     });
-    const container = stage.container(h2);
+    const container = cluster.container(h2);
     const portMappings = [{ hostPort: 8088, containerPort: port, protocol: "tcp" }];
     const { ips = [] } = await runtime.add({ ...container.attachment, capabilityArgs: { portMappings } });
     container.serveHttp(port, files);
@@ -142,7 +142,7 @@ describe("a connection that works", () => {
 
 describe("the first broken hop is named when", () => {
   const own = () => web.container;
-  const checks = (path: string) => stage.http(h2, "PUT", `/v1/agent/check/${path}/db-alive`);
+  const checks = (path: string) => cluster.http(h2, "PUT", `/v1/agent/check/${path}/db-alive`);
   const mtuOf = (host: Host, bytes: number) => host.run(["ip", "link", "set", "eth0", "mtu", `${bytes}`]);
 
   it("the container has lost its routes", async () => {
@@ -166,9 +166,9 @@ describe("the first broken hop is named when", () => {
   });
 
   it("a policy separates the networks", async () => {
-    stage.fabric.ask(h2, "network", "create", "vault", "--pool", "10.91.0.0/24", "--policy", "internal");
-    const container = stage.container(h2);
-    const { ips = [] } = await stage
+    cluster.fabric.ask(h2, "network", "create", "vault", "--pool", "10.91.0.0/24", "--policy", "internal");
+    const container = cluster.container(h2);
+    const { ips = [] } = await cluster
       .cniWith(h2, { type: "heddle", network: "vault" })
       .add(container.attachment);
     const to = () => ips[0]?.address.split("/")[0] ?? "";
@@ -176,8 +176,8 @@ describe("the first broken hop is named when", () => {
   });
 
   it("a network policy on the node of the receiver closes a container", async () => {
-    const container = stage.container(h2);
-    const ip = ipv4Of(await stage.cni(h2).add({ ...container.attachment, args: "app=safe" }));
+    const container = cluster.container(h2);
+    const ip = ipv4Of(await cluster.cni(h2).add({ ...container.attachment, args: "app=safe" }));
     await works(ip);
     const file = join(files, "policy.yaml");
     writeFileSync(
@@ -188,9 +188,9 @@ describe("the first broken hop is named when", () => {
         spec: { podSelector: { matchLabels: { app: "safe" } }, policyTypes: ["Ingress"] },
       }),
     );
-    stage.fabric.ask(h1, "policy", "apply", file);
+    cluster.fabric.ask(h1, "policy", "apply", file);
     await names({ hop: "policy", node: "h2", text: "demo/safe", to: () => ip });
-    stage.fabric.ask(h1, "policy", "rm", "demo/safe");
+    cluster.fabric.ask(h1, "policy", "rm", "demo/safe");
     await works(ip);
   });
 
@@ -217,7 +217,7 @@ describe("the first broken hop is named when", () => {
     expect(await hop(web.container.id, "probe")).toBe("failed");
     await from({ namespaceSelector, podSelector: { matchLabels: { "kubernetes.io/hostname": "h3" } } });
     await waitFor("h1 to be refused", async () => (await hop("h1", "probe")) === "failed");
-    stage.fabric.ask(h1, "policy", "rm", "demo/db");
+    cluster.fabric.ask(h1, "policy", "rm", "demo/db");
     await works();
   });
 
@@ -268,9 +268,9 @@ describe("the first broken hop is named when", () => {
 
   it("a switch between the nodes drops large packets", async () => {
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
-    stage.lab.router.run([...port1, "1300"]);
+    cluster.lab.router.run([...port1, "1300"]);
     await names({ hop: "size", text: "packets of 1450 bytes do not arrive" });
-    stage.lab.router.run([...port1, "1500"]);
+    cluster.lab.router.run([...port1, "1500"]);
     // Linux remembers the smaller MTU for 10 minutes.
     for (const host of [h1, h2]) host.run(["ip", "route", "flush", "cache"]);
     await works();
@@ -287,11 +287,11 @@ describe("the first broken hop is named when", () => {
       /1500 bytes pass between the nodes\n\nThe connection works\.\nNot checked: size on h1/,
     );
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
-    stage.lab.router.run([...port1, "1480"]);
+    cluster.lab.router.run([...port1, "1480"]);
     await names({ hop: "size", text: "packets of 1500 bytes do not pass between the nodes", to });
-    stage.lab.router.run([...port1, "1500"]);
+    cluster.lab.router.run([...port1, "1500"]);
     for (const host of [h1, h2]) host.run(["ip", "route", "flush", "cache"]);
-    stage.fabric.ask(h1, "policy", "rm", "demo/db");
+    cluster.fabric.ask(h1, "policy", "rm", "demo/db");
     await works(db.ipv4);
   });
 
@@ -324,27 +324,27 @@ describe("the first broken hop is named when", () => {
     names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }));
 
   it("the container was stopped, and when it was removed", async () => {
-    const { container, ipv4 } = await stage.attach(h2);
+    const { container, ipv4 } = await cluster.attach(h2);
     await works(ipv4);
     await container.dispose();
     await names({ hop: "interface", node: "h2", text: "does not run", to: () => ipv4 });
-    await stage.cni(h2).del({ ...container.attachment, netns: "" });
+    await cluster.cni(h2).del({ ...container.attachment, netns: "" });
     await names({ hop: "interface", node: "h2", text: "no container of this node has", to: () => ipv4 });
   });
 
   it("the other node is cut off", async () => {
-    stage.lab.cable(h2, false);
+    cluster.lab.cable(h2, false);
     await names({ hop: "underlay", text: `node h2 does not answer at ${h2.address}` });
-    stage.lab.cable(h2, true);
+    cluster.lab.cable(h2, true);
     await works();
   });
 
   it("but a stopped agent is only a warning while packets pass", async () => {
-    await stage.fabric.agent(h2).killHard();
+    await cluster.fabric.agent(h2).killHard();
     const { broken, hops } = await trace(web.container.id, db.ipv4);
     expect(broken).toBeUndefined();
     expect(hops).toContainEqual(expect.objectContaining({ node: "h2", hop: "agent", state: "warning" }));
-    await stage.startAgent(h2);
+    await cluster.startAgent(h2);
     await works();
   });
 });
@@ -366,7 +366,7 @@ describe("a probe of the sender's own host or of the outside", () => {
         unchecked: true,
       });
     await expect
-      .poll(() => stage.fabric.agent(h2).stderr)
+      .poll(() => cluster.fabric.agent(h2).stderr)
       .toMatch(/"to":"127.0.0.1","port":5432,"askedBy":"h1"/);
   });
 

@@ -5,16 +5,16 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 
-let stage: Stage;
+let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
-  stage = await Stage.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
+  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
 });
-afterAll(() => stage?.dispose());
+afterAll(() => cluster?.dispose());
 
 interface Server {
   readonly name: string;
@@ -23,13 +23,13 @@ interface Server {
 }
 
 function serverOf(host: Host): Server | undefined {
-  const { components } = stage.fabric.ask(host, "status") as { components: readonly Server[] };
+  const { components } = cluster.fabric.ask(host, "status") as { components: readonly Server[] };
   return components.find(({ name }) => name === "server");
 }
 
 it("traffic between agent and server is encrypted", async () => {
   const sniffer = await Sniffer.start(h2.netns, "eth0", "tcp port 8502", "-A");
-  await stage.registered(h2, { ID: "secret-1", Name: "very-secret-name", Port: 80 });
+  await cluster.registered(h2, { ID: "secret-1", Name: "very-secret-name", Port: 80 });
   await waitFor("packets", () => sniffer.lines.length > 4 || undefined);
   await sniffer.stop();
   expect(sniffer.lines.join("\n")).not.toContain("very-secret-name");
@@ -38,7 +38,7 @@ it("traffic between agent and server is encrypted", async () => {
 it("a token is created only on a server's socket, and is in no file that others can read", async () => {
   const refused = h2.tryRun(h2.heddle("token", "create"));
   expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
-  const { status, body } = await stage.http(h1, "POST", "/v1/heddle/tokens", "{}");
+  const { status, body } = await cluster.http(h1, "POST", "/v1/heddle/tokens", "{}");
   expect([status, body]).toEqual([403, expect.stringContaining("API_SOCKET_ONLY")]);
   const { key } = JSON.parse(readFileSync(join(h2.dataDir, "identity/identity.json"), "utf8")) as {
     key: string;
@@ -47,16 +47,16 @@ it("a token is created only on a server's socket, and is in no file that others 
 });
 
 it("a revoked node loses access immediately, and rejoins with its own token", async () => {
-  stage.fabric.ask(h1, "node", "revoke", "h2");
+  cluster.fabric.ask(h1, "node", "revoke", "h2");
   await waitFor("h2 to be out", () => serverOf(h2)?.state === "degraded" || undefined);
-  await stage.fabric.agent(h2).killHard();
+  await cluster.fabric.agent(h2).killHard();
   rmSync(join(h2.dataDir, "identity"), { recursive: true });
   // The fabric's token is for new names.
-  await stage.startAgent(h2);
+  await cluster.startAgent(h2);
   await waitFor("the refusal", () => serverOf(h2)?.summary.includes("--node") || undefined);
-  await stage.fabric.agent(h2).killHard();
-  const { token } = stage.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
-  await stage.fabric.startAgent(h2, "--join-token", token);
+  await cluster.fabric.agent(h2).killHard();
+  const { token } = cluster.fabric.ask(h1, "token", "create", "--node", "h2") as { token: string };
+  await cluster.fabric.startAgent(h2, "--join-token", token);
   await waitFor("h2 to be in", () => serverOf(h2)?.state === "ok" || undefined);
 });
 

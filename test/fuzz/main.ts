@@ -3,7 +3,7 @@
  * sandbox. Exits with 1 on a failure; the seed and the input are printed.
  */
 import { parseArgs } from "node:util";
-import { insideWorld, runInWorld } from "../world.ts";
+import { insideSandbox, runInSandbox } from "../world.ts";
 
 interface Options {
   readonly count: number;
@@ -29,7 +29,8 @@ async function main(): Promise<number> {
     process.stderr.write(`subjects: ${Object.keys(subjects).join(", ")}\n`);
     return 2;
   }
-  if (!insideWorld()) return runInWorld([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
+  if (!insideSandbox())
+    return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   const result = await fuzz(options);
   process.stdout.write(`${JSON.stringify({ ...options, ...result }, undefined, 2)}\n`);
   return result.failures.length > 0 ? 1 : 0;

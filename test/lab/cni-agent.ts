@@ -18,7 +18,7 @@ import { openKernel } from "../../kernel/index.ts";
 import { type HostState, type NodeDesired, Reconciler } from "../../overlay/index.ts";
 import { CniPlugin, CniServer, EndpointService, installCni } from "../../plugins/index.ts";
 import { MemoryStore, openStore } from "../../store/index.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 
 export interface CniAgent {
   readonly socketPath: string;
@@ -31,7 +31,7 @@ export interface CniAgent {
 }
 
 export async function startCniAgent(network: NetworkSpec): Promise<CniAgent> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-cni-agent-"));
   const socketPath = join(directory, "run", "cni.sock");
   const [binDir, confDir] = [join(directory, "bin"), join(directory, "net.d")];

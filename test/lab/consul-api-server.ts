@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Consul from "consul";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { Background, run, waitFor } from "./command.ts";
 import { heddleCommand } from "./heddle.ts";
 
@@ -27,7 +27,7 @@ export interface ConsulApiServer {
 }
 
 export async function consulApiServer(): Promise<ConsulApiServer> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-consul-"));
   const [data, backup] = [join(directory, "data"), join(directory, "backup")];
   mkdirSync(data);

@@ -9,7 +9,7 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { EtcdStore, type EtcdStoreOptions } from "../../store/etcd/etcd-store.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { Background, run, tryRun, waitFor } from "./command.ts";
 
 export interface EtcdClusterOptions {
@@ -38,7 +38,7 @@ export class EtcdCluster {
   }
 
   static async start(options: EtcdClusterOptions = {}): Promise<EtcdCluster> {
-    requireWorld();
+    requireSandbox();
     const cluster = new EtcdCluster(options);
     for (const index of cluster.#hosts.keys()) cluster.startMember(index);
     // Skip the health check with TLS: it has no route to the TLS names and no client certificate.

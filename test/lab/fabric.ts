@@ -1,5 +1,7 @@
 /** Starts, monitors, kills and queries real Heddle processes on the hosts of a lab. */
+
 import { join } from "node:path";
+import { messageOf } from "../../base/errors/index.ts";
 import type { Background } from "./command.ts";
 import { waitFor } from "./command.ts";
 import type { Host } from "./host.ts";
@@ -96,7 +98,7 @@ async function ready(process: Background): Promise<void> {
     () => process.stdout.includes("\n") || !process.running || undefined,
   );
   await line.catch((error: unknown) => {
-    throw new Error(`${error instanceof Error ? error.message : String(error)}\n${process.stderr}`);
+    throw new Error(`${messageOf(error)}\n${process.stderr}`);
   });
   if (!process.running) throw new Error(`"${process.command}" ended:\n${process.stderr}`);
 }

@@ -11,7 +11,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { run, tryRun } from "./command.ts";
 import { Host } from "./host.ts";
 import { type HostRoot, openHostRoot } from "./root/host-root.ts";
@@ -34,7 +34,7 @@ export class Lab {
   readonly #segments = new Set<number>();
 
   constructor() {
-    requireWorld();
+    requireSandbox();
     this.#prefix = `l${process.pid}x${labCount++}-`;
     this.directory = mkdtempSync(join(tmpdir(), "heddle-lab-"));
     this.#netns(core);

@@ -12,7 +12,7 @@ import { waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import { type Datagram, Datagrams } from "./datagrams.ts";
 import type { Host } from "./host.ts";
-import { Stage } from "./test-cluster.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 export type Addresses = Readonly<Record<Family, string>>;
 
@@ -36,7 +36,7 @@ export const otherPorts = { vxlan: 8472, wireguard: 443 } as const;
 export const sideLink = { h2: { 4: "10.78.0.1", 6: "fd78::1" }, beside: { 4: "10.78.0.2", 6: "fd78::2" } };
 
 export class SourceLab {
-  readonly stage: Stage;
+  readonly cluster: TestCluster;
   readonly h1: Host;
   readonly h2: Host;
   readonly h3: Host;
@@ -48,18 +48,18 @@ export class SourceLab {
   static async open(): Promise<SourceLab> {
     const others = ["--vxlan-port", `${otherPorts.vxlan}`, "--wireguard-port", `${otherPorts.wireguard}`];
     const agent = ({ name }: Host) => ["--wireguard-go", ...(name === "h3" ? others : [])];
-    const lab = new SourceLab(await Stage.open({ hosts: { h1: 1, h2: 1, h3: 2 }, agent }));
-    lab.stage.fabric.ask(lab.h1, "bgp", "peer", "add", "mesh", "--mesh", "--node", "h1", "h2");
+    const lab = new SourceLab(await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 2 }, agent }));
+    lab.cluster.fabric.ask(lab.h1, "bgp", "peer", "add", "mesh", "--mesh", "--node", "h1", "h2");
     for (const backend of backendNames) await lab.network(backend);
     return lab;
   }
 
-  private constructor(stage: Stage) {
-    this.stage = stage;
-    this.h1 = stage.host("h1");
-    this.h2 = stage.host("h2");
-    this.h3 = stage.host("h3");
-    this.beside = stage.lab.addHost("beside", 1);
+  private constructor(cluster: TestCluster) {
+    this.cluster = cluster;
+    this.h1 = cluster.host("h1");
+    this.h2 = cluster.host("h2");
+    this.h3 = cluster.host("h3");
+    this.beside = cluster.lab.addHost("beside", 1);
     this.h2.run(["ip", "link", "add", "side", "type", "veth", "peer", "side", "netns", this.beside.netns]);
     for (const host of [this.h2, this.beside]) {
       const addresses = host === this.h2 ? sideLink.h2 : sideLink.beside;
@@ -83,9 +83,9 @@ export class SourceLab {
   }
 
   async attach(host: Host, network: string, hostPort?: number): Promise<Member> {
-    const container = this.stage.container(host);
+    const container = this.cluster.container(host);
     const portMappings = hostPort === undefined ? [] : [{ hostPort, containerPort: port, protocol: "udp" }];
-    const { ips = [] } = await this.stage
+    const { ips = [] } = await this.cluster
       .cniWith(host, { type: "heddle", network, capabilities: { portMappings: true } })
       .add({ ...container.attachment, capabilityArgs: { portMappings } });
     const [ipv4 = "", ipv6 = ""] = ips.map(({ address }) => address.split("/")[0]);
@@ -163,7 +163,7 @@ export class SourceLab {
     // BIRD and wireguard-go outlive the agents.
     for (const host of [this.h3, this.h2, this.h1])
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
-    await this.stage.dispose();
+    await this.cluster.dispose();
   }
 
   #drops(row: SourceRowName): number {
@@ -175,7 +175,7 @@ export class SourceLab {
   async #create(name: string, options: readonly string[], publishes: boolean): Promise<LabNetwork> {
     const number = 100 + this.#networks.size;
     const pools = [`10.${number}.0.0/17`, `fd00:${number}::/64`];
-    this.stage.fabric.ask(this.h1, "network", "create", name, "--pool", ...pools, ...options);
+    this.cluster.fabric.ask(this.h1, "network", "create", name, "--pool", ...pools, ...options);
     const publishedPort = port + number;
     const far = await this.attach(this.h1, name);
     const near = await this.attach(this.h2, name);
@@ -188,11 +188,11 @@ export class SourceLab {
 
   async #register(name: string, address: string, instancePort: number): Promise<string> {
     const service = { Name: name, Address: address, Port: instancePort, Meta: { "heddle-virtual": "true" } };
-    await this.stage.registered(this.h2, service);
+    await this.cluster.registered(this.h2, service);
     const type = address.includes(":") ? "AAAA" : "A";
     return await waitFor(
       `the address of ${name}`,
-      () => this.stage.dig(this.h2, `${name}.virtual.consul`, type)[0],
+      () => this.cluster.dig(this.h2, `${name}.virtual.consul`, type)[0],
     );
   }
 }

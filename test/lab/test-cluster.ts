@@ -45,7 +45,7 @@ export interface HttpAnswer {
 const network = "demo";
 const defaultPools = ["10.90.0.0/16", "fd90::/64"];
 
-export class Stage {
+export class TestCluster {
   readonly lab: Lab;
   readonly fabric: Fabric;
   /** Snapshots of the hosts before Heddle started. */
@@ -55,21 +55,21 @@ export class Stage {
   readonly #agentOptions: (host: Host) => readonly string[];
   #members = 0;
 
-  static async open(spec: StageSpec): Promise<Stage> {
-    const stage = new Stage(spec);
+  static async open(spec: StageSpec): Promise<TestCluster> {
+    const cluster = new TestCluster(spec);
     try {
-      await stage.fabric.startServer(...(spec.server ?? []));
-      await Promise.all(stage.hosts.map((host) => stage.startAgent(host)));
+      await cluster.fabric.startServer(...(spec.server ?? []));
+      await Promise.all(cluster.hosts.map((host) => cluster.startAgent(host)));
       // An agent reports its start after 3 s even if it has not joined yet.
-      await stage.connected();
-      const [first] = stage.hosts;
-      if (!first) throw new Error("a stage needs a host");
-      stage.fabric.ask(first, "network", "create", network, "--pool", ...(spec.pools ?? defaultPools));
-      for (const host of stage.hosts) stage.#install(host);
-      return stage;
+      await cluster.connected();
+      const [first] = cluster.hosts;
+      if (!first) throw new Error("a cluster needs a host");
+      cluster.fabric.ask(first, "network", "create", network, "--pool", ...(spec.pools ?? defaultPools));
+      for (const host of cluster.hosts) cluster.#install(host);
+      return cluster;
     } catch (error) {
-      const logs = stage.fabric.logs();
-      await stage.dispose();
+      const logs = cluster.fabric.logs();
+      await cluster.dispose();
       throw new Error(logs, { cause: error });
     }
   }
@@ -81,7 +81,7 @@ export class Stage {
       this.#hosts.set(name, this.lab.addHost(name, segment));
     for (const host of this.hosts) this.before.set(host, host.snapshot());
     const [first] = this.hosts;
-    if (!first) throw new Error("a stage needs a host");
+    if (!first) throw new Error("a cluster needs a host");
     this.fabric = new Fabric(first);
   }
 
@@ -91,7 +91,7 @@ export class Stage {
 
   host(name: string): Host {
     const host = this.#hosts.get(name);
-    if (!host) throw new Error(`the stage has no host ${name}`);
+    if (!host) throw new Error(`the cluster has no host ${name}`);
     return host;
   }
 

@@ -14,7 +14,7 @@ afterAll(() => lab?.dispose());
 it.each(sourceWalk("whole"))(title, ({ run }) => run(lab));
 
 describe("after the agent was killed", () => {
-  beforeAll(() => lab.stage.fabric.agent(lab.h2).killHard());
+  beforeAll(() => lab.cluster.fabric.agent(lab.h2).killHard());
 
   // The other nodes leave a direct path of `auto` when their probes get no answer.
   it.each(sourceWalk("whole").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { Background, tryRun, waitFor } from "../lab/command.ts";
-import { requireWorld } from "../world.ts";
+import { requireSandbox } from "../world.ts";
 import { endCommand, startBlock, tryBlock } from "./readme-blocks.ts";
 
 export interface Walk {
@@ -83,7 +83,7 @@ async function walk(home: string): Promise<Walk> {
   }
 }
 
-requireWorld();
+requireSandbox();
 const home = mkdtempSync(join(tmpdir(), "heddle-readme-"));
 try {
   process.stdout.write(JSON.stringify(await walk(home)));

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { bundle } from "../../cli/bundle/build.ts";
 import { installFor } from "../../packaging/setup/packages.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { insideWorld, runInWorld } from "../world.ts";
+import { insideSandbox, runInSandbox } from "../world.ts";
 import { soak } from "./soak.ts";
 
 const minutesMax = 1440;
@@ -46,10 +46,10 @@ async function main(): Promise<number> {
     print(usage);
     return 0;
   }
-  if (!insideWorld()) {
+  if (!insideSandbox()) {
     installFor("test");
     await bundle(projectRoot);
-    return runInWorld([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
+    return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }
   const verdicts = await soak(options.minutes, print);
   for (const { subject, isMet, summary } of verdicts)

@@ -1,7 +1,7 @@
 /** Runs the workloads against a server and two agents, samples the processes, and judges the run. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Background } from "../lab/command.ts";
-import { Stage } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 import { judgeLevel } from "./level.ts";
 import { type Usage, usageOf } from "./usage.ts";
 import { apiOf, openWorkloads, type Workload } from "./workloads.ts";
@@ -23,22 +23,22 @@ const memoryGrowthShareMax = 0.05;
 const descriptorGrowthMax = 3;
 
 export async function soak(minutes: number, print: (line: string) => void): Promise<readonly Verdict[]> {
-  const stage = await Stage.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
+  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
   try {
     const processes: Sampled[] = [
-      { name: "server", program: stage.fabric.server, samples: [] },
-      ...stage.hosts.map((host) => ({ name: host.name, program: stage.fabric.agent(host), samples: [] })),
+      { name: "server", program: cluster.fabric.server, samples: [] },
+      ...cluster.hosts.map((host) => ({ name: host.name, program: cluster.fabric.agent(host), samples: [] })),
     ];
     const ending = new AbortController();
-    const running = (await openWorkloads(stage)).map((workload) => repeat(workload, ending));
+    const running = (await openWorkloads(cluster)).map((workload) => repeat(workload, ending));
     await sample(processes, minutes, ending.signal, print);
     const isComplete = !ending.signal.aborted && processes.every(({ program }) => program.running);
     ending.abort();
     const verdicts = [...(await Promise.all(running)), ...processes.map(judgeLog)];
     if (!isComplete) return verdicts;
-    return [...verdicts, await judgeStatus(stage), ...processes.flatMap(judgeUsage)];
+    return [...verdicts, await judgeStatus(cluster), ...processes.flatMap(judgeUsage)];
   } finally {
-    await stage.dispose();
+    await cluster.dispose();
   }
 }
 
@@ -102,8 +102,8 @@ function judgeLog({ name, program }: Sampled): Verdict {
   return { subject, isMet: error === undefined, summary: error ?? "no errors" };
 }
 
-async function judgeStatus(stage: Stage): Promise<Verdict> {
-  const statuses = await Promise.all(stage.hosts.map((host) => apiOf(host).status()));
+async function judgeStatus(cluster: TestCluster): Promise<Verdict> {
+  const statuses = await Promise.all(cluster.hosts.map((host) => apiOf(host).status()));
   const problems = statuses.flatMap(({ node, components }) =>
     components
       .filter(({ state }) => state !== "ok")

@@ -8,7 +8,7 @@ import { ApiClient } from "../../api/index.ts";
 import { apiSockets } from "../../daemon/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import type { Member, Stage } from "../lab/test-cluster.ts";
+import type { Member, TestCluster } from "../lab/test-cluster.ts";
 
 export interface Workload {
   readonly name: string;
@@ -23,37 +23,37 @@ const keysPerRound = 10;
 const queriesPerRound = 50;
 const answerWaitMs = 10_000;
 
-export async function openWorkloads(stage: Stage): Promise<readonly Workload[]> {
-  return [containers(stage), registrations(stage), await names(stage), keys(stage)];
+export async function openWorkloads(cluster: TestCluster): Promise<readonly Workload[]> {
+  return [containers(cluster), registrations(cluster), await names(cluster), keys(cluster)];
 }
 
-function containers(stage: Stage): Workload {
+function containers(cluster: TestCluster): Workload {
   const members: Member[] = [];
   return {
     name: "containers",
     intervalMs: 1500,
     async round(number) {
-      const [host] = hostsOf(stage, number);
-      const added = await stage.attach(host);
+      const [host] = hostsOf(cluster, number);
+      const added = await cluster.attach(host);
       assert(!members.some(({ ipv4 }) => ipv4 === added.ipv4), `${added.ipv4} is used twice`);
       const ping = ["ping", "-c1", "-W1", added.ipv4];
       const { container } = members.at(-1) ?? added;
       members.push(added);
       await waitFor(ping.join(" "), async () => (await container.runAsync(ping)).status === 0, answerWaitMs);
       for (const oldest of members.splice(0, members.length - containersKept)) {
-        await stage.cni(oldest.host).del(oldest.container.attachment);
+        await cluster.cni(oldest.host).del(oldest.container.attachment);
         await oldest.container.dispose();
       }
     },
   };
 }
 
-function registrations(stage: Stage): Workload {
+function registrations(cluster: TestCluster): Workload {
   return {
     name: "registrations",
     intervalMs: 1000,
     async round(number) {
-      const [host, other] = hostsOf(stage, number);
+      const [host, other] = hostsOf(cluster, number);
       const [ID, Name, Address] = [
         `web-${number}`,
         `web${number % serviceNames}`,
@@ -79,16 +79,16 @@ function registrations(stage: Stage): Workload {
   };
 }
 
-async function names(stage: Stage): Promise<Workload> {
+async function names(cluster: TestCluster): Promise<Workload> {
   const Address = "198.51.100.1";
-  await stage.registered(stage.host("h1"), { Name: "steady", Address });
-  await stage.resolves("steady.service.consul", [Address]);
+  await cluster.registered(cluster.host("h1"), { Name: "steady", Address });
+  await cluster.resolves("steady.service.consul", [Address]);
   const questions = Array.from({ length: queriesPerRound }, () => "steady");
   return {
     name: "dns",
     intervalMs: 500,
     async round(number) {
-      const [host] = hostsOf(stage, number);
+      const [host] = hostsOf(cluster, number);
       assert.deepEqual(
         await dig(host, [...questions, "absent"]),
         questions.map(() => Address),
@@ -98,12 +98,12 @@ async function names(stage: Stage): Promise<Workload> {
 }
 
 /** Writes enough to fill the server's histories of changes and deletions in about six minutes. */
-function keys(stage: Stage): Workload {
+function keys(cluster: TestCluster): Workload {
   return {
     name: "keys",
     intervalMs: 200,
     async round(number) {
-      const [host, other] = hostsOf(stage, number);
+      const [host, other] = hostsOf(cluster, number);
       const [writer, reader] = [apiOf(host), apiOf(other)];
       const folder = `soak/${number}/`;
       const path = `/v1/kv/${folder}?recurse`;
@@ -130,8 +130,8 @@ function keys(stage: Stage): Workload {
   };
 }
 
-function hostsOf(stage: Stage, round: number): readonly [acting: Host, other: Host] {
-  const [first, second] = [stage.host("h1"), stage.host("h2")];
+function hostsOf(cluster: TestCluster, round: number): readonly [acting: Host, other: Host] {
+  const [first, second] = [cluster.host("h1"), cluster.host("h2")];
   return round % 2 === 0 ? [first, second] : [second, first];
 }
 

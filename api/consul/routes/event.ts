@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from "../../../base/clock/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
 import { type EventEntry, LinearRegex } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, filterOf, type ReadContext } from "../../blocking/blocking.ts";
@@ -80,7 +81,7 @@ function assertRegex(kind: string, text: string): void {
   try {
     new LinearRegex(text);
   } catch (error) {
-    throw badRequest(`Invalid ${kind} filter: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`Invalid ${kind} filter: ${messageOf(error)}`);
   }
 }
 

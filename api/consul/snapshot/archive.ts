@@ -5,10 +5,11 @@
  * Always holds: a truncated, modified or foreign archive is rejected before any of it is used. A reader accepts at
  * most `snapshotBytesMax` of unpacked text, because a small archive can unpack to a large one.
  */
+
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createGzip } from "node:zlib";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { SnapshotRecord } from "../../../registry/index.ts";
 import type { ByteStream } from "../../http/request.ts";
 import { readLines, writeLines } from "./line-archive.ts";
@@ -61,7 +62,7 @@ export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotByt
     // A client that is still sending would see a broken connection instead of the reason.
     await pipeline(atMost(bytesMax, source), discard).catch(() => undefined);
     if (error instanceof FabricError) throw error;
-    throw damaged(error instanceof Error ? error.message : String(error), error);
+    throw damaged(messageOf(error), error);
   } finally {
     await parts.return?.();
   }

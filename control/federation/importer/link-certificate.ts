@@ -2,9 +2,10 @@
  * A link's certificate, issued by the other datacenter's authority. The key stays the same for the life of the link, so
  * several servers can renew at the same time without locking each other out.
  */
+
 import { X509Certificate } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { EnrollRequestSchema, RenewRequestSchema } from "../../proto/gen/fabric_pb.ts";
 import { createKeyPair, createRequest } from "../../trust/authority.ts";
 import { ask, askForAuthorities } from "../../trust/certificate-calls.ts";
@@ -60,7 +61,7 @@ export async function enrollLink(servers: readonly string[], token: string): Pro
 
 /** Returns the message of an error; that of a failed connection loses its advice, which is written for agents. */
 export function causeOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   const isOfAgent =
     isFabricError(error, "CONTROL_UNAVAILABLE") || isFabricError(error, "CONTROL_IDENTITY_REFUSED");
   return isOfAgent ? message.replace(/;.*$/s, "").replace(openSslError, "TLS failed ($1)") : message;

@@ -5,12 +5,13 @@
  * The accept queue is long, because all agents of a restarted server reconnect at once. The kernel caps it at
  * somaxconn.
  */
+
 import { once } from "node:events";
 import { chmod, lstat, rm } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { AdmissionControl } from "./admission-control.ts";
 
@@ -75,7 +76,7 @@ export async function listen(address: string, options: ListenOptions): Promise<L
       path === undefined ? `${address.slice(0, address.lastIndexOf(":"))}:${listener.port}` : address;
     return { address: bound, close: listener.close };
   } catch (cause) {
-    throw listenFailed(address, cause instanceof Error ? cause.message : String(cause), cause);
+    throw listenFailed(address, messageOf(cause), cause);
   } finally {
     if (umask !== undefined) process.umask(umask);
   }

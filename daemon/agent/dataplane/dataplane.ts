@@ -11,6 +11,7 @@ import { join } from "node:path";
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
 import { type SharedRange, yieldTo } from "../../../host/index.ts";
 import {
@@ -293,7 +294,7 @@ export class Dataplane {
   }
 
   /** Returns this node's inventory, for servers that lost the address plan; undefined if it has never had a node lease. */
-  statement(): string | undefined {
+  inventory(): string | undefined {
     const { held } = this.nodeLease;
     return held && nodeInventory(this.#options.self.name, held, this.ipam, this.view);
   }
@@ -333,7 +334,7 @@ export class Dataplane {
     this.#journalProblem = await this.endpoints.assertWritable().then(
       () => undefined,
       (error: unknown) =>
-        `no container can be added: ${error instanceof Error ? error.message : String(error)}; make room on the disk of the agent's data directory`,
+        `no container can be added: ${messageOf(error)}; make room on the disk of the agent's data directory`,
     );
   }
 

@@ -7,6 +7,7 @@
 import type { ComponentStatus, Metric } from "../../../api/index.ts";
 import { type Cidr, cidrContains, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
@@ -159,7 +160,7 @@ export class DnsService {
       if (this.#stopped) return await server.stop();
       this.#gateway = server;
     } catch (error) {
-      this.#gatewayProblem = error instanceof Error ? error.message : String(error);
+      this.#gatewayProblem = messageOf(error);
       this.#retry = this.#options.clock.setTimer(retryMs, () => void this.serveContainers());
     }
   }

@@ -5,9 +5,11 @@
  *
  * Source: https://docs.docker.com/engine/extend/plugin_api/#plugin-discovery
  */
+
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
 import { driverName } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -95,7 +97,7 @@ export class PluginSocket {
           { error },
           "docker: engines of this host find the plugin only after `heddle docker install`",
         );
-      this.#state = { kind: "failed", reason: error instanceof Error ? error.message : String(error) };
+      this.#state = { kind: "failed", reason: messageOf(error) };
     }
   }
 }

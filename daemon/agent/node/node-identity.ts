@@ -14,12 +14,13 @@
  * deleted first and the machine ids are written last: a crash in between leaves a node without addresses, which is
  * checked again at the next start.
  */
+
 import { randomBytes, randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { familyOf, type Ip, isHostLabel, type Mac, parseMac, privateMac } from "../../../base/addr/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../../base/files/index.ts";
 import { certifiedNode } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
@@ -175,7 +176,7 @@ function readJson<T>(path: string, parse: (value: unknown) => T): T | undefined 
     return parse(JSON.parse(readFileSync(path, "utf8")));
   } catch (cause) {
     if (isFabricError(cause, "DAEMON_IDENTITY_DAMAGED")) throw cause;
-    throw damaged(path, cause instanceof Error ? cause.message : String(cause), cause);
+    throw damaged(path, messageOf(cause), cause);
   }
 }
 

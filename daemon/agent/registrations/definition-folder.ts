@@ -6,10 +6,11 @@
  * The agent's journal holds the file of each registration. It is written before the registrations change, so a file
  * that was deleted while the agent was stopped is noticed at the next start.
  */
+
 import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
 import { locatedError } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -262,5 +263,5 @@ function warningsOf(files: readonly ReadFile[]): readonly string[] {
 }
 
 function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }

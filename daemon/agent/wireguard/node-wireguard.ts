@@ -2,8 +2,10 @@
  * The node's part in WireGuard: its key, and the mesh while the fabric needs one. That is the case when a network is
  * encrypted, or when a node has a public address or is a relay. Otherwise the node only publishes its key.
  */
+
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import {
   backendOf,
@@ -216,7 +218,7 @@ export class NodeWireguard {
       change();
       this.#keyProblem = undefined;
     } catch (error) {
-      this.#keyProblem = error instanceof Error ? error.message : String(error);
+      this.#keyProblem = messageOf(error);
     }
   }
 }

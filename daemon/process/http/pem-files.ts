@@ -2,10 +2,11 @@
  * Certificates in the operator's files. The files are read again periodically and on request, so a renewed certificate
  * is used without a restart. An invalid file is reported once, and the previous certificate stays in use.
  */
+
 import { createSecureContext } from "node:tls";
 import type { ServingCertificate } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
 
 /** Paths of the files. */
@@ -100,7 +101,7 @@ function pemOf(option: string, path: string, kind: "certificate" | "key"): strin
   try {
     return readPem(option, path, kind);
   } catch (cause) {
-    const message = cause instanceof Error ? cause.message : String(cause);
+    const message = messageOf(cause);
     throw new FabricError("DAEMON_TLS_FAILED", message, { cause, details: { file: path } });
   }
 }
@@ -110,7 +111,7 @@ function check(what: string, pem: Parameters<typeof createSecureContext>[0], adv
   try {
     createSecureContext(pem);
   } catch (cause) {
-    throw unusable(what, cause instanceof Error ? cause.message : String(cause), advice, cause);
+    throw unusable(what, messageOf(cause), advice, cause);
   }
 }
 

@@ -7,9 +7,10 @@
  * Success is always an object, because engines cannot decode an empty reply. An error is in both `Err`
  * (networks) and `Error` (addresses). An unknown method is 404, which engines treat as "not supported".
  */
+
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { Lanes } from "../../endpoint/index.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import {
@@ -206,5 +207,5 @@ function textOf(method: string, error: unknown): string {
   if (error instanceof z.ZodError)
     return `DOCKER_UNDECODABLE: read the call ${method}: ${z.prettifyError(error)}`;
   if (error instanceof FabricError) return `${error.code}: ${error.message}`;
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }

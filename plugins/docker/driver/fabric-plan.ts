@@ -1,6 +1,6 @@
 /** The parts of the fabric that the driver uses: networks, the addresses of this node, interfaces. */
 import type { Cidr, Family, Ip } from "../../../base/addr/index.ts";
-import type { NetworkPolicy } from "../../../ipam/index.ts";
+import type { Isolation } from "../../../ipam/index.ts";
 import type { EndpointRef, Lease } from "../../endpoint/index.ts";
 
 export interface PlannedNetwork {
@@ -14,7 +14,7 @@ export interface PlannedNetwork {
   readonly backend: string;
   readonly mtu?: number;
   readonly masquerade: boolean;
-  readonly policy: NetworkPolicy;
+  readonly policy: Isolation;
   readonly labels?: Readonly<Record<string, string>>;
   readonly deleting?: true;
 }
@@ -29,7 +29,7 @@ export interface PlannedSpec {
   readonly backend?: string;
   readonly mtu?: number;
   readonly masquerade?: boolean;
-  readonly policy?: NetworkPolicy;
+  readonly policy?: Isolation;
   readonly labels?: Readonly<Record<string, string>>;
 }
 

@@ -5,9 +5,10 @@
  *
  * Source: https://docs.docker.com/engine/extend/plugin_api/#plugin-discovery
  */
+
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../../base/files/index.ts";
 
 export interface DockerInstallOptions {
@@ -84,7 +85,7 @@ function attempt(action: string, path: string, work: () => void): void {
 }
 
 function failed(action: string, path: string, cause: unknown): FabricError {
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const why = messageOf(cause);
   return new FabricError("DOCKER_INSTALL_FAILED", `${action} ${path}: ${why}; run the command as root`, {
     cause,
   });

@@ -5,7 +5,7 @@
  */
 import * as z from "zod";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { NetworkPolicy } from "../../../ipam/index.ts";
+import type { Isolation } from "../../../ipam/index.ts";
 import { backendNames } from "../../../overlay/index.ts";
 
 /** `-o` and `--ipam-opt`: the fabric network to join; created if it does not exist. */
@@ -20,7 +20,7 @@ export interface NetworkOptions {
   readonly masquerade?: boolean;
   readonly mtu?: number;
   /** `--internal` sets `internal`. */
-  readonly policy?: NetworkPolicy;
+  readonly policy?: Isolation;
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -80,7 +80,7 @@ export function networkOptions(options: Readonly<Record<string, unknown>>): Netw
   };
 }
 
-function policyOf(named: NetworkPolicy | undefined, isInternal: boolean): NetworkPolicy | undefined {
+function policyOf(named: Isolation | undefined, isInternal: boolean): Isolation | undefined {
   if (!isInternal || named === undefined || named === "internal") return isInternal ? "internal" : named;
   throw new FabricError(
     "DOCKER_OPTION_INVALID",

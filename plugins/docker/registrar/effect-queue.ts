@@ -2,7 +2,7 @@
  * Performs the core's effects, one after the other. A newer effect for a service replaces a queued one, so the
  * queue never has more entries than there are services and checks.
  */
-import { isFabricError } from "../../../base/errors/index.ts";
+import { isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import { dnsNameWarning } from "../../../registry/index.ts";
 import { isOwned } from "./owned.ts";
@@ -52,7 +52,7 @@ export class EffectQueue {
       await this.#carryOut(effect);
     } catch (error) {
       if (effect.kind === "register") {
-        this.#onRefused(effect.registration, error instanceof Error ? error.message : String(error));
+        this.#onRefused(effect.registration, messageOf(error));
       } else if (!isGone(error)) {
         this.#log("error", `${effect.kind} for a container`, { error, key });
       }

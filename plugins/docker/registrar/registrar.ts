@@ -9,9 +9,10 @@
  * Without a session, registrations stay, because their containers may still run. Only those whose process has
  * ended are removed.
  */
+
 import type { Ip } from "../../../base/addr/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
 import { EffectQueue } from "./effect-queue.ts";
 import { type ContainerFacts, readFacts } from "./facts.ts";
@@ -134,7 +135,7 @@ export class Registrar {
         });
       } catch (error) {
         if (this.#stopped.signal.aborted) break;
-        this.#problem = error instanceof Error ? error.message : String(error);
+        this.#problem = messageOf(error);
         if (this.#connected)
           log("warn", "connection to the Docker Engine lost; its containers stay registered", { error });
         this.#connected = false;

@@ -1,7 +1,7 @@
 /** Heddle's side of a path: a server, two agents on one segment, and one container on each host, attached by CNI. */
 import { waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
-import { ipv4Of, Stage } from "../../lab/test-cluster.ts";
+import { ipv4Of, TestCluster } from "../../lab/test-cluster.ts";
 import type { Ends } from "./bench-path.ts";
 
 export interface HeddleSide {
@@ -14,17 +14,17 @@ export interface HeddleSide {
 }
 
 export async function byHeddle(cleanup: AsyncDisposableStack, side: HeddleSide): Promise<Ends> {
-  const stage = await Stage.open({ hosts: { h1: 1, h2: 1 } });
+  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 } });
   cleanup.defer(async () => {
     // BIRD outlives the agents.
-    for (const host of stage.hosts)
+    for (const host of cluster.hosts)
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
-    await stage.dispose();
+    await cluster.dispose();
   });
-  const [h1, h2] = [stage.host("h1"), stage.host("h2")];
-  stage.fabric.ask(h1, "network", "create", "bench", "--pool", "10.60.0.0/16", ...side.network);
-  for (const command of side.commands ?? []) stage.fabric.ask(h1, ...command);
-  const [from, to] = [await attach(stage, h1), await attach(stage, h2)];
+  const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  cluster.fabric.ask(h1, "network", "create", "bench", "--pool", "10.60.0.0/16", ...side.network);
+  for (const command of side.commands ?? []) cluster.fabric.ask(h1, ...command);
+  const [from, to] = [await attach(cluster, h1), await attach(cluster, h2)];
   const usesPath = (host: Host, address: string) =>
     side.route.test(host.run(["ip", "route", "get", address]));
   await waitFor(
@@ -34,9 +34,9 @@ export async function byHeddle(cleanup: AsyncDisposableStack, side: HeddleSide):
   return { sender: from.container, receiver: to.container, address: to.address };
 }
 
-async function attach(stage: Stage, host: Host) {
-  const [plugin] = stage.cni(host).list.plugins;
-  const container = stage.container(host);
-  const runtime = stage.cniWith(host, { ...plugin, type: "heddle", network: "bench" });
+async function attach(cluster: TestCluster, host: Host) {
+  const [plugin] = cluster.cni(host).list.plugins;
+  const container = cluster.container(host);
+  const runtime = cluster.cniWith(host, { ...plugin, type: "heddle", network: "bench" });
   return { container, address: ipv4Of(await runtime.add(container.attachment)) };
 }

@@ -8,7 +8,7 @@ import { newKeyPair } from "../../../daemon/agent/wireguard/node-key.ts";
 import { tryRun, waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
 import { Lab } from "../../lab/lab.ts";
-import { ipv4Of, Stage } from "../../lab/test-cluster.ts";
+import { ipv4Of, TestCluster } from "../../lab/test-cluster.ts";
 import type { BenchPath, Ends } from "./bench-path.ts";
 import { addNode, type HandNode, routeContainer, runLines } from "./by-hand.ts";
 
@@ -26,27 +26,27 @@ function benchPath(isRelayed: boolean): BenchPath {
 }
 
 async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Promise<Ends> {
-  const stage = await Stage.open({
+  const cluster = await TestCluster.open({
     hosts: { ...(isRelayed && { hub: 1 }), h1: 1, h2: 1 },
     agent: ({ name }) => ["--wireguard-go", ...(name === "hub" ? ["--relay"] : [])],
   });
   cleanup.defer(async () => {
-    for (const host of stage.hosts)
+    for (const host of cluster.hosts)
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
-    await stage.dispose();
+    await cluster.dispose();
   });
-  const [h1, h2] = [stage.host("h1"), stage.host("h2")];
+  const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
   if (isRelayed)
     runLines(
-      stage.lab.router,
+      cluster.lab.router,
       "bridge link set dev p-h1 isolated on",
       "bridge link set dev p-h2 isolated on",
     );
-  stage.fabric.ask(h1, "network", "create", "bench", "--pool", "10.60.0.0/16", "--encrypt");
+  cluster.fabric.ask(h1, "network", "create", "bench", "--pool", "10.60.0.0/16", "--encrypt");
   const attach = async (host: Host) => {
-    const [plugin] = stage.cni(host).list.plugins;
-    const container = stage.container(host);
-    const runtime = stage.cniWith(host, { ...plugin, type: "heddle", network: "bench" });
+    const [plugin] = cluster.cni(host).list.plugins;
+    const container = cluster.container(host);
+    const runtime = cluster.cniWith(host, { ...plugin, type: "heddle", network: "bench" });
     return { container, address: ipv4Of(await runtime.add(container.attachment)) };
   };
   const [{ container: sender }, { container: receiver, address }] = [await attach(h1), await attach(h2)];

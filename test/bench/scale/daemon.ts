@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Background, waitFor } from "../../lab/command.ts";
 import { projectRoot } from "../../rules/source-files.ts";
-import { requireWorld } from "../../world.ts";
+import { requireSandbox } from "../../world.ts";
 import { serverCore } from "../kv-servers.ts";
 import { type BenchRow, benchRow, median } from "../result.ts";
 
@@ -17,7 +17,7 @@ export async function withDaemon<T>(
   args: readonly string[],
   measure: (pid: number) => Promise<T>,
 ): Promise<T> {
-  requireWorld();
+  requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-scale-"));
   const places = ["--run-dir", join(directory, "run"), "--data-dir", join(directory, "data")];
   try {

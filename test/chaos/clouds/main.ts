@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 import { installFor } from "../../../packaging/setup/packages.ts";
 import { run } from "../../lab/command.ts";
-import { insideWorld, runInWorld } from "../../world.ts";
+import { insideSandbox, runInSandbox } from "../../world.ts";
 
 const usage = `npm run chaos:clouds [-- --seed N --minutes N]
 
@@ -29,12 +29,12 @@ const options = readOptions();
 if (!options) {
   process.stderr.write(usage);
   process.exitCode = process.argv.includes("--help") ? 0 : 2;
-} else if (insideWorld()) {
+} else if (insideSandbox()) {
   process.stderr.write(`seed ${options.seed}\n`);
   const { playCuts } = await import("./play-cuts.ts");
   process.stdout.write(`${JSON.stringify({ ...options, ...(await playCuts(options)) })}\n`);
 } else {
   installFor("test");
   run(["npm", "run", "bundle"], { timeoutMs: 600_000 });
-  process.exitCode = runInWorld(process.argv);
+  process.exitCode = runInSandbox(process.argv);
 }

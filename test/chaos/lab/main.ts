@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { installFor } from "../../../packaging/setup/packages.ts";
 import { seeded } from "../../fuzz/mutate.ts";
 import { run } from "../../lab/command.ts";
-import { insideWorld, runInWorld } from "../../world.ts";
+import { insideSandbox, runInSandbox } from "../../world.ts";
 import { allKinds, type FaultKind, faultKinds, planFaults, printPlan } from "./faults/plan.ts";
 import { faultTargets } from "./faults/target-list.ts";
 
@@ -80,11 +80,11 @@ async function main(): Promise<number> {
     process.stdout.write(`${printPlan(planFaults(seeded(seed), faultTargets, durationMs, kinds))}\n`);
     return 0;
   }
-  if (!insideWorld()) {
+  if (!insideSandbox()) {
     installFor("test");
     const same = ["--seed", `${seed}`, "--minutes", `${minutes}`, "--faults", kinds.join()];
     const json = asked.json ? ["--json"] : [];
-    return runInWorld([process.execPath, import.meta.filename, ...same, ...json]);
+    return runInSandbox([process.execPath, import.meta.filename, ...same, ...json]);
   }
   inMemory();
   const log = (line: string) => void process.stderr.write(`${line}\n`);

@@ -5,7 +5,7 @@ import { bundle } from "../../../cli/bundle/build.ts";
 import { installFor } from "../../../packaging/setup/packages.ts";
 import { Clouds } from "../../lab/clouds.ts";
 import { projectRoot } from "../../rules/source-files.ts";
-import { insideWorld, runInWorld } from "../../world.ts";
+import { insideSandbox, runInSandbox } from "../../world.ts";
 import { Partitions } from "./partitions.ts";
 
 const usage = `usage: npm run chaos:links -- [--seed N] [--minutes 1..120] [--json]
@@ -31,10 +31,10 @@ async function main(): Promise<number> {
     (options ? process.stdout : process.stderr).write(usage);
     return options ? 0 : 2;
   }
-  if (!insideWorld()) {
+  if (!insideSandbox()) {
     installFor("test");
     await bundle(projectRoot);
-    return runInWorld([process.execPath, ...process.argv.slice(1)]);
+    return runInSandbox([process.execPath, ...process.argv.slice(1)]);
   }
   const { seed, minutes, json } = options;
   process.stderr.write(`seed ${seed}\n`);

@@ -5,8 +5,8 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import { type Fabric, networkName } from "./fabric.ts";
+import type { Action } from "./simulation-state.ts";
 import { storeName } from "./store-link.ts";
-import type { Action } from "./world.ts";
 
 const wallJumpMs = 3 * 3600 * 1000;
 /** Duration of a sync on a slow disk. */
@@ -17,8 +17,8 @@ const waitWeights = [16, 2, 1, 1] as const;
 type Act = (node: AgentNode) => Promise<void> | void;
 
 export function actionsOf(fabric: Fabric): readonly Action[] {
-  const { world, nodes, keys } = fabric;
-  const { random, trace, network, servers, machines, pace } = world;
+  const { simulation, nodes, keys } = fabric;
+  const { random, trace, network, servers, machines, pace } = simulation;
   const to =
     (kind: Action["kind"]) =>
     (weight: number, what: string, act: Act): Action => ({
@@ -52,7 +52,7 @@ export function actionsOf(fabric: Fabric): readonly Action[] {
     addresses(14, "allocate", (node) => node.attach(networkName)),
     addresses(3, "allocate by name", (node) => node.attach(networkName, named())),
     all("addresses", 3, "everybody wants addresses", () => {
-      for (const node of [...nodes, ...nodes]) world.start(node.attach(networkName));
+      for (const node of [...nodes, ...nodes]) simulation.start(node.attach(networkName));
     }),
     addresses(8, "release", (node) => node.release()),
     addresses(2, "release idle blocks", async ({ process }) => process?.dataplane.ipam.releaseIdleBlocks()),

@@ -17,20 +17,20 @@ import {
 import { fromServiceError } from "../../../control/wire-error.ts";
 import type { Life, Machine } from "./life.ts";
 import type { ServerProcess } from "./server-process.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { Wire } from "./wire.ts";
-import type { World } from "./world.ts";
 
 export type ServerAt = (life: Life) => ServerProcess | undefined;
 
-export function simulatedChannels(world: World, life: Life, serverAt: ServerAt): OpenChannel {
+export function simulatedChannels(simulation: Simulation, life: Life, serverAt: ServerAt): OpenChannel {
   return (name) => {
-    const machine = world.servers.find((server) => server.name === name) as Machine;
-    return new SimulatedChannel(world, life, machine, serverAt);
+    const machine = simulation.servers.find((server) => server.name === name) as Machine;
+    return new SimulatedChannel(simulation, life, machine, serverAt);
   };
 }
 
 class SimulatedChannel implements Channel {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #life: Life;
   readonly #server: Machine;
   readonly #serverAt: ServerAt;
@@ -38,8 +38,8 @@ class SimulatedChannel implements Channel {
   #reached: Life | undefined;
   readonly #closed = Promise.withResolvers<void>();
 
-  constructor(world: World, life: Life, server: Machine, serverAt: ServerAt) {
-    this.#world = world;
+  constructor(simulation: Simulation, life: Life, server: Machine, serverAt: ServerAt) {
+    this.#simulation = simulation;
     this.#life = life;
     this.#server = server;
     this.#serverAt = serverAt;
@@ -54,7 +54,7 @@ class SimulatedChannel implements Channel {
   }
 
   async #reach(): Promise<void> {
-    await this.#world.scheduler.point(this.#life, `→ ${this.#server.name} connect`);
+    await this.#simulation.scheduler.point(this.#life, `→ ${this.#server.name} connect`);
     await this.#there();
     await this.#back();
     const at = this.#server.life;
@@ -64,7 +64,7 @@ class SimulatedChannel implements Channel {
 
   session(): SessionCall {
     const at = this.#reached as Life;
-    return new AgentStream(this.#world, this.#life, at, this.#serverAt(at));
+    return new AgentStream(this.#simulation, this.#life, at, this.#serverAt(at));
   }
 
   async call<Name extends UnaryName>(
@@ -88,7 +88,7 @@ class SimulatedChannel implements Channel {
   }
 
   async #ask<Name extends UnaryName>(name: Name, request: UnaryInput<Name>): Promise<UnaryOutput<Name>> {
-    const { scheduler } = this.#world;
+    const { scheduler } = this.#simulation;
     await scheduler.point(this.#life, `→ ${this.#server.name} ${name}`);
     await this.#there();
     const at = this.#server.life;
@@ -120,13 +120,13 @@ class SimulatedChannel implements Channel {
   }
 
   async #there(): Promise<void> {
-    await this.#world.network.passable(this.#life.machine.name, this.#server.name);
+    await this.#simulation.network.passable(this.#life.machine.name, this.#server.name);
     await this.#server.on();
     await this.#server.awake();
   }
 
   #back(): Promise<void> {
-    return this.#world.network.passable(this.#server.name, this.#life.machine.name);
+    return this.#simulation.network.passable(this.#server.name, this.#life.machine.name);
   }
 }
 
@@ -144,10 +144,10 @@ class AgentStream implements SessionCall {
   #reader: MessageReader<ServerMessage> | undefined;
   #isOver = false;
 
-  constructor(world: World, life: Life, at: Life, server: ServerProcess | undefined) {
+  constructor(simulation: Simulation, life: Life, at: Life, server: ServerProcess | undefined) {
     this.#life = life;
     this.#server = at.machine.name;
-    this.#wire = new Wire(world, life, at);
+    this.#wire = new Wire(simulation, life, at);
     this.#wire.onClose(life, () => this.#fail(failed(status.UNAVAILABLE)));
     this.#toServer = server?.accept(this.#wire, {
       message: (bytes) => !this.#isOver && this.#reader?.message(fromBinary(ServerMessageSchema, bytes)),

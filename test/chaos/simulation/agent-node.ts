@@ -11,9 +11,9 @@ import { type AgentProcess, identityOf, serviceName, startAgentProcess } from ".
 import { Disk } from "./disk.ts";
 import { Host } from "./host.ts";
 import type { Machine } from "./life.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { Violation } from "./violation.ts";
 import { definitionOf, Workloads } from "./workloads.ts";
-import type { World } from "./world.ts";
 
 export interface Container {
   readonly id: string;
@@ -30,7 +30,7 @@ export class AgentNode {
   readonly workloads: Workloads;
   /** Containers whose ADD succeeded and whose DEL has not been called. */
   readonly containers = new Set<Container>();
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #serverAt: ServerAt;
   /** Epoch of each acknowledged lease that has not been released. */
   readonly #leased = new Map<Ip, { readonly id: string; readonly epoch: number; readonly boot: number }>();
@@ -47,14 +47,14 @@ export class AgentNode {
   /** An operator has confirmed that the machine is off, so it must stay off for now. */
   isHeldOff = false;
 
-  constructor(world: World, machine: Machine, serverAt: ServerAt) {
-    const { scheduler, random, bug } = world;
-    this.#world = world;
+  constructor(simulation: Simulation, machine: Machine, serverAt: ServerAt) {
+    const { scheduler, random, bug } = simulation;
+    this.#simulation = simulation;
     this.#serverAt = serverAt;
     this.machine = machine;
     this.disk = new Disk({ scheduler, random, skipsSync: bug === "no fsync" });
-    this.host = new Host(world, machine, identityOf(machine).underlay);
-    this.workloads = new Workloads(world, machine);
+    this.host = new Host(simulation, machine, identityOf(machine).underlay);
+    this.workloads = new Workloads(simulation, machine);
   }
 
   get name(): string {
@@ -72,7 +72,7 @@ export class AgentNode {
     this.#process = undefined;
     const { disk, host, workloads } = this;
     const process = await startAgentProcess({
-      world: this.#world,
+      simulation: this.#simulation,
       life,
       disk,
       host,
@@ -143,7 +143,7 @@ export class AgentNode {
       this.containers.add({ id, ips });
       this.allocated++;
     } catch (error) {
-      if (life.isAlive) this.#world.start(this.#detach(id));
+      if (life.isAlive) this.#simulation.start(this.#detach(id));
       throw error;
     }
   }
@@ -159,7 +159,7 @@ export class AgentNode {
   async register(): Promise<void> {
     const { process } = this;
     if (!process) return;
-    const { random } = this.#world;
+    const { random } = this.#simulation;
     const id = `${serviceName}-${random.below(servicesMax)}`;
     const definition = definitionOf(id, random.between(1, 60_000), random);
     await this.#ask(id, true, () =>
@@ -204,7 +204,7 @@ export class AgentNode {
   }
 
   #hasNodeLease(): boolean {
-    const { reclaimAfterMs, marginMs } = this.#world.pace;
+    const { reclaimAfterMs, marginMs } = this.#simulation.pace;
     return this.machine.nowMs - this.#renewedAtMs < reclaimAfterMs - marginMs;
   }
 
@@ -260,7 +260,7 @@ export class AgentNode {
         said.set(id, status);
         if (before === undefined || before === status) continue;
         const against = this.workloads.against(serviceId, status);
-        if (against !== undefined) this.#world.broken(`${serviceId} of ${this.name}: ${against}`);
+        if (against !== undefined) this.#simulation.broken(`${serviceId} of ${this.name}: ${against}`);
       }
       for (const id of sync.removedServices ?? []) this.#checkRemoval(id);
     });
@@ -270,7 +270,7 @@ export class AgentNode {
   #checkRemoval(id: string): void {
     if (this.#answered.get(id) !== true) return;
     if (this.workloads.isLongCritical(id)) this.#answered.set(id, undefined);
-    else this.#world.broken(`${this.name} took ${id} away, which nobody asked for`);
+    else this.#simulation.broken(`${this.name} took ${id} away, which nobody asked for`);
   }
 }
 

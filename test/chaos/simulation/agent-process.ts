@@ -22,14 +22,14 @@ import type { Disk } from "./disk.ts";
 import type { Host } from "./host.ts";
 import type { Life, Machine } from "./life.ts";
 import { quietLog } from "./quiet-log.ts";
+import type { Simulation } from "./simulation-state.ts";
 import type { Workloads } from "./workloads.ts";
-import type { World } from "./world.ts";
 
 export const serviceName = "web";
 const datacenter = "dc1";
 
 export interface AgentProcessOptions {
-  readonly world: World;
+  readonly simulation: Simulation;
   readonly life: Life;
   readonly disk: Disk;
   readonly host: Host;
@@ -53,14 +53,14 @@ export interface AgentProcess {
 }
 
 export async function startAgentProcess(options: AgentProcessOptions): Promise<AgentProcess> {
-  const { world, life, disk, host, workloads, serverAt, onNodeLease } = options;
+  const { simulation, life, disk, host, workloads, serverAt, onNodeLease } = options;
   const { machine, clock } = life;
-  const { pace } = world;
-  const log = quietLog(world);
+  const { pace } = simulation;
+  const log = quietLog(simulation);
   const teardown = new Teardown();
   const journal = await disk.open(life);
   const kernel = await host.open(life);
-  const random = () => world.random.next();
+  const random = () => simulation.random.next();
   const registrations = await openRegistrations({
     node: machine.name,
     store: journal,
@@ -74,9 +74,9 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
   teardown.add("registrations", () => registrations.close());
   const identity = identityOf(machine);
   const client: ControlClient = new ControlClient({
-    servers: world.servers.map(({ name }) => name),
+    servers: simulation.servers.map(({ name }) => name),
     node: identity,
-    channels: simulatedChannels(world, life, serverAt),
+    channels: simulatedChannels(simulation, life, serverAt),
     clock,
     random,
     knownNodeLease: () => dataplane.nodeLease.held,
@@ -85,9 +85,9 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
       onNodeLease(welcome.sentAtMs);
     },
     onRenewed: (nodeLease) => {
-      world.start(dataplane.renewed(nodeLease).then(() => onNodeLease(nodeLease.sentAtMs)));
+      simulation.start(dataplane.renewed(nodeLease).then(() => onNodeLease(nodeLease.sentAtMs)));
     },
-    onEmptyBlocksWanted: (request) => world.start(dataplane.surrender(request)),
+    onEmptyBlocksWanted: (request) => simulation.start(dataplane.surrender(request)),
     registrations: registrationSource(registrations.state),
     cache: storeViewCache(journal),
     log: (event) => event.kind === "failed" && log.error(event, event.action),
@@ -111,7 +111,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
         bootClock: {
           now: () => ({ bootId: String(machine.boot), steadyMs: steady(), uptimeMs: steady() }),
         },
-        marginMs: world.bug === "no fence" ? -100 * pace.reclaimAfterMs : pace.marginMs,
+        marginMs: simulation.bug === "no fence" ? -100 * pace.reclaimAfterMs : pace.marginMs,
       },
       netnsExists: (path) => host.hasNetns(path),
     },
@@ -121,7 +121,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
   const catalog = new ViewCatalog(client, clock, datacenter);
   teardown.add("names", () => catalog.close());
   client.start();
-  world.start(dataplane.settle());
+  simulation.start(dataplane.settle());
   return {
     client,
     fabric,

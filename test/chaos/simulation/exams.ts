@@ -39,9 +39,9 @@ export class Exams {
   }
 
   async run(): Promise<void> {
-    const { world } = this.#fabric;
+    const { simulation } = this.#fabric;
     await this.#converge();
-    if (world.violation || world.pace.name === "days") return;
+    if (simulation.violation || simulation.pace.name === "days") return;
     const exams = [
       () => this.#drift(),
       () => this.#failingWorkload(),
@@ -49,16 +49,16 @@ export class Exams {
       () => this.#frozenServer(),
       () => this.#lostNode(),
     ];
-    await world.random.pick(exams)();
-    if (!world.violation) await this.#deadNode();
+    await simulation.random.pick(exams)();
+    if (!simulation.violation) await this.#deadNode();
   }
 
   /** Repairs all faults and waits for convergence. */
   async #converge(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    world.trace.add("* nothing fails any more");
-    world.network.heal();
-    for (const machine of world.machines) await machine.thaw();
+    const { simulation, nodes } = this.#fabric;
+    simulation.trace.add("* nothing fails any more");
+    simulation.network.heal();
+    for (const machine of simulation.machines) await machine.thaw();
     for (const { disk, host } of nodes) {
       disk.syncMs = 0;
       disk.isFull = false;
@@ -66,31 +66,32 @@ export class Exams {
       host.isCalm = true;
     }
     // An agent with a long heartbeat interval is slow to detect a silent server.
-    if (world.pace.name === "days") await this.#fabric.pass(2 * (world.pace.server.deadAfterMs ?? 0));
+    if (simulation.pace.name === "days")
+      await this.#fabric.pass(2 * (simulation.pace.server.deadAfterMs ?? 0));
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
   }
 
   /** Kernel drift is repaired, even if Linux refuses the first attempts. */
   async #drift(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    const node = world.random.pick(nodes);
-    node.host.refusals = world.random.below(3);
+    const { simulation, nodes } = this.#fabric;
+    const node = simulation.random.pick(nodes);
+    node.host.refusals = simulation.random.below(3);
     const what = await node.host.drift();
-    world.trace.add(`* ${node.name}: ${what}; ${node.host.refusals} batches are refused in part`);
+    simulation.trace.add(`* ${node.name}: ${what}; ${node.host.refusals} batches are refused in part`);
     await this.#until(`the kernel of ${node.name} is repaired`, kernelMs, () => this.#kernelLag(node));
   }
 
   /** A failing workload turns critical everywhere, and is deregistered if it stays critical. */
   async #failingWorkload(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    const node = world.random.pick(nodes);
+    const { simulation, nodes } = this.#fabric;
+    const node = simulation.random.pick(nodes);
     await this.#work(node.register());
     const [service] = node.process?.registrations.state.services() ?? [];
     if (!service) return;
     node.workloads.change(service.id, 2);
     const [check] =
       node.process?.registrations.state.checks().filter((one) => one.record.serviceId === service.id) ?? [];
-    world.trace.add(`* ${node.name}: ${service.id} fails`);
+    simulation.trace.add(`* ${node.name}: ${service.id} fails`);
     await this.#until("all nodes report it as critical", checkEveryMs + followMs, () => this.#viewsLag());
     if (check?.definition.deregisterCriticalServiceAfterMs === undefined) return;
     const isThere = () => (node.process?.registrations.state.service(service.id) ? "it is there" : undefined);
@@ -103,20 +104,20 @@ export class Exams {
 
   /** Agents leave a server that lost its store, so no running node is declared dead. */
   async #serverWithoutStore(): Promise<void> {
-    const { world } = this.#fabric;
-    const server = world.random.pick(world.servers);
-    world.trace.add(`* ${server.name} loses the store`);
+    const { simulation } = this.#fabric;
+    const server = simulation.random.pick(simulation.servers);
+    simulation.trace.add(`* ${server.name} loses the store`);
     this.#fabric.cutOff(server.name, [storeName]);
     await this.#allAlive(2 * liveMs);
-    world.network.heal();
+    simulation.network.heal();
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
   }
 
   /** Agents of a silent server fail over in time. */
   async #frozenServer(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    const server = world.random.pick(world.servers);
-    world.trace.add(`* ${server.name}: freeze`);
+    const { simulation, nodes } = this.#fabric;
+    const server = simulation.random.pick(simulation.servers);
+    simulation.trace.add(`* ${server.name}: freeze`);
     server.freeze();
     await this.#allAlive(silenceMs + heartbeatMs);
     const left = () => nodes.find(({ process }) => process?.client.state.address === server.name)?.name;
@@ -128,10 +129,10 @@ export class Exams {
 
   /** However a node dies, its liveness ends with its lease, and its names then stop resolving. */
   async #deadNode(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    const node = world.random.pick(nodes);
-    const way = world.random.pick(["crash", "power off", "freeze", "cut off"]);
-    world.trace.add(`* ${node.name}: ${way}`);
+    const { simulation, nodes } = this.#fabric;
+    const node = simulation.random.pick(nodes);
+    const way = simulation.random.pick(["crash", "power off", "freeze", "cut off"]);
+    simulation.trace.add(`* ${node.name}: ${way}`);
     this.#startsNodes = false;
     if (way === "crash") node.crash();
     else if (way === "power off") node.powerOff();
@@ -139,9 +140,10 @@ export class Exams {
     else
       this.#fabric.cutOff(
         node.name,
-        world.servers.map(({ name }) => name),
+        simulation.servers.map(({ name }) => name),
       );
-    const isLive = () => (world.truth.at(liveKey(node.name), world.truth.revision) ? "it lives" : undefined);
+    const isLive = () =>
+      simulation.truth.at(liveKey(node.name), simulation.truth.revision) ? "it lives" : undefined;
     await this.#until(`the lease of ${node.name} ends`, liveMs + heartbeatMs, isLive);
     const others = nodes.filter((other) => other !== node);
     const seen = () => agentsResolving(node.name, others)[0];
@@ -155,29 +157,33 @@ export class Exams {
    * claims.
    */
   async #lostNode(): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    const lost = world.random.pick(nodes);
+    const { simulation, nodes } = this.#fabric;
+    const lost = simulation.random.pick(nodes);
     for (let i = 0; i < 3; i++) await this.#work(lost.attach(networkName));
-    world.trace.add(`* ${lost.name} is away`);
+    simulation.trace.add(`* ${lost.name} is away`);
     this.#fabric.cutOff(
       lost.name,
-      world.servers.map(({ name }) => name),
+      simulation.servers.map(({ name }) => name),
     );
-    for (let ms = 0; ms < 1.5 * world.pace.reclaimAfterMs && !world.violation; ms += allocationIntervalMs) {
-      for (const node of nodes) world.start(node.attach(networkName));
+    for (
+      let ms = 0;
+      ms < 1.5 * simulation.pace.reclaimAfterMs && !simulation.violation;
+      ms += allocationIntervalMs
+    ) {
+      for (const node of nodes) simulation.start(node.attach(networkName));
       for (let round = 0; round < allocationIntervalMs; round += longRoundMs) await this.#round(longRoundMs);
     }
-    world.network.heal();
+    simulation.network.heal();
     await this.#until("the fabric converges", convergeMs, () => this.#lag());
   }
 
   async #allAlive(forMs: number): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    for (let ms = 0; ms < forMs && !world.violation; ms += roundMs) {
+    const { simulation, nodes } = this.#fabric;
+    for (let ms = 0; ms < forMs && !simulation.violation; ms += roundMs) {
       await this.#round();
       for (const { name } of nodes)
-        if (!world.truth.at(liveKey(name), world.truth.revision))
-          world.broken(`${name} runs and is taken for dead`);
+        if (!simulation.truth.at(liveKey(name), simulation.truth.revision))
+          simulation.broken(`${name} runs and is taken for dead`);
     }
   }
 
@@ -186,21 +192,21 @@ export class Exams {
     mostMs: number,
     lag: () => string | undefined | Promise<string | undefined>,
   ): Promise<void> {
-    const { world } = this.#fabric;
-    if (world.violation) return;
+    const { simulation } = this.#fabric;
+    if (simulation.violation) return;
     let last: string | undefined = "nothing was checked";
     for (let ms = 0; ms < mostMs; ms += roundMs) {
       await this.#round();
       last = await lag();
-      if (last === undefined || world.violation) return;
+      if (last === undefined || simulation.violation) return;
     }
-    world.broken(`not within ${mostMs} ms: ${what}: ${last}`);
+    simulation.broken(`not within ${mostMs} ms: ${what}: ${last}`);
   }
 
   async #round(ms: number = roundMs): Promise<void> {
-    const { world, nodes } = this.#fabric;
-    await world.advance(ms);
-    await world.work(pointsPerRoundMax);
+    const { simulation, nodes } = this.#fabric;
+    await simulation.advance(ms);
+    await simulation.work(pointsPerRoundMax);
     await this.#fabric.check();
     if (this.#startsNodes) for (const node of nodes) this.#fabric.startNode(node);
   }
@@ -216,16 +222,16 @@ export class Exams {
   }
 
   #viewsLag(): string | undefined {
-    return viewsLag(this.#fabric.nodes, this.#fabric.world.truth);
+    return viewsLag(this.#fabric.nodes, this.#fabric.simulation.truth);
   }
 
   #kernelLag(node: AgentNode): Promise<string | undefined> {
-    return kernelLag(node, this.#fabric.world.truth, (promise) => this.#work(promise));
+    return kernelLag(node, this.#fabric.simulation.truth, (promise) => this.#work(promise));
   }
 
   /** Runs all processes without advancing time. Returns the outcome, or undefined if there is none. */
   async #work<T>(promise: Promise<T>): Promise<T | undefined> {
-    const { scheduler } = this.#fabric.world;
+    const { scheduler } = this.#fabric.simulation;
     let outcome: { readonly value: T } | "failed" | undefined;
     promise.then(
       (value) => {

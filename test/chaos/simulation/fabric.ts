@@ -9,8 +9,8 @@ import { KeysWatch } from "./keys-watch.ts";
 import type { Life, Machine } from "./life.ts";
 import { settle } from "./scheduler.ts";
 import { ServerProcess } from "./server-process.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { storeName } from "./store-link.ts";
-import type { World } from "./world.ts";
 
 const pools = ["10.9.0.0/29", "10.9.0.0/28", "10.9.0.0/27"] as const;
 export const networkName = "web";
@@ -28,23 +28,23 @@ export interface Done {
 }
 
 export class Fabric {
-  readonly world: World;
+  readonly simulation: Simulation;
   readonly nodes: readonly AgentNode[];
   readonly keys: KeysClient;
   readonly #servers = new WeakMap<Life, ServerProcess>();
   readonly #watches: readonly KeysWatch[];
   readonly #invariants: Invariants;
 
-  constructor(world: World) {
-    this.world = world;
+  constructor(simulation: Simulation) {
+    this.simulation = simulation;
     const registryAt = (life: Life) => this.#servers.get(life)?.keys.open;
-    this.keys = new KeysClient(world, registryAt);
-    this.#watches = world.nodes.map(({ name }) => new KeysWatch(world, name, registryAt));
-    this.nodes = world.nodes.map(
-      (machine) => new AgentNode(world, machine, (life) => this.#servers.get(life)),
+    this.keys = new KeysClient(simulation, registryAt);
+    this.#watches = simulation.nodes.map(({ name }) => new KeysWatch(simulation, name, registryAt));
+    this.nodes = simulation.nodes.map(
+      (machine) => new AgentNode(simulation, machine, (life) => this.#servers.get(life)),
     );
-    this.#invariants = new Invariants(world, this.nodes, () =>
-      world.servers.flatMap(({ life }) => (life?.isAlive ? (this.#servers.get(life) ?? []) : [])),
+    this.#invariants = new Invariants(simulation, this.nodes, () =>
+      simulation.servers.flatMap(({ life }) => (life?.isAlive ? (this.#servers.get(life) ?? []) : [])),
     );
   }
 
@@ -60,12 +60,12 @@ export class Fabric {
 
   /** Starts everything and creates one network, without faults. */
   async open(): Promise<void> {
-    const { random, servers, scheduler } = this.world;
+    const { random, servers, scheduler } = this.simulation;
     for (const server of servers) this.startServer(server);
     const spec = { cidr: random.pick(pools), blockPrefix: random.pick([30, 31, 32]) };
     let isMade = false;
     const made = this.serverOf(servers[0])?.pools.createNetwork({ name: networkName, pools: [spec] });
-    this.world.start(
+    this.simulation.start(
       Promise.resolve(made).then(() => {
         isMade = true;
       }),
@@ -74,8 +74,8 @@ export class Fabric {
     while (!isMade && (await scheduler.passOne()));
     for (const node of this.nodes) this.startNode(node);
     for (let round = 0; round < openRoundsMax && !this.nodes.every(isReady); round++) {
-      await this.world.advance(openRoundMs);
-      await this.world.work(pointsPerRound);
+      await this.simulation.advance(openRoundMs);
+      await this.simulation.work(pointsPerRound);
     }
   }
 
@@ -90,32 +90,32 @@ export class Fabric {
 
   startServer(machine: Machine): void {
     const life = machine.begin();
-    this.#servers.set(life, new ServerProcess(this.world, life));
+    this.#servers.set(life, new ServerProcess(this.simulation, life));
   }
 
   startNode(node: AgentNode): void {
     const { machine } = node;
     if (machine.isUp) return;
-    this.world.start(node.start());
+    this.simulation.start(node.start());
     const watch = this.#watches[this.nodes.indexOf(node)];
-    if (machine.life?.isAlive && watch) this.world.start(watch.run(machine.life));
+    if (machine.life?.isAlive && watch) this.simulation.start(watch.run(machine.life));
   }
 
   /** Advances time. A short interval passes in one step; during a long one, work continues. */
   async pass(ms: number): Promise<void> {
-    const { trace, pace } = this.world;
+    const { trace, pace } = this.simulation;
     trace.add(`* ${ms} ms pass`);
     for (let leftMs = ms; leftMs > 0; leftMs -= pace.strideMs) {
-      await this.world.advance(Math.min(pace.strideMs, leftMs));
+      await this.simulation.advance(Math.min(pace.strideMs, leftMs));
       await this.check();
-      if (leftMs <= pace.strideMs || this.world.violation) return;
-      await this.world.work(pace.pointsPerStride, () => this.check());
+      if (leftMs <= pace.strideMs || this.simulation.violation) return;
+      await this.simulation.work(pace.pointsPerStride, () => this.check());
     }
   }
 
   /** Partitions one direction of a link to one of the machine's peers. */
   cutLink(name: string): void {
-    const { random, network, servers, trace } = this.world;
+    const { random, network, servers, trace } = this.simulation;
     const peers = [storeName, ...servers.map((server) => server.name)].filter((peer) => peer !== name);
     const [from, to] = random.chance(0.5) ? [name, random.pick(peers)] : [random.pick(peers), name];
     trace.add(`* cut ${from} → ${to}`);
@@ -125,14 +125,14 @@ export class Fabric {
   /** Partitions the machine from all its peers, in both directions. */
   cutOff(name: string, peers: readonly string[]): void {
     for (const peer of peers) {
-      this.world.network.cut(name, peer);
-      this.world.network.cut(peer, name);
+      this.simulation.network.cut(name, peer);
+      this.simulation.network.cut(peer, name);
     }
   }
 
   /** With force the operator confirms that the machine is off. */
   async forget(node: AgentNode, force: boolean): Promise<void> {
-    const machine = this.world.random.pick(this.world.servers);
+    const machine = this.simulation.random.pick(this.simulation.servers);
     const server = this.serverOf(machine);
     if (!server || !machine.life) return;
     if (force) {

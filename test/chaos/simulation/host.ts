@@ -7,7 +7,7 @@ import { type Ip, parseCidr } from "../../../base/addr/index.ts";
 import type { Kernel, KernelOperation, NetnsPath, Route } from "../../../kernel/index.ts";
 import { MemoryKernel } from "../../fakes/kernel/memory-kernel.ts";
 import type { Life, Machine } from "./life.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./simulation-state.ts";
 
 /** Probabilities per batch: the agent crashes midway, or an operation is refused. */
 const [deathChance, refusalChance] = [0.004, 0.03];
@@ -19,7 +19,7 @@ const main = 254;
 const never = new Promise<never>(() => undefined);
 
 export class Host {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #machine: Machine;
   readonly #underlay: readonly Ip[];
   readonly #netns = new Set<NetnsPath>();
@@ -31,8 +31,8 @@ export class Host {
   /** Number of operations to refuse in the next batch, regardless of `isCalm`. */
   refusals = 0;
 
-  constructor(world: World, machine: Machine, underlay: readonly Ip[]) {
-    this.#world = world;
+  constructor(simulation: Simulation, machine: Machine, underlay: readonly Ip[]) {
+    this.#simulation = simulation;
     this.#machine = machine;
     this.#underlay = underlay;
   }
@@ -92,7 +92,7 @@ export class Host {
    */
   async drift(): Promise<string | undefined> {
     const { kernel } = this;
-    const { random } = this.#world;
+    const { random } = this.#simulation;
     if (!kernel) return undefined;
     const routes = await this.#routes();
     const links = (await kernel.links()).filter(({ alias }) => alias?.startsWith("heddle:"));
@@ -152,7 +152,7 @@ export class Host {
   }
 
   #handleTo(kernel: Kernel, life: Life): Kernel {
-    const { scheduler, random } = this.#world;
+    const { scheduler, random } = this.#simulation;
     const look = async <T>(read: () => Promise<T>): Promise<T> => {
       if (!this.isCalm && random.chance(pauseChance)) await scheduler.point(life, "look");
       return read();
@@ -185,7 +185,7 @@ export class Host {
 
   /** Applies the batch immediately, since a process sends it in one write. Only the response is delayed. */
   async #apply(kernel: Kernel, life: Life, operations: readonly KernelOperation[]) {
-    const { scheduler, random, bug } = this.#world;
+    const { scheduler, random, bug } = this.#simulation;
     if (!life.isAlive) return never;
     if (!this.isCalm && random.chance(deathChance)) {
       await kernel.apply(operations.slice(0, random.below(operations.length + 1)));

@@ -2,15 +2,15 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { AgentNode } from "./agent-node.ts";
 import type { ServerProcess } from "./server-process.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./simulation-state.ts";
 
 export class Invariants {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #nodes: readonly AgentNode[];
   readonly #serverAt: () => Iterable<ServerProcess>;
 
-  constructor(world: World, nodes: readonly AgentNode[], servers: () => Iterable<ServerProcess>) {
-    this.#world = world;
+  constructor(simulation: Simulation, nodes: readonly AgentNode[], servers: () => Iterable<ServerProcess>) {
+    this.#simulation = simulation;
     this.#nodes = nodes;
     this.#serverAt = servers;
   }
@@ -30,7 +30,7 @@ export class Invariants {
         if (!node.isOnFabric(container)) continue;
         for (const ip of container.ips) {
           const other = holders.get(ip);
-          if (other) this.#world.broken(`${ip} is held by container ${container.id} and by ${other}`);
+          if (other) this.#simulation.broken(`${ip} is held by container ${container.id} and by ${other}`);
           holders.set(ip, container.id);
         }
       }
@@ -43,7 +43,7 @@ export class Invariants {
       if (!isMember) continue;
       for (const { ip } of process?.dataplane.ipam.leases() ?? []) {
         const other = holders.get(ip);
-        if (other) this.#world.broken(`${ip} is leased by ${name} and by ${other}`);
+        if (other) this.#simulation.broken(`${ip} is leased by ${name} and by ${other}`);
         holders.set(ip, name);
       }
     }
@@ -56,7 +56,7 @@ export class Invariants {
       if (!isMember) continue;
       for (const ip of await host.localAddresses()) {
         const other = holders.get(ip);
-        if (other) this.#world.broken(`the kernels of ${name} and of ${other} have ${ip}`);
+        if (other) this.#simulation.broken(`the kernels of ${name} and of ${other} have ${ip}`);
         holders.set(ip, name);
       }
     }

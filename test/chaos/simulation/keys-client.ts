@@ -6,8 +6,8 @@
 import type { OpenRegistry } from "./keys-server.ts";
 import type { Life, Machine } from "./life.ts";
 import { NoAnswer } from "./network.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { Violation } from "./violation.ts";
-import type { World } from "./world.ts";
 
 const keys = ["a", "b", "c/1", "c/2"] as const;
 const counterKey = "count";
@@ -16,23 +16,23 @@ export type RegistryAt = (server: Life) => OpenRegistry | undefined;
 
 /** All clients share a record of the last acknowledged revision of each key. */
 export class KeysClient {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #registryAt: RegistryAt;
   readonly #answered = new Map<string, number>();
   readonly #counted = new Set<number>();
   #values = 0;
   written = 0;
 
-  constructor(world: World, registryAt: RegistryAt) {
-    this.#world = world;
+  constructor(simulation: Simulation, registryAt: RegistryAt) {
+    this.#simulation = simulation;
     this.#registryAt = registryAt;
   }
 
   async put(from: Machine): Promise<void> {
-    const key = this.#world.random.pick(keys);
+    const key = this.#simulation.random.pick(keys);
     const value = Buffer.from(`v${this.#values++}`);
     const { revision } = await this.#ask(from, `put ${key}`, ({ writer }) => writer.kvPut(key, value));
-    if (!this.#world.truth.had(`kv/${key}`, value, revision))
+    if (!this.#simulation.truth.had(`kv/${key}`, value, revision))
       throw new Violation(
         `put ${key} was answered with revision ${revision}; the store never had that value`,
       );
@@ -40,7 +40,7 @@ export class KeysClient {
   }
 
   async delete(from: Machine): Promise<void> {
-    const key = this.#world.random.pick(keys);
+    const key = this.#simulation.random.pick(keys);
     const { revision } = await this.#ask(from, `delete ${key}`, ({ writer }) => writer.kvDelete(key));
     this.#note(key, revision);
   }
@@ -62,7 +62,7 @@ export class KeysClient {
 
   /** A read must see every write that was acknowledged before it began. */
   async read(from: Machine): Promise<void> {
-    const key = this.#world.random.pick(keys);
+    const key = this.#simulation.random.pick(keys);
     const least = this.#answered.get(key) ?? 0;
     const index = await this.#ask(from, `read ${key}`, async ({ registry }) => {
       await registry.barrier();
@@ -80,7 +80,7 @@ export class KeysClient {
   }
 
   #ask<T>(from: Machine, label: string, act: (registry: OpenRegistry) => Promise<T>): Promise<T> {
-    const { network, random, servers } = this.#world;
+    const { network, random, servers } = this.#simulation;
     const { life } = from;
     if (!life?.isAlive) return Promise.reject(new NoAnswer("there is no agent"));
     return network.call(life, random.pick(servers), label, (at) => {

@@ -6,7 +6,7 @@
 import { Registry, RegistryWriter } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Life } from "./life.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./simulation-state.ts";
 
 const openRetryMs = 1000;
 
@@ -16,16 +16,16 @@ export interface OpenRegistry {
 }
 
 export class KeysServer {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #life: Life;
   #open: OpenRegistry | undefined;
   #checkedIndex = 0;
 
   /** `onOpen` is called once the store has answered. */
-  constructor(world: World, life: Life, store: Store, onOpen: (open: OpenRegistry) => void) {
-    this.#world = world;
+  constructor(simulation: Simulation, life: Life, store: Store, onOpen: (open: OpenRegistry) => void) {
+    this.#simulation = simulation;
     this.#life = life;
-    world.start(this.#begin(store, onOpen));
+    simulation.start(this.#begin(store, onOpen));
   }
 
   /** Undefined until the store has answered. */
@@ -35,7 +35,7 @@ export class KeysServer {
 
   async #begin(store: Store, onOpen: (open: OpenRegistry) => void): Promise<void> {
     const { clock, signal } = this.#life;
-    const random = () => this.#world.random.next();
+    const random = () => this.#simulation.random.next();
     while (this.#life.isAlive) {
       try {
         const registry = await Registry.open({ store, clock, datacenter: "dc1", signal, random });
@@ -60,11 +60,11 @@ export class KeysServer {
       return;
     this.#checkedIndex = registry.index;
     const { index } = registry;
-    for (const key of this.#world.truth.keys("kv/")) {
+    for (const key of this.#simulation.truth.keys("kv/")) {
       const shown = registry.kv(key.slice("kv/".length))?.modifyIndex;
-      const real = this.#world.truth.at(key, index)?.modRevision;
+      const real = this.#simulation.truth.at(key, index)?.modRevision;
       if (shown !== real)
-        this.#world.broken(
+        this.#simulation.broken(
           `${this.#life.machine.name} shows ${key} of revision ${shown ?? "none"} at index ${index}; it was of revision ${real ?? "none"} then`,
         );
     }

@@ -6,22 +6,22 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { type ChangeBatch, changePath, type Registry } from "../../../registry/index.ts";
 import type { RegistryAt } from "./keys-client.ts";
 import type { Life, Machine } from "./life.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { Violation } from "./violation.ts";
-import type { World } from "./world.ts";
 
 const prefix = changePath.kv("");
 const reconnectMs = 700;
 
 export class KeysWatch {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #registryAt: RegistryAt;
   readonly #name: string;
   /** The last revision seen. If undefined, the watch starts at the server's current revision. */
   #seen: number | undefined;
   received = 0;
 
-  constructor(world: World, name: string, registryAt: RegistryAt) {
-    this.#world = world;
+  constructor(simulation: Simulation, name: string, registryAt: RegistryAt) {
+    this.#simulation = simulation;
     this.#name = name;
     this.#registryAt = registryAt;
   }
@@ -29,7 +29,7 @@ export class KeysWatch {
   /** Runs as long as the process does. */
   async run(life: Life): Promise<void> {
     while (life.isAlive) {
-      const server = this.#world.random.pick(this.#world.servers);
+      const server = this.#simulation.random.pick(this.#simulation.servers);
       await this.#follow(life, server);
       await life.clock.sleep(reconnectMs);
     }
@@ -37,7 +37,7 @@ export class KeysWatch {
 
   /** Follows changes until the connection closes. */
   async #follow(life: Life, server: Machine): Promise<void> {
-    const { scheduler, network } = this.#world;
+    const { scheduler, network } = this.#simulation;
     const at = server.life;
     await scheduler.point(life, `→ ${server.name} follow`);
     const registry = at?.isAlive && this.#registryAt(at)?.registry;
@@ -65,7 +65,7 @@ export class KeysWatch {
   }
 
   #receive({ revision, changes }: ChangeBatch): void {
-    const expected = this.#world.truth.next("kv/", this.#seen ?? 0);
+    const expected = this.#simulation.truth.next("kv/", this.#seen ?? 0);
     const paths = changes.map(({ path }) => path).sort();
     if (expected?.revision !== revision || paths.join() !== expected.keys.join())
       throw new Violation(

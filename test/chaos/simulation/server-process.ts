@@ -25,9 +25,9 @@ import type { Store } from "../../../store/index.ts";
 import { KeysServer, type OpenRegistry } from "./keys-server.ts";
 import type { Life } from "./life.ts";
 import { quietLog } from "./quiet-log.ts";
+import type { Simulation } from "./simulation-state.ts";
 import { storeLink } from "./store-link.ts";
 import type { Wire } from "./wire.ts";
-import type { World } from "./world.ts";
 
 export interface ToAgent {
   readonly message: (bytes: Uint8Array) => void;
@@ -40,16 +40,16 @@ const clockSpeedup = 2;
 export class ServerProcess {
   readonly pools: PoolAuthority;
   readonly keys: KeysServer;
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #life: Life;
   readonly #store: Store;
   #sessions: SessionContext | undefined;
   #calls: UnaryCalls | undefined;
 
-  constructor(world: World, life: Life) {
-    const { store, network, scheduler, bug, pace } = world;
+  constructor(simulation: Simulation, life: Life) {
+    const { store, network, scheduler, bug, pace } = simulation;
     const { clock } = life;
-    this.#world = world;
+    this.#simulation = simulation;
     this.#life = life;
     this.#store = storeLink({
       store,
@@ -64,7 +64,7 @@ export class ServerProcess {
       reclaimAfterMs: pace.reclaimAfterMs,
       askForEmptyBlocks: (request) => this.#askForEmptyBlocks(request),
     });
-    this.keys = new KeysServer(world, life, this.#store, (open) => this.#serve(open));
+    this.keys = new KeysServer(simulation, life, this.#store, (open) => this.#serve(open));
   }
 
   /** Returns the receiver of the agent's messages, or undefined while the server is not listening. */
@@ -82,15 +82,15 @@ export class ServerProcess {
     try {
       return await work(request, new AbortController().signal);
     } catch (error) {
-      quietLog(this.#world).error({ error }, "call");
+      quietLog(this.#simulation).error({ error }, "call");
       throw toWireStatus(error);
     }
   }
 
   #serve({ registry, writer }: OpenRegistry): void {
     const { clock, machine } = this.#life;
-    const limits = { ...controlServerLimits, ...this.#world.pace.server };
-    const log = quietLog(this.#world);
+    const limits = { ...controlServerLimits, ...this.#simulation.pace.server };
+    const log = quietLog(this.#simulation);
     const sources = [fabricViewSource(this.#store, clock), ...catalogViewSources(registry, clock)];
     this.#sessions = {
       server: machine.name,
@@ -104,7 +104,7 @@ export class ServerProcess {
       deadlines: new Deadlines(clock),
       joins: new JoinQueue(limits.joinsMax),
       clock,
-      random: () => this.#world.random.next(),
+      random: () => this.#simulation.random.next(),
       limits,
       log: (event) => event.kind === "failed" && log.error(event, event.action),
       joined: () => undefined,

@@ -7,7 +7,7 @@ import { Exams } from "./exams.ts";
 import { type Done, Fabric } from "./fabric.ts";
 import type { Random } from "./random.ts";
 import { settle } from "./scheduler.ts";
-import { type Action, type Pace, type PlantedBug, World } from "./world.ts";
+import { type Action, type Pace, type PlantedBug, Simulation } from "./simulation-state.ts";
 
 export interface RunOptions {
   readonly seed: number;
@@ -33,23 +33,23 @@ export interface RunResult {
 const passChance = 0.9;
 
 export async function simulate({ seed, steps, bug, pace }: RunOptions): Promise<RunResult> {
-  const world = new World(seed, bug, pace);
-  const fabric = new Fabric(world);
+  const simulation = new Simulation(seed, bug, pace);
+  const fabric = new Fabric(simulation);
   await fabric.open();
-  const actions = withSwarmWeights(world.random, actionsOf(fabric));
+  const actions = withSwarmWeights(simulation.random, actionsOf(fabric));
   const weight = actions.reduce((sum, action) => sum + action.weight, 0);
-  while (world.trace.length < steps && !world.violation) {
-    const passed = world.random.chance(passChance) && (await world.scheduler.passOne());
-    if (!passed) await perform(world, chosen(actions, world.random.below(weight)));
+  while (simulation.trace.length < steps && !simulation.violation) {
+    const passed = simulation.random.chance(passChance) && (await simulation.scheduler.passOne());
+    if (!passed) await perform(simulation, chosen(actions, simulation.random.below(weight)));
     await fabric.check();
   }
-  if (!world.violation) await new Exams(fabric).run();
+  if (!simulation.violation) await new Exams(fabric).run();
   return {
     seed,
-    steps: world.trace.length,
-    digest: world.trace.digest,
-    ...(world.violation ? { violation: world.violation.message } : {}),
-    trace: world.trace.lines,
+    steps: simulation.trace.length,
+    digest: simulation.trace.digest,
+    ...(simulation.violation ? { violation: simulation.violation.message } : {}),
+    trace: simulation.trace.lines,
     done: fabric.done,
   };
 }
@@ -74,10 +74,10 @@ function withSwarmWeights(random: Random, actions: readonly Action[]): readonly 
   return actions.map((action) => ({ ...action, weight: action.weight * factors[action.kind]() }));
 }
 
-async function perform(world: World, { run, kind }: Action): Promise<void> {
+async function perform(simulation: Simulation, { run, kind }: Action): Promise<void> {
   const work = run();
   if (kind === "time") await work;
-  else if (work) world.start(work);
+  else if (work) simulation.start(work);
   await settle();
 }
 

@@ -4,7 +4,7 @@
  */
 import { expect, it } from "vitest";
 import { type RunResult, simulate } from "./simulate.ts";
-import type { PlantedBug } from "./world.ts";
+import type { PlantedBug } from "./simulation-state.ts";
 
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;

@@ -5,7 +5,7 @@
  * finds out when a message reaches the next process there.
  */
 import type { Life } from "./life.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./simulation-state.ts";
 
 interface Message {
   readonly label: string;
@@ -21,11 +21,11 @@ interface End {
 }
 
 export class Wire {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #ends: readonly [End, End];
 
-  constructor(world: World, near: Life, far: Life) {
-    this.#world = world;
+  constructor(simulation: Simulation, near: Life, far: Life) {
+    this.#simulation = simulation;
     const end = (life: Life): End => ({ life, queue: [], closers: [], isOpen: true });
     this.#ends = [end(near), end(far)];
     for (const { life } of this.#ends) void life.ended.then(() => this.close(life));
@@ -57,7 +57,7 @@ export class Wire {
       return;
     }
     end.queue.length = 0;
-    if (!life.machine.isOff) this.#world.start(this.#reset(end, this.#peer(end)));
+    if (!life.machine.isOff) this.#simulation.start(this.#reset(end, this.#peer(end)));
   }
 
   #shut(end: End): void {
@@ -78,11 +78,11 @@ export class Wire {
 
   #queue(end: End, message: Message): void {
     end.queue.push(message);
-    if (end.queue.length === 1) this.#world.start(this.#carry(end));
+    if (end.queue.length === 1) this.#simulation.start(this.#carry(end));
   }
 
   async #carry(from: End): Promise<void> {
-    const { scheduler, network } = this.#world;
+    const { scheduler, network } = this.#simulation;
     const to = this.#peer(from);
     const { machine } = to.life;
     for (let [message] = from.queue; message; [message] = from.queue) {
@@ -101,7 +101,7 @@ export class Wire {
   }
 
   async #reset(from: End, to: End): Promise<void> {
-    const { scheduler, network } = this.#world;
+    const { scheduler, network } = this.#simulation;
     if (!to.isOpen || !to.life.isAlive) return;
     await scheduler.point(to.life, `⇐ ${from.life.machine.name} reset`);
     await network.passable(from.life.machine.name, to.life.machine.name);

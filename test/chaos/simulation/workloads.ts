@@ -6,7 +6,7 @@ import type { ContainerExec } from "../../../health/index.ts";
 import type { CheckStatus, ServiceDefinition } from "../../../registry/index.ts";
 import type { Life, Machine } from "./life.ts";
 import type { Random } from "./random.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./simulation-state.ts";
 
 export const checkEveryMs = 5000;
 export const deregisterAfterMs = 60_000;
@@ -28,17 +28,17 @@ interface Workload {
 }
 
 export class Workloads {
-  readonly #world: World;
+  readonly #simulation: Simulation;
   readonly #machine: Machine;
   readonly #all = new Map<string, Workload>();
 
-  constructor(world: World, machine: Machine) {
-    this.#world = world;
+  constructor(simulation: Simulation, machine: Machine) {
+    this.#simulation = simulation;
     this.#machine = machine;
   }
 
   /** Sets a workload to passing, warning or critical; at random by default. */
-  change(id: string, exitCode: ExitCode = this.#world.random.pick(exitCodes)): void {
+  change(id: string, exitCode: ExitCode = this.#simulation.random.pick(exitCodes)): void {
     this.#of(id).exitCode = exitCode;
   }
 
@@ -59,7 +59,7 @@ export class Workloads {
           if (exitCode !== 2) this.#isWell(id);
           resolve({ exitCode });
         };
-        this.#world.start(this.#world.scheduler.point(life, `probe ${id}`).then(answer));
+        this.#simulation.start(this.#simulation.scheduler.point(life, `probe ${id}`).then(answer));
       });
   }
 

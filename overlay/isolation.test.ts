@@ -6,14 +6,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
-import { requireWorld } from "../test/world.ts";
-import type { FabricNetwork, NetworkPolicy, NodeDesired, RemoteNode } from "./desired.ts";
+import { requireSandbox } from "../test/world.ts";
+import type { FabricNetwork, Isolation, NodeDesired, RemoteNode } from "./desired.ts";
 import { hostInterfaceName } from "./entry/ownership.ts";
 import { Reconciler } from "./reconcile/reconciler.ts";
 
-requireWorld();
+requireSandbox();
 
-const policies: readonly NetworkPolicy[] = ["isolated", "isolated", "open", "open", "internal"];
+const policies: readonly Isolation[] = ["isolated", "isolated", "open", "open", "internal"];
 const networks = policies.map((policy, i): FabricNetwork => {
   const pools = [parseCidr(`10.${i}.0.0/16`.replace("10.0.", "10.9.")), parseCidr(`fd00:${i}::/32`)];
   return { name: `n${i}`, pools, backend: "auto", masquerade: true, policy };

@@ -3,14 +3,14 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
-import { requireWorld } from "../test/world.ts";
+import { requireSandbox } from "../test/world.ts";
 import type { NodeDesired, RemoteNode } from "./desired.ts";
 import type { EndpointSpec } from "./endpoint/index.ts";
 import { hostInterfaceName } from "./entry/ownership.ts";
 import type { HostState } from "./host/host-state.ts";
 import { Reconciler } from "./reconcile/reconciler.ts";
 
-requireWorld();
+requireSandbox();
 
 function run(command: string): string {
   const [program = "", ...args] = command.split(" ");

@@ -95,7 +95,7 @@ const pointsPerSlice = 8;
 /** Size of the store's history: deliberately too small for a watch after a long partition. */
 const historyEventsMax = 60;
 
-export class World {
+export class Simulation {
   readonly random: Random;
   readonly trace = new Trace();
   readonly scheduler: Scheduler;

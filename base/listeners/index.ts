@@ -1,0 +1,2 @@
+/** Subscriptions to events within the process. */
+export { Listeners } from "./listeners.ts";

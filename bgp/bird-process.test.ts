@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { BirdProcess } from "./bird-process.ts";
@@ -16,7 +16,7 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const valid = "router id 10.1.0.2;\nprotocol device { }\n";
 
-it("a configuration that BIRD refuses never replaces the previous one", async () => {
+test("a configuration that BIRD refuses never replaces the previous one", async () => {
   const bird = new BirdProcess(directory, systemClock);
   await bird.replaceConfiguration(valid);
   await expect(bird.replaceConfiguration("protocol bgp { nonsense; }")).rejects.toMatchObject({
@@ -27,7 +27,7 @@ it("a configuration that BIRD refuses never replaces the previous one", async ()
   expect(tryRun(["stat", "-c", "%a", join(directory, "bird.conf")]).stdout.trim()).toBe("600");
 });
 
-it("connect() finds no BIRD if it ends with the connection still pending", async () => {
+test("connect() finds no BIRD if it ends with the connection still pending", async () => {
   const listener = createServer();
   await new Promise<void>((resolve) => listener.listen(join(directory, "bird.ctl"), resolve));
   const pending = new BirdProcess(directory, systemClock).connect();
@@ -35,7 +35,7 @@ it("connect() finds no BIRD if it ends with the connection still pending", async
   expect(await pending).toBeUndefined();
 });
 
-it("a missing BIRD is named with its package", async () => {
+test("a missing BIRD is named with its package", async () => {
   const bird = new BirdProcess(directory, systemClock, "bird-is-missing");
   await expect(bird.replaceConfiguration(valid)).rejects.toMatchObject({
     code: "BGP_BIRD_MISSING",

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { birdConfiguration, type SpeakerDesired } from "./configuration.ts";
@@ -44,7 +44,7 @@ const printable = Array.from({ length: 95 }, (_, i) => String.fromCharCode(32 + 
 );
 
 describe("BIRD accepts the configuration of", () => {
-  it.each<[string, readonly BgpPeerSpec[], Partial<SpeakerDesired>]>([
+  test.each<[string, readonly BgpPeerSpec[], Partial<SpeakerDesired>]>([
     ["a router on the link", [tor], {}],
     ["a router behind another, with BFD", [{ ...tor, address: "192.0.2.1", bfd: true }], {}],
     ["a cloud's router with a link-local address", [{ ...tor, address: "169.254.10.2" }], {}],
@@ -80,7 +80,7 @@ describe("BIRD accepts the configuration of", () => {
 });
 
 describe("birdConfiguration()", () => {
-  it("is the same text whatever the order of the input", () => {
+  test("is the same text whatever the order of the input", () => {
     const specs = [tor, { ...tor, name: "tor2", address: "10.1.0.9" }];
     const pools = ["10.9.0.0/16", "10.8.0.0/16"].map(parseCidr);
     expect(birdConfiguration(desired(specs.toReversed(), { refused: pools.toReversed() }), place)).toBe(

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
@@ -42,7 +42,7 @@ afterEach(() => {
 
 const open = () => ControlSocket.open(join(directory, "ctl"), clock);
 
-it("returns the lines of an answer, also when they arrive in parts", async () => {
+test("returns the lines of an answer, also when they arrive in parts", async () => {
   const control = await open();
   expect(await control.ask("show status")).toEqual([
     "BIRD 2.0.12",
@@ -53,7 +53,7 @@ it("returns the lines of an answer, also when they arrive in parts", async () =>
   control.close();
 });
 
-it("fails with BIRD's words for a refused command, and goes on", async () => {
+test("fails with BIRD's words for a refused command, and goes on", async () => {
   const control = await open();
   const [refused, status] = await Promise.allSettled([control.ask("configure"), control.ask("show status")]);
   expect(refused).toMatchObject({
@@ -63,7 +63,7 @@ it("fails with BIRD's words for a refused command, and goes on", async () => {
   control.close();
 });
 
-it("fails when BIRD ends or does not answer in time", async () => {
+test("fails when BIRD ends or does not answer in time", async () => {
   const control = await open();
   const pending = control.ask("show protocols all");
   connections[0]?.destroy();

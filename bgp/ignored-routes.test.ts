@@ -1,10 +1,10 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { readIgnoredRoutes } from "./ignored-routes.ts";
 import { definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 
-it("readIgnoredRoutes() returns one entry per prefix and peer", () => {
+test("readIgnoredRoutes() returns one entry per prefix and peer", () => {
   const answer = `Table master4:
 10.8.1.0/24          unicast [peer.tor 12:00:00.000] * (100) [AS65000i]
 \tvia 10.1.0.1 on eth0

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { PeerStore } from "./peer-store.ts";
@@ -9,7 +9,7 @@ function book(): PeerStore {
   return new PeerStore(new MemoryStore({ clock: new ManualClock() }));
 }
 
-it("a peer is listed until it is removed", async () => {
+test("a peer is listed until it is removed", async () => {
   const peers = book();
   const added = await peers.add(tor);
   expect(await peers.list()).toEqual([added]);
@@ -18,7 +18,7 @@ it("a peer is listed until it is removed", async () => {
   await expect(peers.remove("tor1")).rejects.toMatchObject({ code: "BGP_PEER_NOT_FOUND" });
 });
 
-it("a name, and an address on one node, belong to one peer", async () => {
+test("a name, and an address on one node, belong to one peer", async () => {
   const peers = book();
   await peers.add({ ...tor, zones: ["rack1"] });
   await expect(peers.add({ ...tor, address: "10.1.0.9" })).rejects.toThrow("the name is already in use");

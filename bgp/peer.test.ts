@@ -1,19 +1,19 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { canMeet, definePeer, isPeerOf } from "./peer.ts";
 
 const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
 
 describe("definePeer()", () => {
-  it("fills in the AS number of the nodes", () => {
+  test("fills in the AS number of the nodes", () => {
     expect(definePeer(tor)).toEqual({ ...tor, localAs: 64_512 });
   });
 
-  it("without an address makes a mesh of one AS number", () => {
+  test("without an address makes a mesh of one AS number", () => {
     expect(definePeer({ name: "mesh" })).toEqual({ name: "mesh", as: 64_512, localAs: 64_512 });
     expect(() => definePeer({ name: "mesh", as: 65_000 })).toThrow("nodes of a mesh have the same AS number");
   });
 
-  it.each([
+  test.each([
     ["a name that BIRD could misread", { name: 'x"; }' }, "the name must be"],
     ["a name that is too long", { name: "x".repeat(41) }, "the name must be"],
     ["a host name as address", { address: "tor1" }, "tor1"],
@@ -37,7 +37,7 @@ describe("definePeer()", () => {
 });
 
 describe("isPeerOf()", () => {
-  it("selects nodes by name and zone", () => {
+  test("selects nodes by name and zone", () => {
     const peer = definePeer({ ...tor, nodes: ["a", "b"], zones: ["rack1"] });
     expect(isPeerOf(peer, { name: "a", zone: "rack1" })).toBe(true);
     expect(isPeerOf(peer, { name: "a", zone: "rack2" })).toBe(false);
@@ -46,7 +46,7 @@ describe("isPeerOf()", () => {
 });
 
 describe("canMeet()", () => {
-  it("is false only for peers of different nodes or zones", () => {
+  test("is false only for peers of different nodes or zones", () => {
     const inZone = (zone: string) => definePeer({ ...tor, zones: [zone] });
     expect(canMeet(inZone("rack1"), inZone("rack2"))).toBe(false);
     expect(canMeet(inZone("rack1"), definePeer({ ...tor, nodes: ["a"] }))).toBe(true);

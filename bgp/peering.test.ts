@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../base/addr/index.ts";
 import { definePeer } from "./peer.ts";
 import { type PeeringNode, peeringsOf } from "./peering.ts";
@@ -13,7 +13,7 @@ const onLink = (address: Ip) => address.startsWith("10.1.") || address.startsWit
 const tor = definePeer({ name: "tor1", address: "10.1.0.1", as: 65_000 });
 
 describe("peeringsOf()", () => {
-  it("is one session per router of the node", () => {
+  test("is one session per router of the node", () => {
     const elsewhere = definePeer({ name: "tor2", address: "10.1.9.1", as: 65_000, nodes: ["b"] });
     expect(peeringsOf([elsewhere, tor], self, [], onLink)).toEqual([
       {
@@ -28,7 +28,7 @@ describe("peeringsOf()", () => {
     ]);
   });
 
-  it("names the node's own address to a router that is not on its link", () => {
+  test("names the node's own address to a router that is not on its link", () => {
     const [session] = peeringsOf(
       [definePeer({ name: "far", address: "192.0.2.1", as: 1 })],
       self,
@@ -38,7 +38,7 @@ describe("peeringsOf()", () => {
     expect(session).toMatchObject({ isOnLink: false, source: "10.1.0.2" });
   });
 
-  it("is in a mesh one session per other node, in a family that both have", () => {
+  test("is in a mesh one session per other node, in a family that both have", () => {
     const others = [node("b", "10.1.0.3", "fd00::3"), node("c", "fd00::4"), node("d")];
     const mesh = peeringsOf([definePeer({ name: "mesh" })], self, others, onLink);
     expect(mesh.map(({ id, name }) => [id, name])).toEqual([
@@ -47,7 +47,7 @@ describe("peeringsOf()", () => {
     ]);
   });
 
-  it("never has two sessions with one address, nor one with itself", () => {
+  test("never has two sessions with one address, nor one with itself", () => {
     const own = definePeer({ name: "own", address: "10.1.0.2", as: 65_000 });
     const twin = definePeer({ ...tor, name: "tor0" });
     expect(peeringsOf([tor, own, twin], self, [], onLink).map(({ name }) => name)).toEqual(["tor0"]);

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import type { Peering } from "./peering.ts";
 import { readSessions } from "./sessions.ts";
@@ -33,7 +33,7 @@ function peering(name: string): Peering {
   return { id: `peer.${name}`, name, address, as: 65_000, localAs: 64_512, bfd: false, isOnLink: true };
 }
 
-it("reads state, time, error and routes of each session", () => {
+test("reads state, time, error and routes of each session", () => {
   const [tor, reflector, absent] = readSessions(answer, ["tor1", "rr", "new"].map(peering));
   expect(tor).toEqual({
     ...{ peer: "tor1", address: "10.1.0.1", as: 65_000, isEstablished: true, state: "Established" },

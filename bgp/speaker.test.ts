@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
@@ -61,7 +61,7 @@ async function isIn(...expected: readonly string[]): Promise<void> {
   await expect.poll(() => events).toEqual(expected);
 }
 
-it("starts BIRD for the first peer, reloads it for others, and stops it without any", async () => {
+test("starts BIRD for the first peer, reloads it for others, and stops it without any", async () => {
   speaker.want(withPeers("tor1"));
   await isIn("started");
   const first = pid();
@@ -77,14 +77,14 @@ it("starts BIRD for the first peer, reloads it for others, and stops it without 
   await expect.poll(() => isRunning(first)).toBe(false);
 });
 
-it("starts a killed BIRD again, which asks its peers to keep their routes", async () => {
+test("starts a killed BIRD again, which asks its peers to keep their routes", async () => {
   speaker.want(withPeers("tor1"));
   await isIn("started");
   process.kill(pid(), "SIGKILL");
   await isIn("started", "ended", "recovered");
 });
 
-it("leaves BIRD running when the agent ends, and takes it over at the next start", async () => {
+test("leaves BIRD running when the agent ends, and takes it over at the next start", async () => {
   speaker.want(withPeers("tor1"));
   await isIn("started");
   const first = pid();

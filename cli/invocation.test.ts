@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { invocation } from "./invocation.ts";
 
 const root = mkdtempSync(join(tmpdir(), "heddle-invocation-"));
@@ -14,17 +14,17 @@ symlinkSync(launcher, join(bin, "heddle"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe("invocation()", () => {
-  it("returns `heddle` when the PATH leads to the program that was started", () => {
+  test("returns `heddle` when the PATH leads to the program that was started", () => {
     expect(invocation({ HEDDLE_CALLED_AS: join(bin, "heddle"), PATH: `/usr/bin:${bin}` })).toBe("heddle");
     expect(invocation({ HEDDLE_CALLED_AS: launcher, PATH: bin })).toBe("heddle");
   });
 
-  it("returns the whole path, quoted for a shell, when the PATH does not lead there", () => {
+  test("returns the whole path, quoted for a shell, when the PATH does not lead there", () => {
     expect(invocation({ HEDDLE_CALLED_AS: join(bin, "heddle"), PATH: "/usr/bin" })).toBe(join(bin, "heddle"));
     expect(invocation({ HEDDLE_CALLED_AS: launcher, PATH: "" })).toBe(`'${launcher}'`);
   });
 
-  it("ignores another program of that name, and the folders that npm adds to the PATH", () => {
+  test("ignores another program of that name, and the folders that npm adds to the PATH", () => {
     const modules = join(root, "node_modules", ".bin");
     mkdirSync(modules, { recursive: true });
     symlinkSync(launcher, join(modules, "heddle"));
@@ -39,7 +39,7 @@ describe("invocation()", () => {
     );
   });
 
-  it("returns `heddle` when no launcher started the process", () => {
+  test("returns `heddle` when no launcher started the process", () => {
     expect(invocation({ PATH: bin })).toBe("heddle");
   });
 });

@@ -1,8 +1,8 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { namingSchemes } from "./naming-schemes.ts";
 
 describe("namingSchemes()", () => {
-  it("reads names with their usual domain or another", () => {
+  test("reads names with their usual domain or another", () => {
     expect(namingSchemes({})).toEqual({});
     expect(namingSchemes({ naming: ["skydns"] })).toEqual({ skydns: "skydns.local" });
     expect(namingSchemes({ naming: ["skydns=example.org"], dialect: ["mesos"] })).toEqual({
@@ -11,7 +11,10 @@ describe("namingSchemes()", () => {
     });
   });
 
-  it.each([["bind"], ["skydns="], ["skydns", "skydns"], [""], ["toString"]])("refuses %s %s", (...texts) => {
-    expect(() => namingSchemes({ naming: texts })).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
-  });
+  test.each([["bind"], ["skydns="], ["skydns", "skydns"], [""], ["toString"]])(
+    "refuses %s %s",
+    (...texts) => {
+      expect(() => namingSchemes({ naming: texts })).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
+    },
+  );
 });

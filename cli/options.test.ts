@@ -1,8 +1,8 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { nodeMetaOption, serverAddress, share } from "./options.ts";
 
 describe("serverAddress()", () => {
-  it.each([
+  test.each([
     ["192.0.2.10:8502", "192.0.2.10:8502"],
     ["192.0.2.10", "192.0.2.10:8502"],
     ["servers.example.org:9000", "servers.example.org:9000"],
@@ -13,7 +13,7 @@ describe("serverAddress()", () => {
     expect(serverAddress(text)).toBe(address);
   });
 
-  it.each(["", "a b", "host:0", "host:70000", "host:port", "http://host:8502", "unix:relative", "-x"])(
+  test.each(["", "a b", "host:0", "host:70000", "host:port", "http://host:8502", "unix:relative", "-x"])(
     "refuses %j",
     (text) => {
       expect(() => serverAddress(text)).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
@@ -22,7 +22,7 @@ describe("serverAddress()", () => {
 });
 
 describe("share()", () => {
-  it("reads a number from 0 to 1 and refuses everything else", () => {
+  test("reads a number from 0 to 1 and refuses everything else", () => {
     expect(["0", "1", "0.25", ".5"].map((text) => share("--x", text))).toEqual([0, 1, 0.25, 0.5]);
     for (const text of ["", "-0.1", "1.1", "a", "0x1", "1e-1", "."])
       expect(() => share("--x", text)).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
@@ -32,7 +32,7 @@ describe("share()", () => {
 describe("nodeMetaOption()", () => {
   const read = (...nodeMeta: readonly string[]) => nodeMetaOption({ nodeMeta });
 
-  it("reads KEY=VALUE, and KEY:VALUE as Consul writes it", () => {
+  test("reads KEY=VALUE, and KEY:VALUE as Consul writes it", () => {
     expect(read("rack=7", "disk:ssd", "url=http://a=b")).toEqual({
       rack: "7",
       disk: "ssd",
@@ -41,7 +41,7 @@ describe("nodeMetaOption()", () => {
     expect(nodeMetaOption({})).toEqual({});
   });
 
-  it.each(["rack", "=7", "a b=c", `a=${"x".repeat(513)}`])("refuses %j", (text) => {
+  test.each(["rack", "=7", "a b=c", `a=${"x".repeat(513)}`])("refuses %j", (text) => {
     expect(() => read(text)).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
   });
 });

@@ -1,9 +1,9 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { type WireguardFlags, wireguardOptions } from "./wireguard-options.ts";
 
 const read = (flags: Partial<WireguardFlags>) => wireguardOptions({ wireguardKeyLifetime: "1h", ...flags });
 
-it.each([
+test.each([
   [{ publicAddress: "203.0.113.7" }, 51_872, { ip: "203.0.113.7", port: 51_872 }],
   [{ publicAddress: "[2001:db8::7]:443" }, 443, { ip: "2001:db8::7", port: 443 }],
   [{ publicAddress: "2001:db8::7", wireguardPort: "9" }, 9, { ip: "2001:db8::7", port: 9 }],
@@ -14,7 +14,7 @@ it.each([
   expect([read(flags).port, read(flags).publicAddress]).toEqual([port, publicAddress]);
 });
 
-it.each(["", "host.example", "203.0.113.7:0", "203.0.113.7:65536", ":1", "0.0.0.0", "::1", "224.0.0.1"])(
+test.each(["", "host.example", "203.0.113.7:0", "203.0.113.7:65536", ":1", "0.0.0.0", "::1", "224.0.0.1"])(
   "refuses --public-address %j",
   (publicAddress) => expect(() => read({ publicAddress })).toThrow(/^read --public-address/),
 );

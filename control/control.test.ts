@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { ipamKeys } from "../ipam/index.ts";
@@ -25,7 +25,7 @@ async function joined(server: TestServer, ...more: Parameters<TestFabric["agent"
 }
 
 describe("join", () => {
-  it.each(["tcp", "unix"])(
+  test.each(["tcp", "unix"])(
     "over %s writes the node record, the node lease and the liveness key",
     async (kind) => {
       const server = await fabric.server(kind === "unix" ? { listen: fabric.socketAddress() } : {});
@@ -43,7 +43,7 @@ describe("join", () => {
     },
   );
 
-  it("a goodbye ends liveness immediately, a broken stream leaves it to the TTL", async () => {
+  test("a goodbye ends liveness immediately, a broken stream leaves it to the TTL", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 1500 } });
     const [polite, rude] = [await joined(server), await joined(server)];
     await polite.client.close({ goodbye: true });
@@ -54,7 +54,7 @@ describe("join", () => {
     await vi.waitFor(() => expect(server.registry.isLive(rude.client.node.name)).toBe(false));
   });
 
-  it("heartbeats keep a node alive beyond its TTL", async () => {
+  test("heartbeats keep a node alive beyond its TTL", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 400, heartbeatIntervalMs: 50 } });
     const agent = await joined(server);
     const keeps = vi.spyOn(fabric.store, "keepAlive");
@@ -62,7 +62,7 @@ describe("join", () => {
     expect(server.registry.isLive(agent.client.node.name)).toBe(true);
   });
 
-  it("a quick reconnect does not change the node's status", async () => {
+  test("a quick reconnect does not change the node's status", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 1000, heartbeatIntervalMs: 100 } });
     const node = fabric.identity();
     const first = await joined(server, { node });
@@ -75,7 +75,7 @@ describe("join", () => {
     expect(flaps).not.toContain(false);
   });
 
-  it("refuses a second live agent with the same name and another id, on this and on another server", async () => {
+  test("refuses a second live agent with the same name and another id, on this and on another server", async () => {
     const [one, two] = [await fabric.server(), await fabric.server()];
     const first = await joined(one);
     for (const server of [one, two]) {
@@ -86,7 +86,7 @@ describe("join", () => {
     expect(one.registry.node(first.client.node.name)?.id).toBe(first.client.node.id);
   });
 
-  it("a new stream of the same id replaces the older one", async () => {
+  test("a new stream of the same id replaces the older one", async () => {
     const server = await fabric.server();
     const node = fabric.identity();
     const old = await joined(server, { node, limits: { backoffMinMs: 60_000, backoffMaxMs: 60_000 } });
@@ -98,7 +98,7 @@ describe("join", () => {
     );
   });
 
-  it.each([
+  test.each([
     ["a name that is not a host name", { name: "a/b" }],
     ["an id that is not a UUID", { id: "x" }],
     ["an invalid address", { address: "1.2.3" as ReturnType<typeof parseIp> }],
@@ -109,7 +109,7 @@ describe("join", () => {
     await vi.waitFor(() => expect(agent.client.state.error?.code).toBe("CONTROL_INVALID_NODE"));
   });
 
-  it("waits for onJoined before anything else uses the connection", async () => {
+  test("waits for onJoined before anything else uses the connection", async () => {
     const server = await fabric.server();
     let release = () => {};
     const held = new Promise<void>((resolve) => {
@@ -130,7 +130,7 @@ describe("join", () => {
 });
 
 describe("node leases", () => {
-  it("continue with the agent's epoch, and start over without one", async () => {
+  test("continue with the agent's epoch, and start over without one", async () => {
     const server = await fabric.server();
     const node = fabric.identity();
     const first = await joined(server, { node });
@@ -147,7 +147,7 @@ describe("node leases", () => {
     expect(foreign.client.state.welcome?.epoch).toBeGreaterThan(epoch);
   });
 
-  it("are renewed from the time at which the heartbeat was sent", async () => {
+  test("are renewed from the time at which the heartbeat was sent", async () => {
     const server = await fabric.server({ limits: { heartbeatIntervalMs: 30, renewEveryMs: 60 } });
     const renewals: { epoch: number; sentAtMs: number; nowMs: number }[] = [];
     const agent = await joined(server, {
@@ -161,7 +161,7 @@ describe("node leases", () => {
     }
   });
 
-  it("that were ended make the agent join a new one at the same server", async () => {
+  test("that were ended make the agent join a new one at the same server", async () => {
     const server = await fabric.server({ limits: { heartbeatIntervalMs: 30, renewEveryMs: 30 } });
     const other = await fabric.server();
     const agent = fabric.agent([server.address, other.address], { limits: { stableAfterMs: 0 } });
@@ -174,7 +174,7 @@ describe("node leases", () => {
 });
 
 describe("views", () => {
-  it("send a snapshot, then changes", async () => {
+  test("send a snapshot, then changes", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     const view = agent.client.subscribe("service/web");
@@ -197,7 +197,7 @@ describe("views", () => {
     expect(view.ageMs()).toBeLessThan(5000);
   });
 
-  it("of a selector's members omit services that clients registered through an earlier release", async () => {
+  test("of a selector's members omit services that clients registered through an earlier release", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     const name = "0123456789abcdef.policy-peers";
@@ -208,7 +208,7 @@ describe("views", () => {
     await vi.waitFor(() => expect([...view.items.keys()]).toEqual([`${node}/member`]));
   });
 
-  it("of service, node and address turn critical when the node is lost", async () => {
+  test("of service, node and address turn critical when the node is lost", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 500 } });
     const reader = await joined(server);
     const other = await joined(server, { node: fabric.identity("lost") });
@@ -231,7 +231,7 @@ describe("views", () => {
     }
   });
 
-  it("fabric contains the raw entries of networks, blocks and nodes", async () => {
+  test("fabric contains the raw entries of networks, blocks and nodes", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     await fabric.createNetwork();
@@ -254,7 +254,7 @@ describe("views", () => {
     await vi.waitFor(() => expect(view.items.has(ipamKeys.block("web", claim.cidr))).toBe(false));
   });
 
-  it("omit data that no response needs", async () => {
+  test("omit data that no response needs", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     const { name } = agent.client.node;
@@ -273,7 +273,7 @@ describe("views", () => {
     expect(changes).toBe(1);
   });
 
-  it("of one name share a subscription, which ends with the last handle", async () => {
+  test("of one name share a subscription, which ends with the last handle", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     const [one, two] = [agent.client.subscribe("service/web"), agent.client.subscribe("service/web")];
@@ -286,7 +286,7 @@ describe("views", () => {
     expect(agent.client.state.views).toBe(0);
   });
 
-  it("are refused when they do not exist, or when too many are open", async () => {
+  test("are refused when they do not exist, or when too many are open", async () => {
     const server = await fabric.server();
     const agent = await joined(server, { limits: { viewsMax: 3 } });
     for (const name of ["nonsense", "reverse/1.2.3", "service/"]) {
@@ -300,7 +300,7 @@ describe("views", () => {
     expect(agent.client.state.connected).toBe(true);
   });
 
-  it("are refused by the server above its own limit", async () => {
+  test("are refused by the server above its own limit", async () => {
     const server = await fabric.server({ limits: { viewsPerAgentMax: 1 } });
     const agent = await joined(server);
     await agent.client.subscribe("service/a").whenReady();
@@ -309,7 +309,7 @@ describe("views", () => {
     });
   });
 
-  it("of many parts arrive complete", async () => {
+  test("of many parts arrive complete", async () => {
     const server = await fabric.server({ limits: { viewPartBytes: 200, sendWindowBytes: 300 } });
     const agent = await joined(server);
     const { name } = agent.client.node;
@@ -328,7 +328,7 @@ describe("views", () => {
 });
 
 describe("cache", () => {
-  it("serves the last view without a server, and updates it after a reconnect", async () => {
+  test("serves the last view without a server, and updates it after a reconnect", async () => {
     const server = await fabric.server();
     await fabric.createNetwork();
     const cache = storeViewCache(fabric.store);
@@ -376,7 +376,7 @@ describe("registrations", () => {
     };
   }
 
-  it("are in the catalog after flush(), follow changes, and are repaired when they differ", async () => {
+  test("are in the catalog after flush(), follow changes, and are repaired when they differ", async () => {
     const server = await fabric.server();
     const node = fabric.identity();
     const registrations = source(node.name);
@@ -396,7 +396,7 @@ describe("registrations", () => {
     );
   });
 
-  it("that the server already has are not sent again", async () => {
+  test("that the server already has are not sent again", async () => {
     const server = await fabric.server();
     const node = fabric.identity();
     const registrations = source(node.name);
@@ -414,7 +414,7 @@ describe("registrations", () => {
     expect(writes).not.toHaveBeenCalled();
   });
 
-  it("are retried after a refusal", async () => {
+  test("are retried after a refusal", async () => {
     const server = await fabric.server();
     const node = fabric.identity();
     const registrations = source(node.name);
@@ -431,7 +431,7 @@ describe("registrations", () => {
 });
 
 describe("calls", () => {
-  it("return errors with all their fields", async () => {
+  test("return errors with all their fields", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
     await fabric.createNetwork();
@@ -457,7 +457,7 @@ describe("calls", () => {
     stale.mockRestore();
   });
 
-  it("forward HTTP requests and responses, with the listed headers", async () => {
+  test("forward HTTP requests and responses, with the listed headers", async () => {
     const seen: unknown[] = [];
     const server = await fabric.server({
       http: async (request) => {
@@ -499,7 +499,7 @@ describe("calls", () => {
     });
   });
 
-  it("end at the server when their caller aborts or their deadline passes", async () => {
+  test("end at the server when their caller aborts or their deadline passes", async () => {
     const begun: string[] = [];
     const ended: string[] = [];
     const server = await fabric.server({
@@ -528,7 +528,7 @@ describe("calls", () => {
     await vi.waitFor(() => expect(ended.sort()).toEqual(["/a", "/b"]));
   });
 
-  it("are limited at both ends, and so are messages", async () => {
+  test("are limited at both ends, and so are messages", async () => {
     const server = await fabric.server({
       http: (_, signal) =>
         new Promise((_resolve, reject) => void signal.addEventListener("abort", () => reject(signal.reason))),
@@ -553,7 +553,7 @@ describe("calls", () => {
     expect(agent.client.state.connected).toBe(true);
   });
 
-  it("do not reveal the cause of an unexpected failure", async () => {
+  test("do not reveal the cause of an unexpected failure", async () => {
     const server = await fabric.server({ http: () => Promise.reject(new TypeError("secret")) });
     const agent = await joined(server);
     const request = { method: "GET", target: "/", headers: [], body: new Uint8Array() };
@@ -567,7 +567,7 @@ describe("calls", () => {
     });
   });
 
-  it("ask agents for empty blocks", async () => {
+  test("ask agents for empty blocks", async () => {
     const server = await fabric.server({ limits: { emptyBlocksWaitMs: 10 } });
     const wanted: unknown[] = [];
     await joined(server, { onEmptyBlocksWanted: (request) => void wanted.push(request) });
@@ -578,7 +578,7 @@ describe("calls", () => {
 
 // The fabric's clock ignores pauses: the bounds limit the delays of the protocol, not the speed of the machine.
 describe("failover", () => {
-  it("reaches another server within a second, and views continue without a snapshot", async () => {
+  test("reaches another server within a second, and views continue without a snapshot", async () => {
     const [one, two] = [await fabric.server(), await fabric.server()];
     const agent = fabric.agent([one.address, two.address]);
     await connected(agent);
@@ -595,7 +595,7 @@ describe("failover", () => {
     await vi.waitFor(() => expect(view.items.size).toBe(1));
   });
 
-  it("skips servers that are down, or that accept connections and stay silent", async () => {
+  test("skips servers that are down, or that accept connections and stay silent", async () => {
     const server = await fabric.server();
     const { createServer } = await import("node:net");
     const silent = createServer().listen(0, "127.0.0.1");
@@ -624,7 +624,7 @@ describe("failover", () => {
     silent.close();
   });
 
-  it("detects a server that has stopped responding", async () => {
+  test("detects a server that has stopped responding", async () => {
     const server = await fabric.server({ limits: { heartbeatIntervalMs: 50, deadAfterMs: 200 } });
     const { createServer } = await import("node:net");
     const port = Number(server.address.split(":")[1]);
@@ -658,7 +658,7 @@ describe("failover", () => {
 });
 
 describe("a server that has lost its store", () => {
-  it("reports the age of its data to an agent without another server, until the store is back", async () => {
+  test("reports the age of its data to an agent without another server, until the store is back", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 400, heartbeatIntervalMs: 50 } });
     const { client } = await joined(server);
     expect(client.state.storeSilentMs).toBeUndefined();
@@ -676,7 +676,7 @@ describe("a server that has lost its store", () => {
 });
 
 describe("unauthenticated clients", () => {
-  it("that send garbage do not affect the server", async () => {
+  test("that send garbage do not affect the server", async () => {
     const server = await fabric.server({ limits: { helloTimeoutMs: 200 } });
     const agent = await joined(server);
     const port = Number(server.address.split(":")[1]);
@@ -726,7 +726,7 @@ describe("unauthenticated clients", () => {
     await view.whenReady();
   });
 
-  it("are refused over plain text unless the operator allows it", async () => {
+  test("are refused over plain text unless the operator allows it", async () => {
     await expect(fabric.server({ listen: "0.0.0.0:0" })).rejects.toMatchObject({ code: "CONTROL_INSECURE" });
     await expect(fabric.server({ listen: "[::]:0" })).rejects.toMatchObject({ code: "CONTROL_INSECURE" });
     const open = await fabric.server({ listen: "0.0.0.0:0", insecure: true });
@@ -735,7 +735,7 @@ describe("unauthenticated clients", () => {
 });
 
 describe("listen()", () => {
-  it("takes over a socket file only if nobody listens on it", async () => {
+  test("takes over a socket file only if nobody listens on it", async () => {
     const address = fabric.socketAddress();
     const first = await fabric.server({ listen: address });
     await expect(fabric.server({ listen: address })).rejects.toMatchObject({ code: "CONTROL_LISTEN_FAILED" });

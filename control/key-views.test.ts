@@ -1,5 +1,5 @@
 /** The `keys/` views, from a server's registry to an agent. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestFabric } from "../test/control/fabric.ts";
 import { overflowKey } from "./index.ts";
 
@@ -20,7 +20,7 @@ async function opened(path: string, limits = {}) {
   return { server, view, put, holds };
 }
 
-it("contain a key and the keys below it, no siblings, and follow changes", async () => {
+test("contain a key and the keys below it, no siblings, and follow changes", async () => {
   const { server, put, holds } = await opened("skydns/b");
   await put("skydns/b/c/d", "1");
   await put("skydns/b", "2");
@@ -34,7 +34,7 @@ it("contain a key and the keys below it, no siblings, and follow changes", async
   await holds({});
 });
 
-it("report too many keys instead of a partial list, until there are few enough", async () => {
+test("report too many keys instead of a partial list, until there are few enough", async () => {
   const { server, put, holds } = await opened("skydns", { viewKeysMax: 2 });
   for (const key of ["skydns/1", "skydns/2", "skydns/3"]) await put(key, "x");
   await holds({ [overflowKey]: {} });
@@ -42,14 +42,14 @@ it("report too many keys instead of a partial list, until there are few enough",
   await holds({ "skydns/1": { value: "x" }, "skydns/3": { value: "x" } });
 });
 
-it("omit a value that is too large", async () => {
+test("omit a value that is too large", async () => {
   const { put, holds } = await opened("skydns", { viewKeyBytesMax: 4 });
   await put("skydns/large", "12345");
   await put("skydns/small", "1234");
   await holds({ "skydns/small": { value: "1234" } });
 });
 
-it.each(["secret", "skydns2", "app/skydns", "/skydns"])(
+test.each(["secret", "skydns2", "app/skydns", "/skydns"])(
   "do not exist for %s, which no naming scheme reads",
   async (path) => {
     await expect(opened(path)).rejects.toMatchObject({ code: "CONTROL_VIEW_UNKNOWN" });

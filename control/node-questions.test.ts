@@ -1,5 +1,5 @@
 /** Agents answer questions of other nodes, which the servers pass on. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { TestFabric } from "../test/control/fabric.ts";
 import { askOtherNode, type ControlClientOptions } from "./index.ts";
 
@@ -18,7 +18,7 @@ async function node(name: string, servers: readonly string[], options: Partial<C
 const unreached = (reason: string) =>
   expect.objectContaining({ code: "CONTROL_NODE_UNREACHED", details: expect.objectContaining({ reason }) });
 
-it("a node asks another one through their server", async () => {
+test("a node asks another one through their server", async () => {
   const { address } = await fabric.server();
   const h1 = await node("h1", [address]);
   await node("h2", [address], { onQuestion: async (json) => `${json} is answered` });
@@ -26,7 +26,7 @@ it("a node asks another one through their server", async () => {
   await expect(answer).resolves.toBe("question is answered");
 });
 
-it("a node is found at another server of the same store", async () => {
+test("a node is found at another server of the same store", async () => {
   const [first, second] = [await fabric.server(), await fabric.server()];
   const servers = [first.address, second.address];
   const h1 = await node("h1", servers);
@@ -37,7 +37,7 @@ it("a node is found at another server of the same store", async () => {
   await expect(askOtherNode(h1, { servers }, { target: "h2", json: "" })).resolves.toBe("here");
 });
 
-it("an agent of an earlier release is not asked", async () => {
+test("an agent of an earlier release is not asked", async () => {
   const { address } = await fabric.server();
   const h1 = await node("h1", [address]);
   await node("h2", [address]);
@@ -46,7 +46,7 @@ it("an agent of an earlier release is not asked", async () => {
   );
 });
 
-it("limits the number, the size and the time of questions", async () => {
+test("limits the number, the size and the time of questions", async () => {
   const limits = { questionsMax: 1, questionTimeoutMs: 200, questionMaxBytes: 10, answerMaxBytes: 20 };
   const { address } = await fabric.server({ limits });
   const h1 = await node("h1", [address]);

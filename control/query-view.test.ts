@@ -1,5 +1,5 @@
 /** The view of a prepared query's name, from a server's registry to an agent. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import type { QueryRecord } from "../registry/index.ts";
 import { TestFabric } from "../test/control/fabric.ts";
@@ -65,7 +65,7 @@ async function opened(name: string) {
   return { ...server, client: agent.client, view, node, service, holds };
 }
 
-it("contains the query's results and follows changes of the query and the service", async () => {
+test("contains the query's results and follows changes of the query and the service", async () => {
   const { writer, node, service, holds } = await opened("q");
   await holds([]);
   await node("a");
@@ -86,7 +86,7 @@ it("contains the query's results and follows changes of the query and the servic
   await holds([]);
 });
 
-it("uses the template with the longest prefix, as templates are added and removed", async () => {
+test("uses the template with the longest prefix, as templates are added and removed", async () => {
   const { writer, node, service, holds } = await opened("of-web");
   await node("a");
   await service("a", {});
@@ -99,7 +99,7 @@ it("uses the template with the longest prefix, as templates are added and remove
   await holds(["a/i", "query"]);
 });
 
-it("is updated for several names by one change of a query", async () => {
+test("is updated for several names by one change of a query", async () => {
   const { client, writer, node, service, holds } = await opened("q");
   const others = ["r", "s"].map((name) => client.subscribe(`query/${name}`));
   await Promise.all(others.map((view) => view.whenReady()));
@@ -119,7 +119,7 @@ it("is updated for several names by one change of a query", async () => {
   await sizes(0);
 });
 
-it("contains coordinates when the query sorts by proximity, and follows their changes", async () => {
+test("contains coordinates when the query sorts by proximity, and follows their changes", async () => {
   const { writer, view, node, service, holds } = await opened("q");
   const coordinate = (x: number) => ({
     vector: [x, 0, 0, 0, 0, 0, 0, 0],

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { create } from "@bufbuild/protobuf";
 import { Client, type ClientDuplexStream, credentials } from "@grpc/grpc-js";
 import fc from "fast-check";
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { service, TestFabric } from "../test/control/fabric.ts";
 import { controlService, protocolVersion } from "./control-service.ts";
 import type { ServiceViewItem } from "./index.ts";
@@ -71,7 +71,7 @@ async function link(address: string): Promise<{ readonly link: BreakableLink; re
   return { link: made, address: await made.listen() };
 }
 
-it("a reconnect sends only the missed changes, if any", async () => {
+test("a reconnect sends only the missed changes, if any", async () => {
   const server = await fabric.server();
   const path = await link(server.address);
   const agent = fabric.agent([path.address]);
@@ -102,7 +102,7 @@ it("a reconnect sends only the missed changes, if any", async () => {
   vi.restoreAllMocks();
 });
 
-it("another server continues a view that it has not sent before", async () => {
+test("another server continues a view that it has not sent before", async () => {
   const [one, two] = [await fabric.server(), await fabric.server()];
   const path = await link(one.address);
   const agent = fabric.agent([path.address, two.address]);
@@ -124,7 +124,7 @@ const action = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("turn" as const), turns: fc.nat(20) }) },
 );
 
-it("an agent's view converges with the server's and never goes back when connections are cut at random", {
+test("an agent's view converges with the server's and never goes back when connections are cut at random", {
   timeout: 60_000,
 }, async () => {
   const [one, two] = [await fabric.server(), await fabric.server()];
@@ -185,7 +185,7 @@ it("an agent's view converges with the server's and never goes back when connect
   );
 });
 
-it("an agent that stops reading costs a bounded window, and then gets the latest state", async () => {
+test("an agent that stops reading costs a bounded window, and then gets the latest state", async () => {
   const limits = { sendWindowBytes: 20_000, viewPartBytes: 5000, historyChangesMax: 8, deadAfterMs: 60_000 };
   const server = await fabric.server({ limits });
   const owner = fabric.agent([server.address]);

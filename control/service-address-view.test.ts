@@ -1,5 +1,5 @@
 /** The views of service addresses, from a server's registry to an agent. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { AddressAssigner } from "../registry/index.ts";
 import { service, TestFabric } from "../test/control/fabric.ts";
@@ -18,7 +18,7 @@ afterEach(async () => {
 const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];
 const meta = { "heddle-virtual": "true", "heddle-virtual-ports": "80" };
 
-it("contain services with an address and their healthy instances, one item each", async () => {
+test("contain services with an address and their healthy instances, one item each", async () => {
   const { address, registry, writer } = await fabric.server();
   const { store, clock } = fabric;
   assigner = new AddressAssigner({

@@ -3,7 +3,7 @@
  * refused with a clear error.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readWelcome } from "./agent/greeting.ts";
 import { protocolVersion } from "./control-service.ts";
 import {
@@ -35,18 +35,18 @@ function withLater(bytes: Uint8Array): Uint8Array {
 }
 
 describe("a release", () => {
-  it.each([0, protocolVersion + 1])("refuses protocol %i and names both", (protocol) => {
+  test.each([0, protocolVersion + 1])("refuses protocol %i and names both", (protocol) => {
     const refused = () => readHello({ ...hello, protocol });
     expect(refused).toThrow(expect.objectContaining({ code: "CONTROL_PROTOCOL" }));
     expect(refused).toThrow(`protocol ${protocol}, this server ${protocolVersion}`);
   });
 
-  it("accepts a later agent's hello, and ignores unknown fields", () => {
+  test("accepts a later agent's hello, and ignores unknown fields", () => {
     const read = fromBinary(HelloSchema, withLater(toBinary(HelloSchema, hello)));
     expect(readHello(read)).toEqual(readHello(hello));
   });
 
-  it("accepts a later server's welcome, and an earlier one's without the newer fields", () => {
+  test("accepts a later server's welcome, and an earlier one's without the newer fields", () => {
     const welcome = create(WelcomeSchema, { server: "s", version: "1", storeId: "x", epoch: 3n });
     const bytes = toBinary(WelcomeSchema, welcome);
     const expected = { server: "s", storeId: "x", epoch: 3, takenOver: false };
@@ -54,12 +54,12 @@ describe("a release", () => {
     expect(readWelcome(fromBinary(WelcomeSchema, bytes), 0)).toMatchObject(expected);
   });
 
-  it("ignores unknown kinds of messages", () => {
+  test("ignores unknown kinds of messages", () => {
     for (const schema of [AgentMessageSchema, ServerMessageSchema])
       expect(fromBinary(schema, later).kind.case).toBeUndefined();
   });
 
-  it("treats an error with an unknown code as a connection error", () => {
+  test("treats an error with an unknown code as a connection error", () => {
     const text = JSON.stringify({ code: "LATER_CODE", message: "later", details: {} });
     expect(decodeError(text)).toBeUndefined();
   });

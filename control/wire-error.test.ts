@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type ErrorCode, errorCodes, FabricError } from "../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode, toHeaders } from "./grpc/status.ts";
 import { decodeError, encodeError, fromServiceError, toWireStatus } from "./wire-error.ts";
@@ -11,13 +11,13 @@ function received(status: CallStatus): CallStatus {
 }
 
 describe("errors", () => {
-  it("keep their code and message between server and client", () => {
+  test("keep their code and message between server and client", () => {
     const status = toWireStatus(new FabricError("CONTROL_LIMIT", "subscribe: too many views"));
     const error = fromServiceError(received(status), "subscribe", "s1");
     expect(error).toMatchObject({ code: "CONTROL_LIMIT", message: "subscribe: too many views" });
   });
 
-  it("arrive unchanged", () => {
+  test("arrive unchanged", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...(Object.keys(errorCodes) as ErrorCode[])),
@@ -36,14 +36,14 @@ describe("errors", () => {
     );
   });
 
-  it("that are too long are truncated, not lost", () => {
+  test("that are too long are truncated, not lost", () => {
     const long = new FabricError("CONTROL_LIMIT", "é".repeat(50_000), { details: { a: "b".repeat(50_000) } });
     const text = encodeError(long);
     expect(Buffer.byteLength(text)).toBeLessThan(4096);
     expect(decodeError(text)?.code).toBe("CONTROL_LIMIT");
   });
 
-  it("that cannot be decoded become CONTROL_UNAVAILABLE", () => {
+  test("that cannot be decoded become CONTROL_UNAVAILABLE", () => {
     for (const text of [
       "",
       "{",

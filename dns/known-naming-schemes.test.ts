@@ -1,6 +1,6 @@
 /** Every naming scheme, Consul's included, meets the same contract. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { knownNamingSchemes } from "./known-naming-schemes.ts";
@@ -32,12 +32,12 @@ describe.each([["consul", "consul"], ...known.map(([name, { defaultDomain }]) =>
   (name = "", domain = "") => {
     const resolver = createResolver();
 
-    it("returns the SOA of its domain", async () => {
+    test("returns the SOA of its domain", async () => {
       const reply = await resolver.resolve({ name: domain, type: typeNumbers.SOA, class: 1 });
       expect(reply?.answers).toMatchObject([{ name: domain, data: { kind: "SOA" } }]);
     });
 
-    it("is found by its domain, and explains and answers every name below it", async () => {
+    test("is found by its domain, and explains and answers every name below it", async () => {
       const label = fc.constantFrom("web", "node", "service", "ns", "*", "_tcp", "_web", "slave", "dc9", "1");
       await fc.assert(
         fc.asyncProperty(fc.array(label, { maxLength: 6 }), async (labels) => {

@@ -1,6 +1,6 @@
 import { createServer, type RequestListener, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import type { Check, CheckStatus } from "./check.ts";
@@ -54,7 +54,7 @@ function start(options: Partial<HealthRunnerOptions> = {}): HealthRunner {
 const ttl: Check = { id: "t", serviceId: "web", probe: { kind: "ttl", ttlMs: 10_000 } };
 
 describe("TTL and manual checks", () => {
-  it("become critical without a report within the TTL, and recover with the next one", async () => {
+  test("become critical without a report within the TTL, and recover with the next one", async () => {
     const runner = start();
     runner.put({ ...ttl, status: "passing" });
     await clock.advance(9999);
@@ -69,7 +69,7 @@ describe("TTL and manual checks", () => {
     expect(runner.current("t")).toEqual({ status: "passing", output: "still" });
   });
 
-  it("of kind none keep the status that was set", async () => {
+  test("of kind none keep the status that was set", async () => {
     const runner = start();
     runner.put({ id: "m", probe: { kind: "none" } });
     runner.setTtl("m", "warning", "by hand");
@@ -77,7 +77,7 @@ describe("TTL and manual checks", () => {
     expect(reports).toMatchObject([{ id: "m", status: "warning", output: "by hand" }]);
   });
 
-  it("deregister their service after the configured time in critical, but not before the minimum", async () => {
+  test("deregister their service after the configured time in critical, but not before the minimum", async () => {
     start().put({ ...ttl, deregisterCriticalServiceAfterMs: 1000 });
     await clock.advance(59_999);
     expect(deregistered).toEqual([]);
@@ -85,7 +85,7 @@ describe("TTL and manual checks", () => {
     expect(deregistered).toEqual(["web"]);
   });
 
-  it("support times longer than the maximum of a timer", async () => {
+  test("support times longer than the maximum of a timer", async () => {
     const runner = start({ clock: systemClock });
     const setTimer = vi.spyOn(systemClock, "setTimer");
     runner.put({ ...ttl, probe: { kind: "ttl", ttlMs: 1e12 } });
@@ -97,7 +97,7 @@ describe("TTL and manual checks", () => {
 describe("after a restart", () => {
   const passing = { ...ttl, status: "passing" } as const;
 
-  it("a TTL expires at its original time, or immediately if that has passed", async () => {
+  test("a TTL expires at its original time, or immediately if that has passed", async () => {
     start().put(passing, { setAgoMs: 4000, output: "ok" });
     await clock.advance(5999);
     expect(reports).toEqual([]);
@@ -108,7 +108,7 @@ describe("after a restart", () => {
     expect(reports.at(-1)).toMatchObject({ status: "critical", output: "TTL expired", atMs: 6000 });
   });
 
-  it("a probe runs soon, whatever its interval is", async () => {
+  test("a probe runs soon, whatever its interval is", async () => {
     const probe = { kind: "tcp", host: "127.0.0.1", port: 1, intervalMs: 3_600_000 } as const;
     start().put({ id: "p", probe, status: "passing" }, { setAgoMs: 0, output: "" });
     await clock.advance(2500);
@@ -117,7 +117,7 @@ describe("after a restart", () => {
 });
 
 describe("put()", () => {
-  it("with an unchanged definition changes nothing", async () => {
+  test("with an unchanged definition changes nothing", async () => {
     const runner = start();
     runner.put({ ...ttl, status: "passing" });
     await clock.advance(6000);
@@ -126,7 +126,7 @@ describe("put()", () => {
     expect(reports).toMatchObject([{ status: "critical", atMs: 10_000 }]);
   });
 
-  it("with a changed definition keeps status and output", async () => {
+  test("with a changed definition keeps status and output", async () => {
     const runner = start();
     runner.put(ttl);
     runner.setTtl("t", "passing", "fine");
@@ -137,7 +137,7 @@ describe("put()", () => {
     expect(reports.at(-1)).toMatchObject({ status: "critical", atMs: 20_000 });
   });
 
-  it.each<[string, Parameters<HealthRunner["put"]>[0]]>([
+  test.each<[string, Parameters<HealthRunner["put"]>[0]]>([
     ["an empty id", { id: "", probe: { kind: "none" } }],
     ["a TTL of zero", { id: "x", probe: { kind: "ttl", ttlMs: 0 } }],
     [
@@ -168,7 +168,7 @@ describe("put()", () => {
     expect(() => start().put(check)).toThrow(expect.objectContaining({ code: "HEALTH_INVALID_CHECK" }));
   });
 
-  it("refuses scripts unless they are enabled, and checks above the limit", () => {
+  test("refuses scripts unless they are enabled, and checks above the limit", () => {
     const check: Check = { id: "s", probe: { kind: "script", args: ["true"], intervalMs: 1000 } };
     expect(() => start().put(check)).toThrow(expect.objectContaining({ code: "HEALTH_SCRIPTS_DISABLED" }));
     const runner = start({ enableScripts: true, limits: { checksMax: 1 } });
@@ -177,7 +177,7 @@ describe("put()", () => {
   });
 });
 
-it("setTtl() reports a check that does not exist, and one that determines its status itself", () => {
+test("setTtl() reports a check that does not exist, and one that determines its status itself", () => {
   const runner = start();
   runner.put({ id: "p", probe: { kind: "tcp", host: "127.0.0.1", port: 1, intervalMs: 1000 } });
   expect(() => runner.setTtl("q", "passing", "")).toThrow(
@@ -195,7 +195,7 @@ describe("probes", () => {
     status: "passing",
   };
 
-  it("start after a random part of the interval and report a refused connection immediately", async () => {
+  test("start after a random part of the interval and report a refused connection immediately", async () => {
     start().put(refused);
     await clock.advance(1999);
     expect(reports).toEqual([]);
@@ -203,7 +203,7 @@ describe("probes", () => {
     await vi.waitFor(() => expect(reports).toMatchObject([{ status: "critical", atMs: 2000 }]));
   });
 
-  it("run no more often than the minimum interval allows", async () => {
+  test("run no more often than the minimum interval allows", async () => {
     let requests = 0;
     const url = await serve((_, response) => response.end(String(++requests)));
     const runner = start({ random: () => 0 });
@@ -216,7 +216,7 @@ describe("probes", () => {
     await vi.waitFor(() => expect(runner.current("p")?.output).toContain("Output: 2"));
   });
 
-  it("start one interval after the previous start, however long the run took", async () => {
+  test("start one interval after the previous start, however long the run took", async () => {
     const held: ServerResponse[] = [];
     const url = await serve((_, response) => void held.push(response));
     const runner = start({ random: () => 0 });
@@ -230,7 +230,7 @@ describe("probes", () => {
     await vi.waitFor(() => expect(held).toHaveLength(2));
   });
 
-  it("report a server that does not respond within interval + timeout", async () => {
+  test("report a server that does not respond within interval + timeout", async () => {
     let requests = 0;
     const url = await serve((_, response) => void (++requests === 1 && response.end()));
     const runner = start({ random: () => 0 });
@@ -243,7 +243,7 @@ describe("probes", () => {
     await vi.waitFor(() => expect(reports.at(-1)?.status).toBe("critical"));
   });
 
-  it("never exceed the limit of concurrent runs, and all get their turn", async () => {
+  test("never exceed the limit of concurrent runs, and all get their turn", async () => {
     let running = 0;
     let most = 0;
     const url = await serve((_, response) => {
@@ -261,7 +261,7 @@ describe("probes", () => {
     expect(most).toBe(2);
   });
 
-  it("report nothing after remove() and close()", async () => {
+  test("report nothing after remove() and close()", async () => {
     let asked = 0;
     const url = await serve(() => {
       asked += 1;
@@ -282,7 +282,7 @@ describe("probes", () => {
 describe("aliases", () => {
   const alias: Check = { id: "a", serviceId: "web", probe: { kind: "alias", service: "db" } };
 
-  it("have the status that they follow, until they are removed", () => {
+  test("have the status that they follow, until they are removed", () => {
     let tell: (status: CheckStatus, output: string) => void = () => undefined;
     let followed = 0;
     const runner = start({
@@ -308,7 +308,7 @@ describe("aliases", () => {
     expect(reports).toHaveLength(2);
   });
 
-  it("and programs in containers are refused if the runner has no source or container engine for them", () => {
+  test("and programs in containers are refused if the runner has no source or container engine for them", () => {
     const runner = start({ enableScripts: true });
     const probe = { kind: "exec", container: "c", args: ["true"], intervalMs: 1000 } as const;
     const exec: Check = { id: "x", probe };

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { CheckStatus } from "./check.ts";
 import { initialStatus, type StatusInput, type StatusPolicy, stepStatus, wakeAtMs } from "./status.ts";
 
@@ -24,7 +24,7 @@ function run(policy: StatusPolicy, initial: CheckStatus, results: readonly Check
 const [p, w, c] = statuses as ["passing", "warning", "critical"];
 
 describe("thresholds", () => {
-  it.each<[string, Partial<StatusPolicy>, CheckStatus, CheckStatus[], CheckStatus[]]>([
+  test.each<[string, Partial<StatusPolicy>, CheckStatus, CheckStatus[], CheckStatus[]]>([
     ["default: every result counts", {}, c, [p, w, c, p], [p, w, c, p]],
     ["the first success counts at once", { successBeforePassing: 3 }, c, [p], [p]],
     ["after a failure 3 successes pass", { successBeforePassing: 3 }, p, [c, p, p, p], [c, c, c, p]],
@@ -62,7 +62,7 @@ describe("thresholds", () => {
     expect(run({ ...base, ...policy }, initial, results)).toEqual(expected);
   });
 
-  it("is critical after N consecutive failures, until M consecutive successes; the counters start full", () => {
+  test("is critical after N consecutive failures, until M consecutive successes; the counters start full", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 4 }),
@@ -89,7 +89,7 @@ describe("thresholds", () => {
     );
   });
 
-  it("do not apply to a status that is set manually", () => {
+  test("do not apply to a status that is set manually", () => {
     const policy = { ...base, successBeforePassing: 5 };
     const step = stepStatus(policy, initialStatus(policy, c, 0), { kind: "set", status: p, output: "" }, 1);
     expect(step.effects).toEqual([{ kind: "report", status: p, output: "" }]);
@@ -97,7 +97,7 @@ describe("thresholds", () => {
 });
 
 describe("output", () => {
-  it("without a status change is reported at most once per interval, and the last one is not lost", () => {
+  test("without a status change is reported at most once per interval, and the last one is not lost", () => {
     let state = initialStatus(base, c, 0);
     const reports: [number, string][] = [];
     const feed = (input: StatusInput, nowMs: number) => {
@@ -117,7 +117,7 @@ describe("output", () => {
     expect(wakeAtMs(base, state)).toBeUndefined();
   });
 
-  it("is reported immediately together with a status change", () => {
+  test("is reported immediately together with a status change", () => {
     let state = initialStatus(base, c, 0);
     state = stepStatus(base, state, { kind: "result", status: p, output: "up" }, 0).state;
     const step = stepStatus(base, state, { kind: "result", status: c, output: "down" }, 1);
@@ -128,7 +128,7 @@ describe("output", () => {
 describe("TTL", () => {
   const policy = { ...base, ttlMs: 5000 };
 
-  it("expires into critical with the last output, once", () => {
+  test("expires into critical with the last output, once", () => {
     let state = initialStatus(policy, c, 0);
     state = stepStatus(policy, state, { kind: "set", status: p, output: "ok" }, 1000).state;
     expect(wakeAtMs(policy, state)).toBe(6000);
@@ -140,7 +140,7 @@ describe("TTL", () => {
     expect(stepStatus(policy, step.state, { kind: "tick" }, 60_000).effects).toEqual([]);
   });
 
-  it("continues from the time when the status was set", () => {
+  test("continues from the time when the status was set", () => {
     const state = initialStatus(policy, p, 100_000, 4000);
     expect(wakeAtMs(policy, state)).toBe(101_000);
     const overdue = stepStatus(policy, initialStatus(policy, p, 100_000, 5000), { kind: "tick" }, 100_000);
@@ -151,7 +151,7 @@ describe("TTL", () => {
 describe("deregistration", () => {
   const policy = { ...base, deregisterAfterMs: 10_000 };
 
-  it("is requested after the configured time in critical, and again until it happens", () => {
+  test("is requested after the configured time in critical, and again until it happens", () => {
     let state = initialStatus(policy, c, 0);
     expect(stepStatus(policy, state, { kind: "tick" }, 9999).effects).toEqual([]);
     const step = stepStatus(policy, state, { kind: "tick" }, 10_000);
@@ -160,7 +160,7 @@ describe("deregistration", () => {
     expect(wakeAtMs(policy, state)).toBe(20_000);
   });
 
-  it("starts over when the check leaves critical, but not after further failures", () => {
+  test("starts over when the check leaves critical, but not after further failures", () => {
     let state = initialStatus(policy, c, 0);
     state = stepStatus(policy, state, { kind: "result", status: p, output: "" }, 9000).state;
     expect(wakeAtMs(policy, state)).toBeUndefined();
@@ -170,7 +170,7 @@ describe("deregistration", () => {
   });
 });
 
-it("never reports the same status and output twice in a row", () => {
+test("never reports the same status and output twice in a row", () => {
   const input = fc.oneof(
     fc.record({
       kind: fc.constant("result" as const),

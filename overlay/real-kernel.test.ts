@@ -1,6 +1,6 @@
 /** The data path on the real kernel: two hosts on a switch and a third behind a router, all in one sandbox. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
 import { requireSandbox } from "../test/world.ts";
@@ -213,20 +213,20 @@ afterAll(async () => {
 });
 
 describe("an endpoint", () => {
-  it.each([4, 6] as const)("reaches its neighbour on the same host by IPv%d", (family) => {
+  test.each([4, 6] as const)("reaches its neighbour on the same host by IPv%d", (family) => {
     expect(ping("h1c1", addressOf("h1", 2, family))).toBe(true);
   });
 
-  it.each([4, 6] as const)("reaches a container on the same link by IPv%d", (family) => {
+  test.each([4, 6] as const)("reaches a container on the same link by IPv%d", (family) => {
     expect(ping("h1c1", addressOf("h2", 1, family))).toBe(true);
   });
 
-  it.each([4, 6] as const)("reaches a container behind a router by IPv%d", (family) => {
+  test.each([4, 6] as const)("reaches a container behind a router by IPv%d", (family) => {
     expect(ping("h1c1", addressOf("h3", 1, family))).toBe(true);
     expect(ping("h3c2", addressOf("h2", 1, family))).toBe(true);
   });
 
-  it("accepts packets up to its MTU without fragmenting and no larger ones, also over VXLAN", () => {
+  test("accepts packets up to its MTU without fragmenting and no larger ones, also over VXLAN", () => {
     const [ip4, icmp] = [20, 8];
     const size = (bytes: number) => `${bytes - ip4 - icmp}`;
     for (const peer of ["h2", "h3"]) {
@@ -235,12 +235,12 @@ describe("an endpoint", () => {
     }
   });
 
-  it("reaches the gateway address, where the DNS listener is, and the outside with the node's address", () => {
+  test("reaches the gateway address, where the DNS listener is, and the outside with the node's address", () => {
     expect(ping("h1c1", "169.254.1.1")).toBe(true);
     expect(ping("h1c1", "198.51.100.254")).toBe(true);
   });
 
-  it("cannot send from another endpoint's address or from the host's", () => {
+  test("cannot send from another endpoint's address or from the host's", () => {
     const spoofs = [
       ["10.1.1.2", "10.1.1.2/32"],
       ["203.0.113.7", "203.0.113.7/32"],
@@ -262,11 +262,11 @@ describe("an endpoint", () => {
     expect(echosAt("h2c1")).toBe(heard + 1);
   });
 
-  it("replies to the hosts of its fabric, also over VXLAN", () => {
+  test("replies to the hosts of its fabric, also over VXLAN", () => {
     for (const host of ["h1", "h2", "h3"]) expect(ping(host, "10.1.3.1"), host).toBe(true);
   });
 
-  it("gets an ICMP error at once for an unclaimed address of the pool, instead of using the default route", () => {
+  test("gets an ICMP error at once for an unclaimed address of the pool, instead of using the default route", () => {
     expect(inside("h1c1", "ping -n -c1 -W1 10.1.77.7").output).toContain("Unreachable");
     expect(inside("h1c1", "ping -n -c1 -W1 fd00:1:77::7").output).toContain("nreachable");
   });
@@ -278,7 +278,7 @@ describe("a peer of the host whose address lies in a pool", () => {
   beforeAll(() => void run(`ip -n router address add ${peer}/32 dev lo`));
   afterAll(() => void run(`ip -n router address del ${peer}/32 dev lo`));
 
-  it.each([
+  test.each([
     ["the default route", "ip route show default"],
     ["a VPN's route for 10.0.0.0/8", "ip route add 10.0.0.0/8 via 192.0.2.254"],
   ])("behind %s still reaches the host and is reached by it, but not by containers", (_what, command) => {
@@ -319,7 +319,7 @@ describe("drift", () => {
     ["IPv6 forwarding setting", "sysctl -qw net.ipv6.conf.all.forwarding=0"],
   ];
 
-  it.each(losses)("of a %s is repaired", async (what, command) => {
+  test.each(losses)("of a %s is repaired", async (what, command) => {
     const [h1] = hosts;
     const done = h1?.reconciler.status.operations ?? 0;
     expect(inside("h1", command)).toEqual({ status: 0, output: "" });
@@ -336,7 +336,7 @@ describe("drift", () => {
 });
 
 describe("a change of backend", () => {
-  it("moves every path to VXLAN and back", async () => {
+  test("moves every path to VXLAN and back", async () => {
     for (const backend of ["vxlan", "auto"] as const) {
       for (const host of hosts) {
         host.reconciler.setDesired(desiredOf(host, backend));
@@ -359,7 +359,7 @@ describe("a network that drops packets whose source is not the port's own addres
     }
   }
 
-  it("is crossed over VXLAN within seconds, and directly again when the filter is gone", async () => {
+  test("is crossed over VXLAN within seconds, and directly again when the filter is gone", async () => {
     filter();
     expect(ping("h1c1", "10.1.2.1")).toBe(false);
     await leavesBy("h1", "heddle0", "10.1.2.1");
@@ -382,7 +382,7 @@ describe("a network that drops packets whose source is not the port's own addres
 });
 
 describe("a node whose underlay address changes", () => {
-  it("loses no packet between containers once the others know the new address", async () => {
+  test("loses no packet between containers once the others know the new address", async () => {
     const [h1, h2, h3] = hosts;
     if (!h1 || !h2 || !h3) throw new Error("no hosts");
     const index = (await h3.kernel.link("heddle0"))?.index;
@@ -410,7 +410,7 @@ describe("a node whose underlay address changes", () => {
 });
 
 describe("the cost of an endpoint", () => {
-  it("is a few milliseconds to attach and to detach", async () => {
+  test("is a few milliseconds to attach and to detach", async () => {
     const [h1] = hosts;
     if (!h1) throw new Error("no host");
     run("ip netns add h1c3");
@@ -436,7 +436,7 @@ describe("a container that comes and goes", () => {
   const id = "h1c4";
 
   /** Like a CNI runtime, which waits only for the reply. */
-  it("is attached again right after its detachment, into the same namespace", async () => {
+  test("is attached again right after its detachment, into the same namespace", async () => {
     const [h1] = hosts;
     if (!h1) throw new Error("no host");
     run(`ip netns add ${id}`);
@@ -453,7 +453,7 @@ describe("a container that comes and goes", () => {
     await h1.reconciler.detach(other);
   });
 
-  it("may lose its namespace before its link is deleted, and come back in a new one", async () => {
+  test("may lose its namespace before its link is deleted, and come back in a new one", async () => {
     const [h1] = hosts;
     if (!h1) throw new Error("no host");
     const spec = specOf(h1, 4);
@@ -477,7 +477,7 @@ describe("a container that comes and goes", () => {
 });
 
 describe("purge", () => {
-  it("restores each host", async () => {
+  test("restores each host", async () => {
     for (const host of hosts) {
       expect((await host.reconciler.purge()).problems).toEqual([]);
       expect(stateOf(host.name)).toBe(before.get(host.name));

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { fabricMtu, outerFamily } from "./underlay.ts";
 
@@ -6,7 +6,7 @@ const ip4 = parseIp("192.0.2.1");
 const ip6 = parseIp("2001:db8::1");
 
 describe("fabricMtu", () => {
-  it.each([
+  test.each([
     ["IPv4 underlay", 1500, [ip4], 1450],
     ["both, where IPv4 carries the outer packets", 1500, [ip6, ip4], 1450],
     ["IPv6 underlay", 1500, [ip6], 1430],
@@ -17,7 +17,7 @@ describe("fabricMtu", () => {
     expect(fabricMtu(underlayMtu, underlay)).toBe(mtu);
   });
 
-  it("has no outer family without an address", () => {
+  test("has no outer family without an address", () => {
     expect(outerFamily([])).toBeUndefined();
   });
 });

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProgram } from "../cli/program.ts";
 import { run } from "../test/lab/command.ts";
 import { bashCompletion, fishCompletion, zshCompletion } from "./completion.ts";
@@ -56,7 +56,7 @@ describe("completion", () => {
       .filter((word) => word !== "" && word.startsWith(start))
       .toSorted();
 
-  it.each(["bash", "zsh", "fish"] as const)("offers commands, options and choices in %s", (shell) => {
+  test.each(["bash", "zsh", "fish"] as const)("offers commands, options and choices in %s", (shell) => {
     expect(offered(complete[shell]("netw"), "netw")).toEqual(["network"]);
     expect(offered(complete[shell]("network", "c"), "c")).toEqual(["create"]);
     expect(offered(complete[shell]("network", "create", "--po"), "--po")).toContain("--pool");
@@ -65,7 +65,7 @@ describe("completion", () => {
 });
 
 describe("manual()", () => {
-  it("is a page that man shows without warnings, with every command and option", () => {
+  test("is a page that man shows without warnings, with every command and option", () => {
     const shown = run(["man", "--warnings", "--local-file", file("man")], {
       env: { MANWIDTH: "400", MANPAGER: "cat" },
     });
@@ -79,7 +79,7 @@ describe("manual()", () => {
 describe("configurationFile()", () => {
   const text = configurationFile(program);
 
-  it("explains every option of up, server and agent, and sets none", () => {
+  test("explains every option of up, server and agent, and sets none", () => {
     expect(text).toMatch(/^# up, agent: name of this node .*\n#node: "NAME"$/m);
     expect(text.split("\n").filter((line) => line !== "" && !line.startsWith("#"))).toEqual([]);
     const keys = [...text.matchAll(/^#([a-z][a-z-]*): /gm)].map((match) => match[1] ?? "");
@@ -93,14 +93,14 @@ describe("configurationFile()", () => {
     }
   });
 
-  it("gives lists to options that may be repeated, and true to switches", () => {
+  test("gives lists to options that may be repeated, and true to switches", () => {
     expect(text).toContain('#server: ["HOST:PORT"]');
     expect(text).toContain("#insecure: true");
   });
 });
 
 describe("the staged tree", () => {
-  it("has the licences of the packages in the bundle", () => {
+  test("has the licences of the packages in the bundle", () => {
     const notices = readFileSync(join(import.meta.dirname, "../dist/release/NOTICES"), "utf8");
     for (const name of ["koffi", "commander", "@grpc/grpc-js"]) expect(notices).toContain(`${name} `);
   });

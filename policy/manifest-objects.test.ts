@@ -1,5 +1,5 @@
 /** Manifests as Helm, kubectl and the API of Kubernetes write them. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readPolicies } from "./read-policies.ts";
 
 const type = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
@@ -45,14 +45,14 @@ spec:
 `;
 
 describe("readPolicies()", () => {
-  it("takes the policies of a chart, and counts its other objects", () => {
+  test("takes the policies of a chart, and counts its other objects", () => {
     const { names, skipped, policies } = read(chart);
     expect(names).toEqual(["default/db"]);
     expect(policies[0]?.spec.podSelector).toEqual({ matchLabels: { app: "db", tier: "back" } });
     expect(skipped).toEqual(["skipped other objects: 1 Service, 1 Ingress"]);
   });
 
-  it("gives the chosen network to policies without a namespace", () => {
+  test("gives the chosen network to policies without a namespace", () => {
     const files = [chart, json(policy("own", { namespace: "lab" }))].map((text) => ({ name: "file", text }));
     expect(readPolicies(files, "shop").policies.map(({ metadata }) => metadata.namespace)).toEqual([
       "shop",
@@ -60,7 +60,7 @@ describe("readPolicies()", () => {
     ]);
   });
 
-  it.each([
+  test.each([
     [
       "the API's list",
       json({
@@ -86,7 +86,7 @@ describe("readPolicies()", () => {
     expect(read(text).names).toEqual(["default/a", "default/b"]);
   });
 
-  it("reads several files, of which some have no policy", () => {
+  test("reads several files, of which some have no policy", () => {
     const empty = json({ apiVersion: "v1", kind: "List", items: null });
     expect(read(json(policy("a")), empty, chart).names).toEqual(["default/a", "default/db"]);
     expect(() => read(chart, json(policy("db")))).toThrow(
@@ -94,7 +94,7 @@ describe("readPolicies()", () => {
     );
   });
 
-  it.each([
+  test.each([
     ["cilium.io/v2", "CiliumNetworkPolicy"],
     ["projectcalico.org/v3", "NetworkPolicy"],
     ["crd.projectcalico.org/v1", "GlobalNetworkPolicy"],
@@ -106,7 +106,7 @@ describe("readPolicies()", () => {
     expect(() => read(foreign)).toThrow(note);
   });
 
-  it.each([
+  test.each([
     ["apiVersion", { apiVersion: "extensions/v1beta1" }],
     ["apiVersion", { apiVersion: "networking.k8.io/v1" }],
     ["kind", { kind: "Networkpolicy", apiVersion: "v1" }],
@@ -118,7 +118,7 @@ describe("readPolicies()", () => {
     );
   });
 
-  it("refuses a policy that no server would store", () => {
+  test("refuses a policy that no server would store", () => {
     const labels = Array.from({ length: 60_000 }, (_, i) => `      k${i}: v\n`).join("");
     expect(() => read(chart.replace(/matchLabels:.*/, `matchLabels:\n${labels}`))).toThrow(
       "more than 65536 bytes",

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import { policyWarnings } from "./policy-warnings.ts";
 
@@ -25,13 +25,13 @@ const allBut = (key: string, ...values: string[]): Selector => ({
 });
 
 describe("policyWarnings()", () => {
-  it("names a label that no network has, and its effect", () => {
+  test("names a label that no network has, and its effect", () => {
     expect(warnings(from(allBut("env", "dev")))).toEqual([
       'policy shop/db, ingress rule 1: no network has the label "env=dev", so namespaceSelector excludes none; correct it, or add it with `heddle network update`',
     ]);
   });
 
-  it.each<[string, Selector]>([
+  test.each<[string, Selector]>([
     ['"team=ops", so namespaceSelector selects none', { matchLabels: { team: "ops" } }],
     ['"stage=dve", so namespaceSelector excludes none', allBut("stage", "dve")],
     ['"stage=test"; correct it', allBut("stage", "dev", "test")],
@@ -47,13 +47,13 @@ describe("policyWarnings()", () => {
     expect(warnings(from(selector))).toEqual([expect.stringContaining(text)]);
   });
 
-  it("warns when the policy's own network reaches no other", () => {
+  test("warns when the policy's own network reaches no other", () => {
     expect(warnings(from({ matchLabels: { stage: "dev" } }), "vault")).toEqual([
       expect.stringContaining("network vault is isolated"),
     ]);
   });
 
-  it.each([
+  test.each([
     ["{{ .Values.app }}", "fill in the template"],
     ["$APP", "fill in the template"],
     ["*", "Exists"],
@@ -67,7 +67,7 @@ describe("policyWarnings()", () => {
     ]);
   });
 
-  it.each<[string, Spec]>([
+  test.each<[string, Spec]>([
     ['label name "app=web"', { podSelector: { matchLabels: { "app=web": "" } } }],
     ["exclude each other", { podSelector: { matchLabels: { app: "web" }, ...allBut("app", "web") } }],
     [
@@ -84,7 +84,7 @@ describe("policyWarnings()", () => {
     expect(warnings(spec)).toEqual([expect.stringContaining(text)]);
   });
 
-  it("is silent about selectors that can match", () => {
+  test("is silent about selectors that can match", () => {
     for (const selector of [
       {},
       { matchLabels: { "heddle.io/nodes": "true" } },

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { allows, decide, type PolicyConnection, type PolicyEnd } from "./allows.ts";
 import { policyOf } from "./kubernetes-form.ts";
@@ -66,7 +66,7 @@ function isAllowed(
 }
 
 describe("readPolicies", () => {
-  it("reads a policy as Kubernetes documents it", () => {
+  test("reads a policy as Kubernetes documents it", () => {
     expect(read(documented).map(policyOf)).toEqual([
       {
         name: "test",
@@ -96,7 +96,7 @@ describe("readPolicies", () => {
     ]);
   });
 
-  it("reads several documents, Windows line ends, and the lists of kubectl", () => {
+  test("reads several documents, Windows line ends, and the lists of kubectl", () => {
     const two = `${documented}---\n---\n${documented.replace("name: test", "name: second")}`;
     expect(read(two.replaceAll("\n", "\r\n"))).toEqual(read(two));
     const items = read(two);
@@ -105,7 +105,7 @@ describe("readPolicies", () => {
     expect(read(list)).toEqual(items);
   });
 
-  it.each([
+  test.each([
     ["a misspelt field", "spec:\n  podSelector: {}\n  ingres: []\n", 7, 'spec has no field "ingres"'],
     [
       "a misspelt field of a peer",
@@ -169,7 +169,7 @@ describe("readPolicies", () => {
     );
   });
 
-  it("refuses a misspelt kind, a file without a policy, and a name that stands there twice", () => {
+  test("refuses a misspelt kind, a file without a policy, and a name that stands there twice", () => {
     expect(() => read(documented.replace("NetworkPolicy", "NetworkPolcy"))).toThrow("line 2: kind");
     expect(() => read("# nothing\n")).toThrow("no network policy");
     expect(() => read(`${documented}---\n${documented}`)).toThrow("default/test");
@@ -177,7 +177,7 @@ describe("readPolicies", () => {
 });
 
 describe("the meaning of a policy", () => {
-  it.each([
+  test.each([
     [frontend, db, 6379, true],
     [frontend, db, 6380, false],
     [other, db, 6379, false],
@@ -194,7 +194,7 @@ describe("the meaning of a policy", () => {
   });
 
   /** Kubernetes' defaults, and its examples of policies for all endpoints. */
-  it.each([
+  test.each([
     ["deny all ingress", "podSelector: {}\n  policyTypes: [Ingress]", false, true],
     ["allow all ingress", "podSelector: {}\n  ingress: [{}]\n  policyTypes: [Ingress]", true, true],
     ["deny all egress", "podSelector: {}\n  policyTypes: [Egress]", true, false],
@@ -237,7 +237,7 @@ describe("the meaning of a policy", () => {
     expect([isAllowed(text, project, other), isAllowed(text, other, project)]).toEqual([ingress, egress]);
   });
 
-  it("admits nodes only by a selector that asks for them", () => {
+  test("admits nodes only by a selector that asks for them", () => {
     const node = {
       ...endpoint("192.0.2.1", nodesNetwork.name, nodeLabels("h1", { rack: "a" })),
       networkLabels: nodesNetwork.labels,
@@ -255,7 +255,7 @@ describe("the meaning of a policy", () => {
     expect(isAllowed(from(nodes), endpoint("10.9.0.4", "default", nodesNetwork.labels), db)).toBe(false);
   });
 
-  it("is the sum of all policies", () => {
+  test("is the sum of all policies", () => {
     const closed = `${head}spec:\n  podSelector: {}\n`;
     const open = `${head.replace("test", "open")}spec:\n  ingress: [{ports: [{port: 80}]}]\n`;
     expect(isAllowed(closed, project, other)).toBe(false);
@@ -270,13 +270,13 @@ describe("decide", () => {
   const ask = (from: PolicyEnd, to: PolicyEnd, direction: "ingress" | "egress") =>
     decide(policies, { from, to, protocol: "tcp", port: 6379 }, direction);
 
-  it("names the rule that allows a connection, or the policies that refuse it", () => {
+  test("names the rule that allows a connection, or the policies that refuse it", () => {
     expect(ask(frontend, db, "ingress")).toEqual({ kind: "allowed", policy, rule: 0 });
     expect(ask(frontend, db, "egress")).toEqual({ kind: "open" });
     expect(ask(other, db, "ingress")).toEqual({ kind: "refused", policies });
   });
 
-  it("knows endpoints of other nodes by their peer groups", () => {
+  test("knows endpoints of other nodes by their peer groups", () => {
     const groups = new Set(policies.flatMap(peerGroupsOf).map(({ id }) => id));
     const far = { ip: parseIp("10.9.0.9"), network: "default" };
     expect(ask({ ...far, groups }, db, "ingress").kind).toBe("allowed");

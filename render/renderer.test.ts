@@ -1,5 +1,5 @@
 /** The whole way from the HTTP API to files, without a load balancer. */
-import { expect, it, onTestFinished } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { startApi, until } from "../test/fixtures/api.ts";
@@ -33,7 +33,7 @@ const ports: Render = ({ service, key }) =>
     .map(({ port }) => port)
     .join()}`;
 
-it("waits for complete data, names what is missing, and follows changes", async () => {
+test("waits for complete data, names what is missing, and follows changes", async () => {
   const { client, renderer, published, logged, register, consul } = await start(ports);
   const stop = new AbortController();
   const running = renderer.run(stop.signal);
@@ -52,7 +52,7 @@ it("waits for complete data, names what is missing, and follows changes", async 
   await running;
 });
 
-it("once() returns after the first complete rendering, or says what is missing", async () => {
+test("once() returns after the first complete rendering, or says what is missing", async () => {
   const { client, renderer, published, register } = await start(ports);
   await client.kvPut("title", "shop");
   await register("80");
@@ -70,7 +70,7 @@ it("once() returns after the first complete rendering, or says what is missing",
   await refused;
 });
 
-it("repeats a failed publication without a change, and logs its error once", async () => {
+test("repeats a failed publication without a change, and logs its error once", async () => {
   let attempts = 0;
   const publish = async () => {
     if (++attempts < 3) throw new Error("disk is full");

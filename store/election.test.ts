@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { messageOf } from "../base/errors/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { Election, MemoryStore, type Store } from "./index.ts";
@@ -51,7 +51,7 @@ function cutOff(store: Store): { store: Store; cut: () => void } {
   };
 }
 
-it("one of three servers works, and the next starts as soon as it ends", async () => {
+test("one of three servers works, and the next starts as soon as it ends", async () => {
   const { clock, log, stand, put } = setup();
   const [a, b, c] = [stand("a"), stand("b"), stand("c")];
   await clock.advance(60_000);
@@ -67,7 +67,7 @@ it("one of three servers works, and the next starts as soon as it ends", async (
   expect(log).toHaveLength(6);
 });
 
-it("a server that cannot renew its lease stops before another starts", async () => {
+test("a server that cannot renew its lease stops before another starts", async () => {
   const { clock, store, log, stand } = setup();
   const island = cutOff(store);
   stand("a", island.store);
@@ -80,7 +80,7 @@ it("a server that cannot renew its lease stops before another starts", async () 
   await b.close();
 });
 
-it("a write of a server that lost the lock without noticing is refused and changes nothing", async () => {
+test("a write of a server that lost the lock without noticing is refused and changes nothing", async () => {
   const { clock, store, log, stand, put } = setup();
   const a = stand("a");
   await clock.advance(1);
@@ -92,7 +92,7 @@ it("a write of a server that lost the lock without noticing is refused and chang
   await a.close();
 });
 
-it("a failed comparison of the work's own transaction does not count as a lost lock", async () => {
+test("a failed comparison of the work's own transaction does not count as a lost lock", async () => {
   const { clock, store, stand } = setup();
   let seen: unknown;
   const election = new Election({

@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { MemoryStore, openStore, SqliteStore } from "./index.ts";
 
 describe("openStore()", () => {
-  it("opens memory and sqlite:PATH", async () => {
+  test("opens memory and sqlite:PATH", async () => {
     const directory = mkdtempSync(join(tmpdir(), "heddle-store-"));
     expect(await openStore("memory")).toBeInstanceOf(MemoryStore);
     const store = await openStore(`sqlite:${directory}/a:b.db`);
@@ -15,7 +15,7 @@ describe("openStore()", () => {
     rmSync(directory, { recursive: true });
   });
 
-  it("does not load the client of an engine that was not chosen", () => {
+  test("does not load the client of an engine that was not chosen", () => {
     const program = `
       import { Module } from "node:module";
       const { openStore } = await import(${JSON.stringify(new URL("./index.ts", import.meta.url).href)});
@@ -30,7 +30,7 @@ describe("openStore()", () => {
     expect(JSON.parse(printed)).toEqual([0, true]);
   });
 
-  it.each(["", "sqlite", "sqlite:", "Memory", "memory:", "postgres:x", "/var/lib/store.db", "etcd:"])(
+  test.each(["", "sqlite", "sqlite:", "Memory", "memory:", "postgres:x", "/var/lib/store.db", "etcd:"])(
     "refuses %j and lists the valid engines",
     async (spec) => {
       await expect(openStore(spec)).rejects.toMatchObject({
@@ -40,7 +40,7 @@ describe("openStore()", () => {
     },
   );
 
-  it.each([
+  test.each([
     "etcd:127.0.0.1:2379",
     "etcd:http://a:1,https://b:2",
     "etcd:http://a:1,",
@@ -54,14 +54,14 @@ describe("openStore()", () => {
     });
   });
 
-  it("refuses an unreadable file, and a certificate without its key", async () => {
+  test("refuses an unreadable file, and a certificate without its key", async () => {
     const missing = openStore("etcd:https://127.0.0.1:1", { access: { caFile: "/none/ca.pem" } });
     await expect(missing).rejects.toMatchObject({ code: "STORE_DENIED", details: { path: "/none/ca.pem" } });
     const half = openStore("etcd:https://127.0.0.1:1", { access: { certFile: import.meta.filename } });
     await expect(half).rejects.toMatchObject({ code: "STORE_DENIED" });
   });
 
-  it.each(["heddle", "/heddle/", "", "a b/"])("refuses the prefix %j", async (prefix) => {
+  test.each(["heddle", "/heddle/", "", "a b/"])("refuses the prefix %j", async (prefix) => {
     const opening = openStore("etcd:http://127.0.0.1:1", { access: { prefix } });
     await expect(opening).rejects.toMatchObject({ code: "STORE_INVALID_PREFIX" });
   });

@@ -1,10 +1,10 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { BurstCache } from "./burst-cache.ts";
 import { fanoutLimits } from "./limits.ts";
 
 describe("BurstCache", () => {
-  it("keeps a value for sharedMs, in every burst", async () => {
+  test("keeps a value for sharedMs, in every burst", async () => {
     const clock = new ManualClock();
     const cache = new BurstCache<number>(clock);
     for (const burst of [1, 2]) {
@@ -16,7 +16,7 @@ describe("BurstCache", () => {
     }
   });
 
-  it("drops the oldest values beyond sharedBytesMax, and counts a replaced value once", () => {
+  test("drops the oldest values beyond sharedBytesMax, and counts a replaced value once", () => {
     const cache = new BurstCache<string>(new ManualClock());
     for (const key of ["a", "b", "c", "c"]) cache.set(key, key, 0.4 * fanoutLimits.sharedBytesMax);
     expect(["a", "b", "c"].map((key) => cache.get(key))).toEqual([undefined, "b", "c"]);

@@ -1,5 +1,5 @@
 import { buffer } from "node:stream/consumers";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { type ApiRequest, type ApiResponse, type ByteStream, jsonText } from "../http/request.ts";
 import { forwardingLists } from "./forwarded-lists.ts";
@@ -23,7 +23,7 @@ function start() {
 }
 
 describe("forwardingLists()", () => {
-  it("sends equal blocking queries once, and again after their answer", async () => {
+  test("sends equal blocking queries once, and again after their answer", async () => {
     const { get, sent } = start();
     const polls = [get(), get(), get()];
     sent[0]?.resolve(jsonText("[]"));
@@ -32,7 +32,7 @@ describe("forwardingLists()", () => {
     expect(sent).toHaveLength(2);
   });
 
-  it.each<[string, string, Partial<ApiRequest>]>([
+  test.each<[string, string, Partial<ApiRequest>]>([
     ["tokens", poll, { headers: { "x-consul-token": "other" } }],
     ["bearer tokens", poll, { headers: { authorization: "Bearer other" } }],
     ["locations", `${poll}&near=_ip`, { remote: "192.0.2.9" }],
@@ -46,7 +46,7 @@ describe("forwardingLists()", () => {
     expect(sent).toHaveLength(2);
   });
 
-  it("starts a new request after a sixteenth of the wait, and when the agent's token changes", async () => {
+  test("starts a new request after a sixteenth of the wait, and when the agent's token changes", async () => {
     const { get, sent, clock, agent } = start();
     void get();
     await clock.advance(1001);
@@ -56,7 +56,7 @@ describe("forwardingLists()", () => {
     expect(sent).toHaveLength(3);
   });
 
-  it("cancels the request when its last client leaves", async () => {
+  test("cancels the request when its last client leaves", async () => {
     const { get, sent } = start();
     const clients = [new AbortController(), new AbortController()];
     const polls = clients.map(({ signal }) => get(poll, { signal }));
@@ -69,14 +69,14 @@ describe("forwardingLists()", () => {
     expect(sent).toHaveLength(2);
   });
 
-  it("fails all clients when the request fails", async () => {
+  test("fails all clients when the request fails", async () => {
     const { get, sent } = start();
     const polls = Promise.allSettled([get(), get()]);
     sent[0]?.reject("lost");
     expect(await polls).toMatchObject([{ reason: "lost" }, { reason: "lost" }]);
   });
 
-  it("lets a client read ahead of another, and fails both if the body breaks off", async () => {
+  test("lets a client read ahead of another, and fails both if the body breaks off", async () => {
     async function* broken(): ByteStream {
       for (const fill of "abc") yield Buffer.alloc(fanoutLimits.partBytes, fill);
       throw new Error("lost");

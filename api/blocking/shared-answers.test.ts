@@ -1,7 +1,7 @@
 /** Counts the work that many readers of one change cause, through the API's handler. */
 import { text } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { startApi, until } from "../../test/fixtures/api.ts";
 import { type ApiRequest, type ApiResponse, type ByteStream, isByteStream } from "../http/request.ts";
@@ -36,7 +36,7 @@ async function start(options: { readonly acl?: "deny" } = {}) {
 }
 
 describe("blocking queries for one change", () => {
-  it.each([
+  test.each([
     ["/v1/health/service/web", "service"],
     ["/v1/catalog/service/web", "service"],
     ["/v1/catalog/services", "serviceNames"],
@@ -54,7 +54,7 @@ describe("blocking queries for one change", () => {
     expect([...texts]).toEqual([await textOf(await get(path))]);
   });
 
-  it("are answered in turns, and share an answer while the list keeps changing", async () => {
+  test("are answered in turns, and share an answer while the list keeps changing", async () => {
     const { get, write, registry, waiting } = await start();
     let answered = 0;
     const polls = times(1500, () => get(`/v1/kv/?keys&index=${registry.index}`).then(() => answered++));
@@ -69,7 +69,7 @@ describe("blocking queries for one change", () => {
     expect(await textOf(await get("/v1/kv/?keys"))).toBe('["first","second"]');
   });
 
-  it("get their own answers for other parameters and other locations", async () => {
+  test("get their own answers for other parameters and other locations", async () => {
     const { get, register } = await start();
     await register("a", { Tags: ["blue"] });
     await register("b");
@@ -81,7 +81,7 @@ describe("blocking queries for one change", () => {
     expect(await Promise.all(asked)).toEqual(["ab", "a", "ab", "ba"]);
   });
 
-  it("share answers and events between tokens only if their rules are equal", async () => {
+  test("share answers and events between tokens only if their rules are equal", async () => {
     const { get, put, write, registry, waiting } = await start({ acl: "deny" });
     const root = `?token=${(await put("/v1/acl/bootstrap")).SecretID}`;
     for (const Name of ["a", "b"])
@@ -124,7 +124,7 @@ async function firstEvents({ body }: ApiResponse): Promise<Uint8Array> {
 }
 
 describe("event streams", () => {
-  it("share the bytes of a change and of the initial state, and get a change in turns", async () => {
+  test("share the bytes of a change and of the initial state, and get a change in turns", async () => {
     const { get, write } = await start();
     const streams = await Promise.all(times(1500, () => get("/v1/heddle/watch/kv/?since=now")));
     let served = 0;
@@ -148,7 +148,7 @@ describe("a long list", () => {
     return { ...api, keys };
   }
 
-  it("reaches Consul's client complete, and is indented like a short one", async () => {
+  test("reaches Consul's client complete, and is indented like a short one", async () => {
     const { consul, get, keys } = await withKeys();
     expect(await consul.kv.get({ key: "", recurse: true })).toMatchObject(keys.map((Key) => ({ Key })));
     for (const path of ["/v1/kv/?recurse", "/v1/kv/?keys", "/v1/catalog/nodes?", "/v1/session/list?"]) {
@@ -157,7 +157,7 @@ describe("a long list", () => {
     }
   });
 
-  it("is encoded as it is read, once for all readers, at the revision of its start", async () => {
+  test("is encoded as it is read, once for all readers, at the revision of its start", async () => {
     const { get, registry, writer } = await withKeys();
     let encoded = 0;
     const counted = registry.kvList("").map((entry) => ({
@@ -177,7 +177,7 @@ describe("a long list", () => {
 });
 
 describe("/v1/catalog/services", () => {
-  it("reads no instances, and wakes for a port only if it is filtered", async () => {
+  test("reads no instances, and wakes for a port only if it is filtered", async () => {
     const { get, register, registry, waiting } = await start();
     await register("a", { Port: 1 });
     const path = `/v1/catalog/services?index=${registry.index}`;
@@ -205,7 +205,7 @@ describe("a lock", () => {
     return { ...api, session, holder, seen, all };
   }
 
-  it("is shown free to one of its readers, and with its next holder to the others", async () => {
+  test("is shown free to one of its readers, and with its next holder to the others", async () => {
     const { put, session, holder, seen, all, clock } = await withLock(500);
     const next = await session();
     await put(`/v1/kv/lock?release=${holder}`);
@@ -216,7 +216,7 @@ describe("a lock", () => {
     expect(seen.filter((each) => each.includes(next))).toHaveLength(499);
   });
 
-  it("that changes all the time answers every reader within lockWakeMaxMs", async () => {
+  test("that changes all the time answers every reader within lockWakeMaxMs", async () => {
     const { write, seen, all, clock } = await withLock(50);
     for (let ms = 0; ms < fanoutLimits.lockWakeMaxMs; ms += 50) {
       await write("lock", `${ms}`);
@@ -228,13 +228,13 @@ describe("a lock", () => {
     expect(await all).toHaveLength(50);
   });
 
-  it("answers a few readers without delay", async () => {
+  test("answers a few readers without delay", async () => {
     const { write, all } = await withLock(fanoutLimits.lockReadersMax);
     await write("lock");
     expect(await all).toHaveLength(fanoutLimits.lockReadersMax);
   });
 
-  it("is released while refused contenders still wait for the store", async () => {
+  test("is released while refused contenders still wait for the store", async () => {
     const { put, session, holder, registry } = await withLock(0);
     const other = await session();
     const store = Promise.withResolvers<void>();

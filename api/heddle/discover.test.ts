@@ -1,5 +1,5 @@
 /** Discovery by provided resources over HTTP, with a Consul client that does not know the feature. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { startApi } from "../../test/fixtures/api.ts";
 
 type Found = readonly {
@@ -27,7 +27,7 @@ async function start() {
 }
 
 describe("discovery", () => {
-  it("returns the instances that meet all needs, including those with paths below a need", async () => {
+  test("returns the instances that meet all needs, including those with paths below a need", async () => {
     const { provide, discover } = await start();
     await provide("a", "/cluster/1 /slice/42 /gem");
     await provide("b", "/cluster/1/rack/7 /slice/43");
@@ -44,7 +44,7 @@ describe("discovery", () => {
     ]);
   });
 
-  it("omits instances that are not passing, and blocks until the answer changes", async () => {
+  test("omits instances that are not passing, and blocks until the answer changes", async () => {
     const { provide, discover, consul } = await start();
     await provide("a", "/gem", { ttl: "1m" });
     const { found, index } = await discover("need=/gem&passing");
@@ -59,7 +59,7 @@ describe("discovery", () => {
     expect((await poll).found.map(({ id }) => id)).toEqual(["a"]);
   });
 
-  it.each(["", "need=gem", "need=/", "need=/a//b", `need=/a${"&need=/a".repeat(16)}`])(
+  test.each(["", "need=gem", "need=/", "need=/a//b", `need=/a${"&need=/a".repeat(16)}`])(
     "rejects %j",
     async (query) => {
       const { discover } = await start();
@@ -67,7 +67,7 @@ describe("discovery", () => {
     },
   );
 
-  it("invalid paths are rejected at registration", async () => {
+  test("invalid paths are rejected at registration", async () => {
     const { client } = await start();
     const body = JSON.stringify({ Name: "w", Meta: { "heddle-provides": "gem" } });
     const { status, body: text } = await client.exchange("PUT", "/v1/agent/service/register", body);

@@ -1,5 +1,5 @@
 /** Keys with a TTL and key history over HTTP, together with Consul's routes for the same keys. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { EventReader } from "../../test/fixtures/events.ts";
@@ -16,7 +16,7 @@ async function start() {
 }
 
 describe("a key with a TTL", () => {
-  it("expires for a stream, and ends a blocking Consul query with 404", async () => {
+  test("expires for a stream, and ends a blocking Consul query with 404", async () => {
     const { call, http } = await start();
     const put = await call("PUT /v1/heddle/kv/lease/a?ttl=1s", "x");
     expect(put).toMatchObject({ status: 200, body: { written: true, revision: expect.any(Number) } });
@@ -37,21 +37,24 @@ describe("a key with a TTL", () => {
     reader.close();
   });
 
-  it("becomes permanent when Consul's route writes it", async () => {
+  test("becomes permanent when Consul's route writes it", async () => {
     const { call } = await start();
     await call("PUT /v1/heddle/kv/a?ttl=1s", "x");
     await call("PUT /v1/kv/a", "x");
     expect((await call("GET /v1/heddle/kv/a")).body).not.toHaveProperty("ttlMs");
   });
 
-  it.each(["ttl=soon", "ttl=0s", "ttl=-1s", "ttl=30d", "ttl=1", "acquire=x"])("rejects %s", async (query) => {
-    const { call } = await start();
-    expect((await call(`PUT /v1/heddle/kv/a?${query}`, "x")).status).toBe(400);
-  });
+  test.each(["ttl=soon", "ttl=0s", "ttl=-1s", "ttl=30d", "ttl=1", "acquire=x"])(
+    "rejects %s",
+    async (query) => {
+      const { call } = await start();
+      expect((await call(`PUT /v1/heddle/kv/a?${query}`, "x")).status).toBe(400);
+    },
+  );
 });
 
 describe("a conditional write", () => {
-  it("returns 409 and changes nothing if the key is not as expected", async () => {
+  test("returns 409 and changes nothing if the key is not as expected", async () => {
     const { call } = await start();
     const first = await call("PUT /v1/heddle/kv/a?cas=0&flags=18446744073709551615", "1");
     expect((await call("PUT /v1/heddle/kv/a?cas=0", "2")).status).toBe(409);
@@ -66,7 +69,7 @@ describe("a conditional write", () => {
 });
 
 describe("history", () => {
-  it("is kept for keys with a rule, and answers every revision since", async () => {
+  test("is kept for keys with a rule, and answers every revision since", async () => {
     const { call } = await start();
     expect((await call("PUT /v1/heddle/history-rules/app/?versions=5&age=24h")).body).toEqual({
       prefix: "app/",

@@ -1,5 +1,5 @@
 /** Compares the OpenAPI document with the routes in both directions, and responses with their schemas. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { systemClock } from "../../base/clock/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
@@ -103,7 +103,7 @@ function validator(document: Document, path: string, method: string, status: num
 }
 
 describe("the document", () => {
-  it("contains every route under /v1/heddle/, and no other", async () => {
+  test("contains every route under /v1/heddle/, and no other", async () => {
     const { document, options } = await start();
     const documented = Object.entries(document.paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => `${method.toUpperCase()} ${path.replace(/\{\w+\}$/, "*")}`),
@@ -119,7 +119,7 @@ describe("the document", () => {
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  it("has no dangling references", async () => {
+  test("has no dangling references", async () => {
     const { document } = await start();
     const refs = [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)].map(([, ref = ""]) => ref);
     expect(refs.length).toBeGreaterThan(0);
@@ -128,7 +128,7 @@ describe("the document", () => {
     expect(document.openapi).toBe("3.1.0");
   });
 
-  it("lists every supported parameter; others are rejected", async () => {
+  test("lists every supported parameter; others are rejected", async () => {
     const { api, options } = await start();
     for (const { method, path } of heddleOperations(options)) {
       const target = `${path.replace(/\{\w+\}$/, "x")}?nonsense=1`;
@@ -140,7 +140,7 @@ describe("the document", () => {
 });
 
 describe("responses", () => {
-  it.each([
+  test.each([
     ["GET", "/v1/heddle/networks", "", 200, undefined],
     ["POST", "/v1/heddle/networks", "", 201, { name: "web", pools: [{ cidr: "10.0.0.0/16" }] }],
     ["POST", "/v1/heddle/networks", "", 400, { name: "web", pools: [] }],
@@ -165,7 +165,7 @@ describe("responses", () => {
     expect(parsed.error).toBeUndefined();
   });
 
-  it("to a large body name only its first mistakes", async () => {
+  test("to a large body name only its first mistakes", async () => {
     const { api } = await start();
     const unknown = Object.fromEntries(Array.from({ length: 50_000 }, (_, i) => [`k${i}`, 0]));
     for (const [body, text] of [
@@ -179,7 +179,7 @@ describe("responses", () => {
     }
   });
 
-  it("of keys and their history match the document", async () => {
+  test("of keys and their history match the document", async () => {
     const { api, document } = await start();
     const lines = [
       ["PUT", "/v1/heddle/history-rules/{prefix}", "", "", 200],
@@ -202,13 +202,13 @@ describe("responses", () => {
     }
   });
 
-  it("are checked by a validator that can fail", async () => {
+  test("are checked by a validator that can fail", async () => {
     const { document } = await start();
     const schema = validator(document, "/v1/heddle/nodes", "GET", 200);
     expect(schema.safeParse([{ name: "n1" }]).success).toBe(false);
   });
 
-  it("of streams contain data that matches the document", async () => {
+  test("of streams contain data that matches the document", async () => {
     const { api, document } = await start();
     const schemas = { kv: "KvEntry", nodes: "Node", checks: "Check", services: "Instance" };
     await api.writer.kvPut("a", Buffer.from("1"));

@@ -1,7 +1,7 @@
 /** Event streams over real connections: their content, and where a client continues after each kind of interruption. */
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { changePath } from "../../registry/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { startApi, until } from "../../test/fixtures/api.ts";
@@ -10,7 +10,7 @@ import { EventReader } from "../../test/fixtures/events.ts";
 const text = (value: unknown) => Buffer.from(String(value), "base64").toString();
 
 describe("a stream of keys", () => {
-  it("starts with the current state, then reports each change with its revision", async () => {
+  test("starts with the current state, then reports each change with its revision", async () => {
     const { writer, http } = await startApi();
     const { revision } = await writer.kvPut("app/a", Buffer.from("1"));
     await writer.kvPut("other", Buffer.from("x"));
@@ -39,7 +39,7 @@ describe("a stream of keys", () => {
     reader.close();
   });
 
-  it("loses and repeats nothing, whenever its client disconnects and returns", async () => {
+  test("loses and repeats nothing, whenever its client disconnects and returns", async () => {
     const { writer, http } = await startApi();
     const step = fc.record({
       keys: fc.uniqueArray(fc.constantFrom("a", "b", "c"), { minLength: 1 }),
@@ -76,7 +76,7 @@ describe("a stream of keys", () => {
     );
   });
 
-  it("continues after a server restart if the client has seen everything, and otherwise must start again", async () => {
+  test("continues after a server restart if the client has seen everything, and otherwise must start again", async () => {
     const store = new MemoryStore();
     const first = await startApi({ store });
     const reader = await EventReader.open(first.http.port, "/v1/heddle/watch/kv/");
@@ -97,7 +97,7 @@ describe("a stream of keys", () => {
     resumed.close();
   });
 
-  it.each([
+  test.each([
     ["another store's id", (revision: number) => `${revision}@deadbeef`],
     ["a revision that never was", (revision: number) => `${revision + 1000}`],
     ["a revision from before the start", () => "0"],
@@ -111,7 +111,7 @@ describe("a stream of keys", () => {
     });
   });
 
-  it("since now starts with the next change", async () => {
+  test("since now starts with the next change", async () => {
     const { http, writer } = await startApi();
     await writer.kvPut("a", Buffer.from("1"));
     const reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/?since=now");
@@ -120,13 +120,13 @@ describe("a stream of keys", () => {
     reader.close();
   });
 
-  it("rejects an invalid position", async () => {
+  test("rejects an invalid position", async () => {
     const { http } = await startApi();
     for (const path of ["/v1/heddle/watch/kv/?since=soon", "/v1/heddle/watch/kv/?until=5"])
       expect((await EventReader.open(http.port, path)).status).toBe(400);
   });
 
-  it("advances its client's position while nothing changes", async () => {
+  test("advances its client's position while nothing changes", async () => {
     const { http, writer } = await startApi({ heartbeatEveryMs: 5, changesMax: 4 });
     const reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/quiet/");
     await reader.until("synced");
@@ -140,7 +140,7 @@ describe("a stream of keys", () => {
     reader.close();
   });
 
-  it("ends with an explanatory event if its client is too slow", async () => {
+  test("ends with an explanatory event if its client is too slow", async () => {
     const { http, writer } = await startApi({ changesMax: 50 });
     const reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/");
     const value = Buffer.alloc(256 * 1024);
@@ -158,7 +158,7 @@ describe("a stream of keys", () => {
     expect(told.length).toBeLessThan(150);
   });
 
-  it("counts towards a limit, and makes room when its client disconnects", async () => {
+  test("counts towards a limit, and makes room when its client disconnects", async () => {
     const { http, client } = await startApi({ streamsMax: 2 });
     const path = "/v1/heddle/watch/kv/";
     const open = await Promise.all([EventReader.open(http.port, path), EventReader.open(http.port, path)]);
@@ -176,7 +176,7 @@ describe("a stream of keys", () => {
 });
 
 describe("a stream of the catalog", () => {
-  it("reports instances with their health, and that a node is no longer alive", async () => {
+  test("reports instances with their health, and that a node is no longer alive", async () => {
     const { http, store, writer, lease, consul, registry } = await startApi();
     const open = async (path: string) => {
       const reader = await EventReader.open(http.port, `/v1/heddle/watch/${path}`);

@@ -1,7 +1,7 @@
 import { BlockList } from "node:net";
 import fc from "fast-check";
 import ipaddr from "ipaddr.js";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   addressCount,
   addressOffset,
@@ -65,7 +65,7 @@ const close = cidr.chain((cidr) =>
 );
 
 describe("parseCidr()", () => {
-  it("returns the block in canonical form", () => {
+  test("returns the block in canonical form", () => {
     const block = parseCidr("10.1.0.0/16");
     expect(block).toBe("10.1.0.0/16");
     expect(cidrContains(block, parseIp("10.1.2.3"))).toBe(true);
@@ -73,7 +73,7 @@ describe("parseCidr()", () => {
     expect(() => parseCidr("10.1.2.3/16")).toThrow("write 10.1.0.0/16");
   });
 
-  it("parses its own output and rejects bits set beyond the prefix", () => {
+  test("parses its own output and rejects bits set beyond the prefix", () => {
     fc.assert(
       fc.property(ip, fc.nat(128), (ip, prefix) => {
         fc.pre(prefix <= familyBits(familyOf(ip)));
@@ -87,12 +87,12 @@ describe("parseCidr()", () => {
     );
   });
 
-  it("normalises the address part", () => {
+  test("normalises the address part", () => {
     expect(parseCidr("FD00:0:0::/48")).toBe("fd00::/48");
     expect(parseIpWithPrefix("FD00::0001/64")).toEqual({ ip: "fd00::1", prefix: 64 });
   });
 
-  it.each([
+  test.each([
     "",
     "/",
     "10.0.0.0",
@@ -115,7 +115,7 @@ describe("parseCidr()", () => {
     expect(() => parseCidr(text)).toThrow(invalid);
   });
 
-  it("rejects any invalid text with its own error code", () => {
+  test("rejects any invalid text with its own error code", () => {
     fc.assert(
       fc.property(
         fc.oneof(
@@ -135,7 +135,7 @@ describe("parseCidr()", () => {
 });
 
 describe("a block", () => {
-  it("has the first and last address that ipaddr.js computes", () => {
+  test("has the first and last address that ipaddr.js computes", () => {
     fc.assert(
       fc.property(cidr, (cidr) => {
         const oracle = cidrFamily(cidr) === 4 ? ipaddr.IPv4 : ipaddr.IPv6;
@@ -147,7 +147,7 @@ describe("a block", () => {
     );
   });
 
-  it("contains the addresses that node:net's BlockList and ipaddr.js say it contains", () => {
+  test("contains the addresses that node:net's BlockList and ipaddr.js say it contains", () => {
     fc.assert(
       fc.property(close, ([cidr, ip]) => {
         const [address, prefix] = ipaddr.parseCIDR(cidr);
@@ -165,7 +165,7 @@ describe("a block", () => {
     );
   });
 
-  it("numbers its addresses: cidrNth() and addressOffset() are inverses, and both reject values outside the block", () => {
+  test("numbers its addresses: cidrNth() and addressOffset() are inverses, and both reject values outside the block", () => {
     fc.assert(
       fc.property(close, ([cidr, ip]) => {
         if (cidrContains(cidr, ip)) expect(cidrNth(cidr, addressOffset(cidr, ip))).toBe(ip);
@@ -177,7 +177,7 @@ describe("a block", () => {
     );
   });
 
-  it("contains another block exactly when it contains its first and last address, and overlaps when it contains either", () => {
+  test("contains another block exactly when it contains its first and last address, and overlaps when it contains either", () => {
     const pair = fc.oneof(
       fc.tuple(cidr, cidr),
       family.chain((family) => fc.tuple(cidrOf(family), cidrOf(family))),
@@ -197,7 +197,7 @@ describe("a block", () => {
     );
   });
 
-  it("of one address is a host block", () => {
+  test("of one address is a host block", () => {
     fc.assert(
       fc.property(ip, (ip) => {
         const block = hostCidr(ip);
@@ -211,7 +211,7 @@ describe("a block", () => {
     );
   });
 
-  it("rejects prefix lengths that are invalid for its family", () => {
+  test("rejects prefix lengths that are invalid for its family", () => {
     for (const prefix of [-1, 33, 8.5, Number.NaN]) {
       expect(() => cidrFromIp(parseIp("10.0.0.1"), prefix)).toThrow(outOfRange);
       expect(() => subnetCount(parseCidr("10.0.0.0/8"), prefix)).toThrow(outOfRange);
@@ -220,7 +220,7 @@ describe("a block", () => {
 });
 
 describe("subnets", () => {
-  it("divide a block into equal blocks without gap or overlap", () => {
+  test("divide a block into equal blocks without gap or overlap", () => {
     fc.assert(
       fc.property(cidr, fc.nat(6), (cidr, cut) => {
         const prefix = Math.min(cidrPrefix(cidr) + cut, familyBits(cidrFamily(cidr)));
@@ -240,7 +240,7 @@ describe("subnets", () => {
     );
   });
 
-  it("can be addressed by number when there are too many to list", () => {
+  test("can be addressed by number when there are too many to list", () => {
     const pool = parseCidr("fd00::/8");
     expect(subnetCount(pool, 122)).toBe(1n << 114n);
     expect(subnetAt(pool, 122, (1n << 114n) - 1n)).toBe("fdff:ffff:ffff:ffff:ffff:ffff:ffff:ffc0/122");

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   compareFqdn,
   type Fqdn,
@@ -25,12 +25,12 @@ const name = fc
   .filter((text) => text.length <= 253);
 
 describe("parseFqdn()", () => {
-  it("returns the name in lower case without its last dot", () => {
+  test("returns the name in lower case without its last dot", () => {
     expect(parseFqdn("Web.Service.Consul.")).toBe("web.service.consul");
     expect(() => parseFqdn("web..consul")).toThrow(invalid);
   });
 
-  it("converts to lower case, drops one trailing dot and parses its own output", () => {
+  test("converts to lower case, drops one trailing dot and parses its own output", () => {
     fc.assert(
       fc.property(name, fc.boolean(), (text, dot) => {
         const fqdn = parseFqdn(dot ? `${text}.` : text);
@@ -41,7 +41,7 @@ describe("parseFqdn()", () => {
     );
   });
 
-  it("returns only names that DNS can carry and rejects the rest with its own error code", () => {
+  test("returns only names that DNS can carry and rejects the rest with its own error code", () => {
     const text = fc.oneof(
       fc.string(),
       fc.string({ unit: "binary" }),
@@ -64,7 +64,7 @@ describe("parseFqdn()", () => {
     );
   });
 
-  it("accepts names and labels up to their length limits", () => {
+  test("accepts names and labels up to their length limits", () => {
     const labels = (...lengths: number[]) => lengths.map((length) => "a".repeat(length)).join(".");
     expect(parseFqdn(labels(63, 63, 63, 61))).toHaveLength(253);
     expect(parseFqdn(`${labels(63, 63, 63, 61)}.`)).toHaveLength(253);
@@ -72,11 +72,11 @@ describe("parseFqdn()", () => {
     expect(() => parseFqdn(labels(64))).toThrow(invalid);
   });
 
-  it("parses the root from both of its notations", () => {
+  test("parses the root from both of its notations", () => {
     expect([parseFqdn(""), parseFqdn("."), fqdnLabels(parseFqdn("."))]).toEqual(["", "", []]);
   });
 
-  it.each(["..", ".a", "a..b", "a..", "a b", "a\n", "ä", "web\u200b", "\u212aube", "a\u0000"])(
+  test.each(["..", ".a", "a..b", "a..", "a b", "a\n", "ä", "web\u200b", "\u212aube", "a\u0000"])(
     "refuses %j",
     (text) => {
       expect(() => parseFqdn(text)).toThrow(invalid);
@@ -85,7 +85,7 @@ describe("parseFqdn()", () => {
 });
 
 describe("names", () => {
-  it("sort as RFC 4034 section 6.1 shows", () => {
+  test("sort as RFC 4034 section 6.1 shows", () => {
     const sorted = [
       "example",
       "a.example",
@@ -97,7 +97,7 @@ describe("names", () => {
     expect(sorted.toReversed().toSorted(compareFqdn)).toEqual(sorted);
   });
 
-  it("sort in a total order", () => {
+  test("sort in a total order", () => {
     fc.assert(
       fc.property(name, name, name, (...texts) => {
         const [a, b, c] = texts.map(parseFqdn).toSorted(compareFqdn) as [Fqdn, Fqdn, Fqdn];
@@ -108,7 +108,7 @@ describe("names", () => {
     );
   });
 
-  it.each([
+  test.each([
     ["web", true],
     ["Web-1", true],
     ["1", true],
@@ -124,7 +124,7 @@ describe("names", () => {
     expect(isHostLabel(text)).toBe(expected);
   });
 
-  it("of reverse zones hold each byte or nibble, last first", () => {
+  test("of reverse zones hold each byte or nibble, last first", () => {
     expect(reverseName(parseIp("192.0.2.5"))).toBe("5.2.0.192.in-addr.arpa");
     expect(reverseName(parseIp("2001:db8::567:89ab"))).toBe(
       "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa",

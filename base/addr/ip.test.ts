@@ -1,7 +1,7 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import fc from "fast-check";
 import ipaddr from "ipaddr.js";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   compareIp,
   type Family,
@@ -77,13 +77,13 @@ const nearly = fc.oneof(
 const many = { numRuns: 5000 };
 
 describe("parseIp()", () => {
-  it("returns the canonical text of an address", () => {
+  test("returns the canonical text of an address", () => {
     expect(parseIp("10.0.0.1")).toBe("10.0.0.1");
     expect(parseIp("FD00:0:0::0001")).toBe("fd00::1");
     expect(() => parseIp("10.0.0.300")).toThrow(expect.objectContaining({ code: "ADDR_INVALID_IP" }));
   });
 
-  it("accepts exactly the texts that Node accepts, except zones", () => {
+  test("accepts exactly the texts that Node accepts, except zones", () => {
     fc.assert(
       fc.property(nearly, (text) => {
         expect(isIp(text), text).toBe(isIP(text) !== 0 && !text.includes("%"));
@@ -92,7 +92,7 @@ describe("parseIp()", () => {
     );
   });
 
-  it("returns the same bytes as ipaddr.js and the URL standard", () => {
+  test("returns the same bytes as ipaddr.js and the URL standard", () => {
     fc.assert(
       fc.property(nearly, (text) => {
         fc.pre(isIp(text));
@@ -105,7 +105,7 @@ describe("parseIp()", () => {
     );
   });
 
-  it("throws ADDR_INVALID_IP for any other text and quotes only its beginning", () => {
+  test("throws ADDR_INVALID_IP for any other text and quotes only its beginning", () => {
     fc.assert(
       fc.property(nearly, (text) => {
         fc.pre(!isIp(text));
@@ -117,7 +117,7 @@ describe("parseIp()", () => {
     expect(() => parseIp("1".repeat(10_000))).toThrow(/^.{0,200}$/);
   });
 
-  it.each([
+  test.each([
     "010.0.0.1",
     "1.2.3",
     "1.2.3.4.5",
@@ -151,7 +151,7 @@ describe("parseIp()", () => {
     expect(isIp(text)).toBe(false);
   });
 
-  it.each([
+  test.each([
     ["1:2:3:4:5:6:7::", "1:2:3:4:5:6:7:0"],
     ["::2:3:4:5:6:7:8", "0:2:3:4:5:6:7:8"],
     ["0:0:0:0:0:0:0:0", "::"],
@@ -167,7 +167,7 @@ describe("parseIp()", () => {
 });
 
 describe("canonical text", () => {
-  it("equals the output of the WHATWG URL standard, except for dotted quads of mapped addresses", () => {
+  test("equals the output of the WHATWG URL standard, except for dotted quads of mapped addresses", () => {
     fc.assert(
       fc.property(ip, (ip) => {
         const host = new URL(familyOf(ip) === 4 ? `http://${ip}/` : `http://[${ip}]/`).hostname;
@@ -178,7 +178,7 @@ describe("canonical text", () => {
     );
   });
 
-  it("is unique per address: every notation of an address parses to it", () => {
+  test("is unique per address: every notation of an address parses to it", () => {
     fc.assert(
       fc.property(ip, (ip) => {
         const parsed = ipaddr.parse(ip);
@@ -195,7 +195,7 @@ describe("canonical text", () => {
 });
 
 describe("address functions", () => {
-  it("convert back and forth without loss", () => {
+  test("convert back and forth without loss", () => {
     fc.assert(
       fc.property(ip, (ip) => {
         expect(ipFromBytes(ipToBytes(ip))).toBe(ip);
@@ -210,7 +210,7 @@ describe("address functions", () => {
     );
   });
 
-  it("add like numbers and reject results beyond either end of the family", () => {
+  test("add like numbers and reject results beyond either end of the family", () => {
     fc.assert(
       fc.property(
         ip,
@@ -227,7 +227,7 @@ describe("address functions", () => {
     );
   });
 
-  it("reject fractions and numbers too large to be exact", () => {
+  test("reject fractions and numbers too large to be exact", () => {
     for (const delta of [0.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53]) {
       expect(() => ipAdd(parseIp("10.0.0.1"), delta)).toThrow(
         expect.objectContaining({ code: "ADDR_OUT_OF_RANGE" }),
@@ -238,7 +238,7 @@ describe("address functions", () => {
     );
   });
 
-  it("order by family, then by number", () => {
+  test("order by family, then by number", () => {
     fc.assert(
       fc.property(ip, ip, (a, b) => {
         const [left, right] = [a, b].map((ip) => ipToBigInt(ip) + (familyOf(ip) === 6 ? 1n << 128n : 0n)) as [
@@ -251,7 +251,7 @@ describe("address functions", () => {
     );
   });
 
-  it("recognise link-local and loopback addresses", () => {
+  test("recognise link-local and loopback addresses", () => {
     const linkLocal = new BlockList();
     linkLocal.addSubnet("169.254.0.0", 16);
     linkLocal.addSubnet("fe80::", 10, "ipv6");
@@ -287,7 +287,7 @@ describe("address functions", () => {
     );
   });
 
-  it("reject text that is branded as an address but was never parsed", () => {
+  test("reject text that is branded as an address but was never parsed", () => {
     for (const text of ["10.1", "x", "::g"]) {
       expect(() => ipToBytes(text as Ip)).toThrow(expect.objectContaining({ code: "ADDR_INVALID_IP" }));
     }
@@ -295,7 +295,7 @@ describe("address functions", () => {
 });
 
 describe("parseZonedIp()", () => {
-  it("accepts a zone only after an IPv6 address", () => {
+  test("accepts a zone only after an IPv6 address", () => {
     expect(parseZonedIp("FE80::1%eth0.100")).toEqual({ ip: "fe80::1", zone: "eth0.100" });
     expect(parseZonedIp("10.0.0.1")).toEqual({ ip: "10.0.0.1" });
     for (const text of [

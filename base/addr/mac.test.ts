@@ -1,16 +1,16 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { isLinkLocal, linkLocalFromMac, macFromBytes, macToBytes, parseMac, privateMac } from "./index.ts";
 
 const invalid = expect.objectContaining({ code: "ADDR_INVALID_MAC" });
 const six = fc.uint8Array({ minLength: 6, maxLength: 6 }).filter((bytes) => bytes.some((byte) => byte !== 0));
 
 describe("Mac", () => {
-  it("is written in lower case with colons", () => {
+  test("is written in lower case with colons", () => {
     expect(parseMac("02-42-AC-11-00-02")).toBe("02:42:ac:11:00:02");
   });
 
-  it("has one canonical text: every notation of an address parses to it", () => {
+  test("has one canonical text: every notation of an address parses to it", () => {
     fc.assert(
       fc.property(six, (bytes) => {
         const mac = macFromBytes(bytes);
@@ -21,7 +21,7 @@ describe("Mac", () => {
     );
   });
 
-  it.each([
+  test.each([
     "",
     "02:42:ac:11:00",
     "02:42:ac:11:00:02:03",
@@ -37,7 +37,7 @@ describe("Mac", () => {
     expect(() => parseMac(text)).toThrow(invalid);
   });
 
-  it("generated from random bytes is always unicast and locally administered", () => {
+  test("generated from random bytes is always unicast and locally administered", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 6, maxLength: 32 }), (bytes) => {
         const before = Uint8Array.from(bytes);
@@ -50,7 +50,7 @@ describe("Mac", () => {
     expect(() => privateMac(new Uint8Array(5))).toThrow(invalid);
   });
 
-  it("produces the link-local address of RFC 4291 appendix A", () => {
+  test("produces the link-local address of RFC 4291 appendix A", () => {
     expect(linkLocalFromMac(parseMac("34:56:78:9a:bc:de"))).toBe("fe80::3656:78ff:fe9a:bcde");
     fc.assert(fc.property(six, (bytes) => isLinkLocal(linkLocalFromMac(macFromBytes(bytes)))));
   });

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { suspendAwareMs } from "./monotonic.ts";
 
 /** A host whose steady clock stops during a suspend. */
@@ -33,7 +33,7 @@ function host() {
 }
 
 describe("suspendAwareMs()", () => {
-  it("counts a suspend from the first reading after it, however early that is", () => {
+  test("counts a suspend from the first reading after it, however early that is", () => {
     const { monotonicMs, run, suspend } = host();
     run(5);
     const before = monotonicMs();
@@ -42,7 +42,7 @@ describe("suspendAwareMs()", () => {
     expect(monotonicMs() - before).toBeGreaterThanOrEqual(86_400_000 - 10);
   });
 
-  it("counts a suspend that the wall clock hides within a tenth of a second", () => {
+  test("counts a suspend that the wall clock hides within a tenth of a second", () => {
     const { monotonicMs, run, suspend, jumpWall } = host();
     const before = monotonicMs();
     suspend(60_000);
@@ -51,7 +51,7 @@ describe("suspendAwareMs()", () => {
     expect(monotonicMs() - before).toBeGreaterThanOrEqual(60_000);
   });
 
-  it("does not move with the wall clock", () => {
+  test("does not move with the wall clock", () => {
     const { monotonicMs, jumpWall } = host();
     const before = monotonicMs();
     for (const ms of [3_600_000, -7_200_000]) {
@@ -60,7 +60,7 @@ describe("suspendAwareMs()", () => {
     }
   });
 
-  it("reads the boot clock at most ten times per second while no clock jumps", () => {
+  test("reads the boot clock at most ten times per second while no clock jumps", () => {
     const { monotonicMs, run, bootReads } = host();
     const before = bootReads();
     for (let i = 0; i < 10_000; i++) {
@@ -70,7 +70,7 @@ describe("suspendAwareMs()", () => {
     expect(bootReads() - before).toBeLessThanOrEqual(11);
   });
 
-  it("never goes back, and follows the boot clock within rounding", () => {
+  test("never goes back, and follows the boot clock within rounding", () => {
     const step = fc.record({
       kind: fc.constantFrom("run", "suspend", "jumpWall" as const),
       ms: fc.integer({ min: -100_000, max: 100_000 }),

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, createServer, getCACertificates, type Server } from "node:tls";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type TestAuthority, testAuthority } from "../../test/fixtures/certificates.ts";
 import { tlsTrust } from "./host-authorities.ts";
 
@@ -43,7 +43,7 @@ function visit(trust = tlsTrust(), target = server): Promise<string> {
   });
 }
 
-it("trusts an authority as soon as it is in the host's list, in addition to Node's authorities", async () => {
+test("trusts an authority as soon as it is in the host's list, in addition to Node's authorities", async () => {
   const ofNode = trusted();
   expect(await visit()).not.toBe("trusted");
   writeFileSync(bundle, damaged + authority.certificate);
@@ -51,12 +51,12 @@ it("trusts an authority as soon as it is in the host's list, in addition to Node
   expect(trusted().size).toBe(ofNode.size + 1);
 });
 
-it("keeps trusting its authorities after the list is deleted", async () => {
+test("keeps trusting its authorities after the list is deleted", async () => {
   rmSync(bundle);
   expect(await visit()).toBe("trusted");
 });
 
-it("trusts a configured intermediate authority, and no other certificate of its root", async () => {
+test("trusts a configured intermediate authority, and no other certificate of its root", async () => {
   const issue = (name: string, issuer?: string) => {
     const signing = issuer ? ["-CA", join(directory, issuer)] : [];
     const command = `req -x509 -newkey ed25519 -nodes -keyout - -subj /CN=${name} -addext subjectAltName=DNS:localhost`;

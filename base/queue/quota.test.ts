@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { Quota } from "./quota.ts";
 
 /** Tries 20 concurrent creations in a table of 5. */
@@ -19,10 +19,10 @@ async function fill(fails: (attempt: number) => boolean) {
   return { entries, peak };
 }
 
-it("creations that fit run concurrently, and no others succeed", async () => {
+test("creations that fit run concurrently, and no others succeed", async () => {
   expect(await fill(() => false)).toEqual({ entries: [0, 1, 2, 3, 4], peak: 5 });
 });
 
-it("a failed creation leaves its place to the next one", async () => {
+test("a failed creation leaves its place to the next one", async () => {
   expect((await fill((attempt) => attempt % 2 === 0)).entries).toEqual([1, 3, 5, 7, 9]);
 });

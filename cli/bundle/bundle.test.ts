@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { Background, tryRun, waitFor } from "../../test/lab/command.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
@@ -37,37 +37,37 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 describe("the bundle", () => {
-  it("runs while its sources are unchanged", () => {
+  test("runs while its sources are unchanged", () => {
     unnoticed(program, "Container", "Cpntainer");
     expect(heddle("--help").stdout).toContain("Container networking");
     unnoticed(program, "Cpntainer", "Container");
   });
 
-  it("never runs after a source changed", () => {
+  test("never runs after a source changed", () => {
     replaceIn(program, "Container networking", "Changed  networking");
     expect(heddle("--help").stdout).toContain("Changed  networking");
     replaceIn(program, "Changed  networking", "Container networking");
   });
 
-  it("is current when only modification times changed, unless checked with byTimes", () => {
+  test("is current when only modification times changed, unless checked with byTimes", () => {
     utimesSync(program, new Date(), new Date(0));
     expect(isCurrent(root, current)).toBe(true);
     expect(isCurrent(root, current, { byTimes: true })).toBe(false);
   });
 
-  it("finds the Node modules that are loaded on demand", () => {
+  test("finds the Node modules that are loaded on demand", () => {
     const { stderr } = heddle("kv", "get", "x", "--http", "https://127.0.0.1:1");
     expect(stderr).toContain("ECONNREFUSED");
   });
 
-  it("contains only the zod locale that is used", () => {
+  test("contains only the zod locale that is used", () => {
     const sources: readonly string[] = JSON.parse(readFileSync(join(current, "sources.json"), "utf8"));
     expect(sources.filter((path) => path.includes("/zod/v4/locales/")).map((path) => basename(path))).toEqual(
       ["en.js"],
     );
   });
 
-  it("is not current when a source or the bundle itself is missing", () => {
+  test("is not current when a source or the bundle itself is missing", () => {
     const error = join(root, "cli/exit.ts");
     const text = readFileSync(error);
     rmSync(error);
@@ -77,7 +77,7 @@ describe("the bundle", () => {
     expect(isCurrent(root, join(root, "dist/none"))).toBe(false);
   });
 
-  it("is not current when a missing input appears", () => {
+  test("is not current when a missing input appears", () => {
     const bundle = mkdtempSync(join(root, "bundle-"));
     writeFileSync(join(bundle, "inputs.json"), JSON.stringify([readInput(root, "later.json").input]));
     expect(isCurrent(root, bundle)).toBe(true);
@@ -85,7 +85,7 @@ describe("the bundle", () => {
     expect(isCurrent(root, bundle)).toBe(false);
   });
 
-  it("shows source locations in stack traces", () => {
+  test("shows source locations in stack traces", () => {
     const lines = readFileSync(join(root, "cli/commands/status.ts"), "utf8").split("\n");
     const line = lines.findIndex((each) => each.includes("throwsHere")) + 1;
     const { stderr } = heddle("status", "--run-dir", root);
@@ -93,7 +93,7 @@ describe("the bundle", () => {
     expect(stderr).toMatch(new RegExp(`at .*status.*/cli/commands/status\\.ts:${line}\\b`));
   });
 
-  it("runs a server, whose disk thread and regular expressions are bundled too", async () => {
+  test("runs a server, whose disk thread and regular expressions are bundled too", async () => {
     const places = ["--run-dir", join(root, "run"), "--data-dir", join(root, "data")];
     const listen = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--insecure"];
     const server = new Background([join(root, "cli/heddle"), "server", ...places, ...listen, "--json"]);
@@ -111,7 +111,7 @@ describe("the bundle", () => {
     }
   });
 
-  it("is rebuilt only after a change, and keeps the previous bundle for running processes", async () => {
+  test("is rebuilt only after a change, and keeps the previous bundle for running processes", async () => {
     const made = () => readdirSync(join(root, "dist")).filter((name) => name !== "current");
     await bundle(root);
     const first = made();

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import type { Trace, TraceHop } from "../../api/index.ts";
 import { parseTarget, traceText } from "./trace.ts";
 
@@ -15,7 +15,7 @@ const found: Trace = {
   broken: health,
 };
 
-it("prints one line per hop, and a last line with cause and cure", () => {
+test("prints one line per hop, and a last line with cause and cure", () => {
   expect(traceText(found).split("\n")).toEqual([
     "web (10.1.1.2 on n1) → 10.1.2.7 on n2, port 5432",
     "",
@@ -28,7 +28,7 @@ it("prints one line per hop, and a last line with cause and cure", () => {
   expect(traceText({ ...working, hops: [route] })).toMatch(/\nThe connection works\.$/);
 });
 
-it.each([
+test.each([
   ["db.service.consul:5432", { to: "db.service.consul", port: 5432 }],
   ["web", { to: "web" }],
   ["10.1.2.7:80", { to: "10.1.2.7", port: 80 }],
@@ -38,7 +38,7 @@ it.each([
   expect(parseTarget(text)).toEqual(target);
 });
 
-it.each(["", ":80", "web:", "web:0", "web:65536", "web:http", "fd72::7:x", "a:b:80"])(
+test.each(["", ":80", "web:", "web:0", "web:65536", "web:http", "fd72::7:x", "a:b:80"])(
   "refuses %j",
   (text) => {
     expect(() => parseTarget(text)).toThrow("expected TO or TO:PORT");

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { firstReached } from "./first-reached.ts";
 
@@ -29,26 +29,26 @@ function fixture(answersMs: Readonly<Record<string, number | undefined>>) {
 }
 
 describe("firstReached()", () => {
-  it("returns the first server when it responds quickly, and tries no other", async () => {
+  test("returns the first server when it responds quickly, and tries no other", async () => {
     const { clock, events, index } = fixture({ a: 199, b: 0 });
     await clock.advance(199);
     expect([await index, events]).toEqual([0, ["0 begin a"]]);
   });
 
-  it("returns the next server while earlier ones are silent, and closes their connections", async () => {
+  test("returns the next server while earlier ones are silent, and closes their connections", async () => {
     const { clock, events, index } = fixture({ a: undefined, b: undefined, c: 5, d: 0 });
     await clock.advance(405);
     expect(await index).toBe(2);
     expect(events).toEqual(["0 begin a", "200 begin b", "400 begin c", "405 close a", "405 close b"]);
   });
 
-  it("returns the first server when it is slow but still the quickest", async () => {
+  test("returns the first server when it is slow but still the quickest", async () => {
     const { clock, events, index } = fixture({ a: 300, b: 150 });
     await clock.advance(300);
     expect([await index, events]).toEqual([0, ["0 begin a", "200 begin b", "300 close b"]]);
   });
 
-  it("tries the next server immediately after a refusal, even while another is silent", async () => {
+  test("tries the next server immediately after a refusal, even while another is silent", async () => {
     const { clock, events, index } = fixture({ a: undefined, b: -10, c: -10, d: 10 });
     await clock.advance(230);
     expect(await index).toBe(3);
@@ -62,14 +62,14 @@ describe("firstReached()", () => {
     ]);
   });
 
-  it("returns undefined as soon as the last server fails", async () => {
+  test("returns undefined as soon as the last server fails", async () => {
     const { clock, events, index } = fixture({ a: -1000, b: -10 });
     await clock.advance(1000);
     expect(await index).toBeUndefined();
     expect(events).toContain("1000 failed a");
   });
 
-  it("returns undefined, closes every connection and opens none when the signal aborts", async () => {
+  test("returns undefined, closes every connection and opens none when the signal aborts", async () => {
     const { clock, ending, events, index } = fixture({ a: undefined, b: undefined, c: 0 });
     await clock.advance(250);
     ending.abort();

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   afterFailure,
   afterSession,
@@ -20,13 +20,13 @@ function waits(servers: number, attempts: number, random: number): number[] {
 }
 
 describe("the next server", () => {
-  it("is tried immediately within a round, and with a growing delay after each round", () => {
+  test("is tried immediately within a round, and with a growing delay after each round", () => {
     expect(waits(2, 9, 1)).toEqual([0, 0, 100, 0, 200, 0, 400, 0, 800]);
     expect(waits(1, 8, 1)).toEqual([0, 100, 200, 400, 800, 1000, 1000, 1000]);
     expect(waits(1, 3, 0)).toEqual([0, 50, 100]);
   });
 
-  it("shares a round with those that may be tried without a delay", () => {
+  test("shares a round with those that may be tried without a delay", () => {
     expect(remainingServers({ next: 2, failures: 0 }, 3).map(({ next }) => next)).toEqual([2, 0, 1]);
     expect(remainingServers({ next: 2, failures: 4 }, 3)).toEqual([
       { next: 2, failures: 4 },
@@ -39,17 +39,17 @@ describe("the next server", () => {
   const next = (lastedMs: number, code: string) =>
     afterSession(choice, 3, { lastedMs, code }, { stableAfterMs: 1000 });
 
-  it("after a loss is another one, without a delay", () => {
+  test("after a loss is another one, without a delay", () => {
     const lost = next(1000, "CONTROL_UNAVAILABLE");
     expect(lost).toEqual({ next: 2, failures: 0 });
     expect(waitBeforeMs(lost, 3, limits, () => 1)).toBe(0);
   });
 
-  it("is the same one, without a delay, when it only ended the node lease", () => {
+  test("is the same one, without a delay, when it only ended the node lease", () => {
     expect(next(1000, "IPAM_STALE_EPOCH")).toEqual({ next: 1, failures: 0 });
   });
 
-  it("is another one, and the last counts as failed, after a session that broke immediately or was taken over", () => {
+  test("is another one, and the last counts as failed, after a session that broke immediately or was taken over", () => {
     const failed = { next: 2, failures: 8 };
     expect(next(999, "CONTROL_UNAVAILABLE")).toEqual(failed);
     expect(next(999, "IPAM_STALE_EPOCH")).toEqual(failed);

@@ -1,18 +1,18 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { SilenceTimeout } from "./silence-timeout.ts";
 
 const limits = { silenceMinMs: 750, calmAfterMs: 60_000 };
 
-it("waits for the full deadAfterMs when there is no other server", () => {
+test("waits for the full deadAfterMs when there is no other server", () => {
   expect(new SilenceTimeout(limits, 1).ms(250, 6000)).toBe(6000);
 });
 
-it("switches servers after the minimum silence or one and a half heartbeats", () => {
+test("switches servers after the minimum silence or one and a half heartbeats", () => {
   const silenceTimeout = new SilenceTimeout(limits, 2);
   expect([silenceTimeout.ms(250, 6000), silenceTimeout.ms(2000, 6000)]).toEqual([750, 3000]);
 });
 
-it("doubles the wait after each loss by silence, up to half of deadAfterMs, until a connection is stable", () => {
+test("doubles the wait after each loss by silence, up to half of deadAfterMs, until a connection is stable", () => {
   const silenceTimeout = new SilenceTimeout(limits, 3);
   const seen = [1, 2, 3, 4].map(() => {
     silenceTimeout.ended(1000, true);
@@ -25,7 +25,7 @@ it("doubles the wait after each loss by silence, up to half of deadAfterMs, unti
   expect(silenceTimeout.ms(250, 6000)).toBe(1500);
 });
 
-it("an agent waits for the whole time while its server has lost the store", () => {
+test("an agent waits for the whole time while its server has lost the store", () => {
   const timeout = new SilenceTimeout({ silenceMinMs: 750, calmAfterMs: 60_000 }, 2);
   expect(timeout.ms(250, 6000, { silentMs: undefined })).toBe(750);
   expect(timeout.ms(250, 6000, { silentMs: 5000 })).toBe(6000);

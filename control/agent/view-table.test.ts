@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { controlClientLimits } from "../limits.ts";
@@ -7,7 +7,7 @@ import { ViewUpdateSchema } from "../proto/gen/fabric_pb.ts";
 import { encodeError } from "../wire-error.ts";
 import { ViewTable } from "./view-table.ts";
 
-it.each([
+test.each([
   ["is requested again when the server's store did not respond", "STORE_UNAVAILABLE", 2],
   ["is not requested again when it does not exist", "CONTROL_VIEW_UNKNOWN", 1],
 ] as const)("a refused view %s", async (_what, code, times) => {

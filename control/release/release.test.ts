@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
 import {
   type NodeRecord,
@@ -31,7 +31,7 @@ function node(name: string, extra: Partial<NonNullable<NodeRecord["fabric"]>>): 
 }
 
 describe("assertOffered()", () => {
-  it("refuses a feature and names the nodes that lack it", () => {
+  test("refuses a feature and names the nodes that lack it", () => {
     const members = membersOf([node("h1", { release: current }), node("h2", { release: first })]);
     expect(() => assertOffered("create network", encrypted, members)).toThrow(
       expect.objectContaining({
@@ -42,14 +42,14 @@ describe("assertOffered()", () => {
     );
   });
 
-  it("accepts what every release has, and ignores nodes outside the fabric", () => {
+  test("accepts what every release has, and ignores nodes outside the fabric", () => {
     const { fabric: _fabric, ...printer } = node("printer", {});
     const old = membersOf([node("h2", { release: first })]);
     expect(() => assertOffered("create", { networks: [{ backend: "vxlan" }] }, old)).not.toThrow();
     expect(() => assertOffered("create", encrypted, membersOf([printer]))).not.toThrow();
   });
 
-  it("names a server, and a node whose server could not store its release", () => {
+  test("names a server, and a node whose server could not store its release", () => {
     const place = { id, address, port: 8502, datacenter: "dc1", startedAtMs: 0 };
     const server: ServerRecord = { ...place, name: "s1", version: "0.9.0", capabilities: ["policies"] };
     expect(() => assertOffered("add", { hasBgpPeers: true }, membersOf([node("h1", {})], [server]))).toThrow(
@@ -57,7 +57,7 @@ describe("assertOffered()", () => {
     );
   });
 
-  it("asks only the servers for a feature of theirs", () => {
+  test("asks only the servers for a feature of theirs", () => {
     const nodes = [node("h1", {}), node("h2", { release: first })];
     const place = { id, address, port: 8502, datacenter: "dc1", startedAtMs: 0 };
     const earlier: ServerRecord = { ...place, name: "s1", version: "0.2.0" };
@@ -70,7 +70,7 @@ describe("assertOffered()", () => {
     );
   });
 
-  it("names five of many nodes", () => {
+  test("names five of many nodes", () => {
     const nodes = Array.from({ length: 100 }, (_, i) => node(`h${i}`, { release: first }));
     expect(() => assertOffered("create", encrypted, membersOf(nodes))).toThrow("h4 (0.1.0) and 95 more lack");
   });
@@ -82,12 +82,12 @@ describe("the release in a hello", () => {
     readHello(create(HelloSchema, { protocol: protocolVersion, node: "h1", id, ...place, ...fields }))
       .release;
 
-  it("keeps the capabilities that it sends, unknown ones included", () => {
+  test("keeps the capabilities that it sends, unknown ones included", () => {
     const later = { version: "7.0.0", capabilities: ["policies", "teleport"] };
     expect(read(later)).toEqual(later);
   });
 
-  it("follows from version and WireGuard key for the releases that send none", () => {
+  test("follows from version and WireGuard key for the releases that send none", () => {
     const has = (fields: Parameters<typeof read>[0]) => [
       offers(read(fields), "policies"),
       offers(read(fields), "wireguard"),
@@ -97,14 +97,14 @@ describe("the release in a hello", () => {
     expect(has({ version: "0.2.0", wireguard })).toEqual([true, true]);
   });
 
-  it.each([[["x".repeat(33)]], [["two words"]], [Array<string>(129).fill("a")]])(
+  test.each([[["x".repeat(33)]], [["two words"]], [Array<string>(129).fill("a")]])(
     "is refused with invalid capabilities (%#)",
     (names) => {
       expect(() => read({ version: "0.3.0", capabilities: names })).toThrow("its capabilities are not");
     },
   );
 
-  it("is accepted with the capabilities of this release", () => {
+  test("is accepted with the capabilities of this release", () => {
     expect(read({ version: "0.3.0", capabilities: [...capabilities] })).toEqual(current);
   });
 });
@@ -133,7 +133,7 @@ describe("the fabric view of an agent", () => {
     return step.delta;
   }
 
-  it("keeps its policies at a server that has none to offer, also in the cache", () => {
+  test("keeps its policies at a server that has none to offer, also in the cache", () => {
     const mirror = new ViewMirror();
     send(mirror, current, { [policy]: {}, "ipam/networks/gone": {} });
     expect(send(mirror, first, {}).deletes).toEqual(["ipam/networks/gone"]);
@@ -141,14 +141,14 @@ describe("the fabric view of an agent", () => {
     expect([...mirror.items.keys()]).toEqual([policy]);
   });
 
-  it("keeps cached policies when it starts at such a server", () => {
+  test("keeps cached policies when it starts at such a server", () => {
     const mirror = new ViewMirror();
     mirror.restore(1, new Map([[policy, "{}"]]));
     send(mirror, first, {});
     expect([...mirror.items.keys()]).toEqual([policy]);
   });
 
-  it.each(["snapshot", "unchanged"] as const)(
+  test.each(["snapshot", "unchanged"] as const)(
     "drops a kept policy when a capable server has none (%s)",
     (kind) => {
       const mirror = new ViewMirror();
@@ -159,7 +159,7 @@ describe("the fabric view of an agent", () => {
     },
   );
 
-  it("keeps a WireGuard key that an earlier server dropped, without assuming capabilities", () => {
+  test("keeps a WireGuard key that an earlier server dropped, without assuming capabilities", () => {
     const mirror = new ViewMirror();
     send(mirror, current, { [h2]: node("h2", { wireguard, release: current }) });
     const { puts } = send(mirror, current, { [h2]: node("h2", {}) });
@@ -169,7 +169,7 @@ describe("the fabric view of an agent", () => {
     expect(JSON.parse(puts.get(h2) ?? "")).toEqual(mirror.items.get(h2));
   });
 
-  it("drops the key of a node that was rolled back", () => {
+  test("drops the key of a node that was rolled back", () => {
     const mirror = new ViewMirror();
     send(mirror, current, { [h2]: node("h2", { wireguard, release: current }) });
     send(mirror, current, { [h2]: node("h2", { release: first }) });

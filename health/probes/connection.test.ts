@@ -6,7 +6,7 @@ import { type AddressInfo, createServer, isIP, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type TlsOptions } from "node:tls";
-import { afterEach, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { testAuthority } from "../../test/fixtures/certificates.ts";
 import { requireSandbox } from "../../test/world.ts";
@@ -54,19 +54,22 @@ describe("a name with several addresses", () => {
   };
   beforeAll(requireSandbox);
 
-  it.each(["one.test", "no-six.test", "silent.test"])("passes when one of them answers: %s", async (host) => {
-    lose("silent", "ip daddr 127.0.0.9");
-    // Linux tries a silent address for two minutes, far longer than the check's timeout.
-    expect((await run({ kind: "tcp", host, port: await hello() })).status).toBe("passing");
-  });
+  test.each(["one.test", "no-six.test", "silent.test"])(
+    "passes when one of them answers: %s",
+    async (host) => {
+      lose("silent", "ip daddr 127.0.0.9");
+      // Linux tries a silent address for two minutes, far longer than the check's timeout.
+      expect((await run({ kind: "tcp", host, port: await hello() })).status).toBe("passing");
+    },
+  );
 
-  it("passes when a first SYN is lost, since each address may use the whole timeout of the check", async () => {
+  test("passes when a first SYN is lost, since each address may use the whole timeout of the check", async () => {
     const port = await hello();
     lose("first", `tcp dport ${port} tcp flags syn / syn,ack numgen inc mod 1000 0`);
     expect((await run({ kind: "tcp", host: "no-six.test", port })).status).toBe("passing");
   });
 
-  it("is critical with the reason for each address when none responds", async () => {
+  test("is critical with the reason for each address when none responds", async () => {
     const { status, output } = await run({ kind: "tcp", host: "dead.test", port: 1 });
     expect([status, output]).toEqual([
       "critical",
@@ -76,7 +79,7 @@ describe("a name with several addresses", () => {
 });
 
 describe("TLS", () => {
-  it("trusts the CAs of the host, and verifies the name that it connects to", async () => {
+  test("trusts the CAs of the host, and verifies the name that it connects to", async () => {
     const directory = mkdtempSync(join(tmpdir(), "heddle-trust-"));
     const before = process.env["SSL_CERT_FILE"];
     closers.push(() => {

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { healthLimits } from "../limits.ts";
 import { encodeRequest } from "./grpc-probe.ts";
@@ -55,7 +55,7 @@ function run(check: object, { timeoutMs = 10_000, exec = undefined as ContainerE
 const silent = () => listen(createTcpServer(() => undefined));
 
 describe("TCP with TLS", () => {
-  it("passes when the handshake succeeds, and verifies certificates unless disabled", async () => {
+  test("passes when the handshake succeeds, and verifies certificates unless disabled", async () => {
     const port = await listen(createTlsServer(tls));
     const check = { kind: "tcp", port, tls: true };
     expect(await run(check)).toMatchObject({
@@ -80,7 +80,7 @@ describe("UDP", () => {
     return socket.address().port;
   }
 
-  it("passes with a reply, for both address families", async () => {
+  test("passes with a reply, for both address families", async () => {
     const port = await answering("udp4", "127.0.0.1");
     expect(await run({ kind: "udp", port })).toEqual({
       status: "passing",
@@ -90,7 +90,7 @@ describe("UDP", () => {
     expect((await run(six)).status).toBe("passing");
   });
 
-  it("is critical without a reply, as from a service that hangs, and on refusal", async () => {
+  test("is critical without a reply, as from a service that hangs, and on refusal", async () => {
     const socket = createSocket("udp4").bind(0, "127.0.0.1");
     await once(socket, "listening");
     const { port } = socket.address();
@@ -110,7 +110,7 @@ describe("UDP", () => {
 });
 
 describe("H2PING", () => {
-  it("passes when the server answers, in plain text and with TLS", async () => {
+  test("passes when the server answers, in plain text and with TLS", async () => {
     const plain = { kind: "h2ping", port: await listen(createServer() as unknown as Server) };
     expect(await run(plain)).toMatchObject({ status: "passing" });
     const secure = await listen(createSecureServer(tls) as unknown as Server);
@@ -119,7 +119,7 @@ describe("H2PING", () => {
     expect((await run({ ...check, tlsSkipVerify: true })).status).toBe("passing");
   });
 
-  it("is critical when the server uses another protocol, is silent or does not exist", async () => {
+  test("is critical when the server uses another protocol, is silent or does not exist", async () => {
     const other = await listen(createTcpServer((socket) => socket.end("SSH-2.0\r\n")));
     expect((await run({ kind: "h2ping", port: other })).status).toBe("critical");
     expect((await run({ kind: "h2ping", port: await silent() }, { timeoutMs: 50 })).output).toContain(
@@ -157,7 +157,7 @@ describe("gRPC", () => {
     );
   }
 
-  it.each([
+  test.each([
     ["", "passing", ": success"],
     ["up", "passing", "/up: success"],
     ["down", "critical", "/down: NOT_SERVING"],
@@ -168,14 +168,14 @@ describe("gRPC", () => {
     expect(result).toMatchObject({ status: expected, output: expect.stringContaining(output) });
   });
 
-  it("works over TLS", async () => {
+  test("works over TLS", async () => {
     const credentials = ServerCredentials.createSsl(null, [{ private_key: tls.key, cert_chain: tls.cert }]);
     const check = { kind: "grpc", port: await health(credentials), service: "", tls: true };
     expect((await run(check)).status).toBe("critical");
     expect((await run({ ...check, tlsSkipVerify: true })).status).toBe("passing");
   });
 
-  it("is critical when the server has no health service, sends too much data or never replies", async () => {
+  test("is critical when the server has no health service, sends too much data or never replies", async () => {
     const empty = new GrpcServer();
     closers.push(() => empty.forceShutdown());
     const port = await new Promise<number>((resolve) =>
@@ -207,7 +207,7 @@ describe("in a container", () => {
     };
   const check = { kind: "exec", container: "web", args: ["true"] };
 
-  it.each([
+  test.each([
     [0, "passing"],
     [1, "warning"],
     [2, "critical"],
@@ -216,7 +216,7 @@ describe("in a container", () => {
     expect(await run(check, { exec: exits(code, "said") })).toEqual({ status: expected, output: "said" });
   });
 
-  it("keeps the end of a long output, and ends at the timeout", async () => {
+  test("keeps the end of a long output, and ends at the timeout", async () => {
     const long = await run(check, { exec: exits(0, `${"x".repeat(10_000)}end`) });
     expect(long.output).toHaveLength(healthLimits.outputMaxBytes);
     expect(long.output.endsWith("end")).toBe(true);

@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Server as TcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { healthLimits } from "../limits.ts";
 import type { HttpProbe } from "./http-probe.ts";
@@ -57,7 +57,7 @@ function selfSigned(): { readonly key: Buffer; readonly cert: Buffer } {
 }
 
 describe("HTTP", () => {
-  it.each([
+  test.each([
     [200, "passing"],
     [204, "passing"],
     [299, "passing"],
@@ -70,7 +70,7 @@ describe("HTTP", () => {
     expect((await run(http(`http://127.0.0.1:${port}/`))).status).toBe(status);
   });
 
-  it("sends method, headers and body", async () => {
+  test("sends method, headers and body", async () => {
     const seen: unknown[] = [];
     const port = await serve((request, response) => {
       let body = "";
@@ -91,7 +91,7 @@ describe("HTTP", () => {
     expect(seen).toEqual(["POST", "1, 2", "web.test", "hi"]);
   });
 
-  it("follows redirects, and stops when they form a loop", async () => {
+  test("follows redirects, and stops when they form a loop", async () => {
     const port = await serve((request, response) => {
       if (request.url === "/there") response.end();
       else response.writeHead(302, { location: request.url === "/loop" ? "/loop" : "/there" }).end();
@@ -102,7 +102,7 @@ describe("HTTP", () => {
     expect(stay.status).toBe("critical");
   });
 
-  it("sends its headers again after a redirect to the same host, and to no other host", async () => {
+  test("sends its headers again after a redirect to the same host, and to no other host", async () => {
     const seen: unknown[] = [];
     const note: RequestListener = ({ headers }, response) => {
       seen.push([headers["x-api-key"], headers.host]);
@@ -131,7 +131,7 @@ describe("HTTP", () => {
     expect(givenUp).toEqual([undefined, `127.0.0.1:${plain}`]);
   });
 
-  it("reads only as much of an endless body as it keeps", async () => {
+  test("reads only as much of an endless body as it keeps", async () => {
     const port = await serve((_, response) => {
       const pump = () => {
         while (!response.destroyed && response.write("é".repeat(1000)));
@@ -145,7 +145,7 @@ describe("HTTP", () => {
     expect(result.output).not.toContain("\uFFFD");
   });
 
-  it("is critical when the server does not reply in time, breaks the connection, or does not listen", async () => {
+  test("is critical when the server does not reply in time, breaks the connection, or does not listen", async () => {
     const silent = await serve(() => {});
     expect(await run(http(`http://127.0.0.1:${silent}/`), 50)).toMatchObject({
       status: "critical",
@@ -162,7 +162,7 @@ describe("HTTP", () => {
     expect((await run(http("http://127.0.0.1:1/"))).output).toContain("ECONNREFUSED");
   });
 
-  it("verifies certificates unless disabled", async () => {
+  test("verifies certificates unless disabled", async () => {
     const port = await listen(createTlsServer(selfSigned(), (_, response) => response.end()));
     expect((await run(http(`https://127.0.0.1:${port}/`))).status).toBe("critical");
     expect((await run(http(`https://127.0.0.1:${port}/`, { tlsSkipVerify: true }))).status).toBe("passing");
@@ -177,7 +177,7 @@ describe("TCP", () => {
     intervalMs: 1000,
   });
 
-  it("passes when connected and is critical when refused", async () => {
+  test("passes when connected and is critical when refused", async () => {
     const port = await listen(createTcpServer((socket) => socket.destroy()));
     expect(await run(tcp(port))).toEqual({
       status: "passing",
@@ -188,7 +188,7 @@ describe("TCP", () => {
 });
 
 describe("script", () => {
-  it.each([
+  test.each([
     ["exit 0", "passing"],
     ["exit 1", "warning"],
     ["exit 2", "critical"],
@@ -197,7 +197,7 @@ describe("script", () => {
     expect((await run(script("sh", "-c", line))).status).toBe(status);
   });
 
-  it("keeps the last 4 KiB of stdout and stderr", async () => {
+  test("keeps the last 4 KiB of stdout and stderr", async () => {
     expect((await run(script("sh", "-c", "echo a; echo b >&2"))).output.split("\n").sort()).toEqual([
       "",
       "a",
@@ -207,17 +207,17 @@ describe("script", () => {
     expect(output).toMatch(/^x{4092}end\n$/);
   });
 
-  it("is critical when the program does not exist", async () => {
+  test("is critical when the program does not exist", async () => {
     expect((await run(script("/nonexistent"))).output).toContain("ENOENT");
   });
 
-  it("kills the whole process group at the timeout", async () => {
+  test("kills the whole process group at the timeout", async () => {
     const result = await run(script("sh", "-c", "sleep 1000.25 & sleep 1000.25"), 200);
     expect(result).toEqual({ status: "critical", output: "Timed out (200 ms) running check" });
     await vi.waitFor(() => expect(processesNamed("1000.25")).toBe(0));
   });
 
-  it("ends with the program, even if a child keeps its output open", async () => {
+  test("ends with the program, even if a child keeps its output open", async () => {
     const result = await run(script("sh", "-c", "echo up; sleep 3.75 & exit 0"), 3000);
     expect(result).toEqual({ status: "passing", output: "up\n" });
   });
@@ -228,7 +228,7 @@ function processesNamed(argument: string): number {
   return lines.filter((line) => line === `sleep ${argument}`).length;
 }
 
-it("output never begins in the middle of a character", () => {
+test("output never begins in the middle of a character", () => {
   const tail = new OutputTail(4);
   tail.push(Buffer.from("aéééb"));
   expect(tail.text()).toBe("éb");

@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { curedBy } from "./check.ts";
 import { applyFixes, plannedUndo, undoFixes } from "./fixes.ts";
 
@@ -17,7 +17,7 @@ describe("applyFixes()", () => {
     return curedBy(`no ${name}`, { commands: [["touch", path], ...more], reverse: [["rm", "-f", path]] });
   };
 
-  it("applies fixes that can be undone, and records how", () => {
+  test("applies fixes that can be undone, and records how", () => {
     const [applied] = applyFixes(directory, [touch("a"), { summary: "by hand", cure: "think" }]);
     expect(applied).toMatchObject({ summary: "no a", undo: `rm -f ${join(directory, "a")}` });
     expect(existsSync(join(directory, "a"))).toBe(true);
@@ -29,7 +29,7 @@ describe("applyFixes()", () => {
     expect(plannedUndo(directory)).toEqual([]);
   });
 
-  it("undoes a fix that fails halfway", () => {
+  test("undoes a fix that fails halfway", () => {
     const [applied] = applyFixes(directory, [touch("a", ["false"])]);
     expect(applied?.error).toBe("false: it ended with status 1");
     expect(existsSync(join(directory, "a"))).toBe(false);

@@ -3,7 +3,7 @@
  * inventory keep their addresses, and no address is assigned twice.
  */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Ip } from "../../base/addr/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -207,7 +207,7 @@ async function recover(
 }
 
 describe("a recovery", () => {
-  it("leaves a block that changed its owner after the copy to the current one", async () => {
+  test("leaves a block that changed its owner after the copy to the current one", async () => {
     const { nodes, fabric } = await setUp("10.9.0.0/29");
     const [one, other] = nodes as [Node, Node];
     for (const each of [one, other]) await each.allocate();
@@ -224,7 +224,7 @@ describe("a recovery", () => {
     assertUnique(nodes);
   });
 
-  it("keeps labels that a network got after the copy", async () => {
+  test("keeps labels that a network got after the copy", async () => {
     const { nodes, fabric } = await setUp();
     const backup = await copyOf(fabric.store);
     const labelled = await fabric.servers.labelNetwork("web", { stage: "dev" });
@@ -233,7 +233,7 @@ describe("a recovery", () => {
     expect(await after.servers.networks()).toEqual([labelled]);
   });
 
-  it("keeps every reported address, and assigns none of them twice, from any copy of the store or none", async () => {
+  test("keeps every reported address, and assigns none of them twice, from any copy of the store or none", async () => {
     let kept = 0;
     await fc.assert(
       fc.asyncProperty(
@@ -279,7 +279,7 @@ describe("a recovery", () => {
     expect(kept).toBeGreaterThan(500);
   });
 
-  it("numbers leases and claims above all reported ones, so that no old one is mistaken for a new one", async () => {
+  test("numbers leases and claims above all reported ones, so that no old one is mistaken for a new one", async () => {
     const { nodes, fabric } = await setUp();
     for (const one of nodes) await one.allocate();
     const { after, recovery } = await recover(nodes, [], [...fabric.views.values()]);
@@ -299,7 +299,7 @@ describe("a recovery", () => {
     expect(claim.serial).toBeGreaterThan(most);
   });
 
-  it("accepts and reclaims no claim while it is gathering", async () => {
+  test("accepts and reclaims no claim while it is gathering", async () => {
     const { nodes, fabric } = await setUp();
     const [one] = nodes as [Node];
     await one.allocate();
@@ -323,7 +323,7 @@ describe("a recovery", () => {
     expect((await recovery.status()).restated).toHaveLength(3);
   });
 
-  it("refuses two nodes with one address, changes nothing, and continues when one is confirmed as gone", async () => {
+  test("refuses two nodes with one address, changes nothing, and continues when one is confirmed as gone", async () => {
     const { nodes, fabric } = await setUp();
     const [one, other] = nodes as [Node, Node];
     await one.allocate();
@@ -343,7 +343,7 @@ describe("a recovery", () => {
     expect(await other.join(after)).toBe(false);
   });
 
-  it("that was interrupted in its last step has the same result when it is repeated", async () => {
+  test("that was interrupted in its last step has the same result when it is repeated", async () => {
     const { nodes, fabric } = await setUp();
     for (const one of nodes) for (let i = 0; i < 5; i++) await one.allocate();
     const { recovery, after } = await recover(nodes, [], [...fabric.views.values()]);
@@ -358,7 +358,7 @@ describe("a recovery", () => {
     expect((await after.store.range(ipamKeys.restated)).items).toEqual([]);
   });
 
-  it("accepts a node's inventory for itself only", async () => {
+  test("accepts a node's inventory for itself only", async () => {
     const { nodes } = await setUp();
     const [one, other] = nodes as [Node, Node];
     await one.allocate();
@@ -370,7 +370,7 @@ describe("a recovery", () => {
       });
   });
 
-  it("that is cancelled accepts nodes like any store: their previous claims are void", async () => {
+  test("that is cancelled accepts nodes like any store: their previous claims are void", async () => {
     const { nodes, fabric } = await setUp();
     const [one] = nodes as [Node];
     await one.allocate();
@@ -379,7 +379,7 @@ describe("a recovery", () => {
     expect(await one.join(after)).toBe(false);
   });
 
-  it("detects each missing node from another one's inventory, for any size of the fabric", () => {
+  test("detects each missing node from another one's inventory, for any size of the fabric", () => {
     const names = Array.from({ length: 1000 }, (_, at) => `n${at}`);
     const named = new Set(names.flatMap((name) => (name === "n7" ? [] : peersAfter(name, names))));
     expect(named.has("n7")).toBe(true);

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { type Flow, type FlowFilter, type Kernel, openKernel } from "../index.ts";
@@ -54,7 +54,7 @@ async function listed(filters?: readonly FlowFilter[]): Promise<readonly Flow[]>
 describe.each(families)("deleteFlows() with the client $client", ({ client, service, server }) => {
   const family = familyOf(client);
 
-  it("deletes the stale flow and no other", async () => {
+  test("deletes the stale flow and no other", async () => {
     const port = await send(client, service, [53, 54]);
     expect(await kernel.deleteFlows(({ original }) => original.destinationPort === 54)).toBe(1);
     expect(await listed()).toEqual([
@@ -68,19 +68,19 @@ describe.each(families)("deleteFlows() with the client $client", ({ client, serv
     ]);
   });
 
-  it("deletes a flow without ports", async () => {
+  test("deletes a flow without ports", async () => {
     run(`ping -c1 -I ${client} ${server}`);
     const isEcho = ({ protocol, isReplied }: Flow) => protocol === "other" && isReplied;
     expect(await kernel.deleteFlows(isEcho)).toBe(1);
     expect(await kernel.deleteFlows(isEcho)).toBe(0);
   });
 
-  it("does not offer flows of another zone", async () => {
+  test("does not offer flows of another zone", async () => {
     await send(client, server, [99]);
     expect(await listed()).toEqual([]);
   });
 
-  it("finds a flow in a large table by each kind of filter", async () => {
+  test("finds a flow in a large table by each kind of filter", async () => {
     const others = Array.from({ length: 2 * filteredFlowsMin }, (_, i) => 10_000 + i);
     await send(service, client, others);
     const clientPort = await send(client, service, [53]);

@@ -1,5 +1,5 @@
 /** Against the real nft. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
@@ -31,7 +31,7 @@ afterEach(() => {
   run(["ip", "netns", "delete", netns]);
 });
 
-it("applies transactions in one process, and sees the changes of other programs", async () => {
+test("applies transactions in one process, and sees the changes of other programs", async () => {
   const { started } = open();
   expect(await session.tryApply([{ add: table("a") }])).toBe(true);
   nft("add set inet a s { type ipv4_addr; }");
@@ -40,7 +40,7 @@ it("applies transactions in one process, and sees the changes of other programs"
   expect(started).toHaveLength(1);
 });
 
-it.each([
+test.each([
   [[{ add: table("a") }, { delete: table("absent") }]],
   [[{ add: table("a") }, { nonsense: null }]],
   ["add table inet a\nnonsense\n"],
@@ -51,7 +51,7 @@ it.each([
   expect(nft("list tables")).toBe("table inet b\n");
 });
 
-it("replaces a process that hangs, and ends its process when closed", async () => {
+test("replaces a process that hangs, and ends its process when closed", async () => {
   const clock = new ManualClock();
   vi.spyOn(systemClock, "setTimer").mockImplementation(clock.setTimer.bind(clock));
   const { started, ended } = open({ timeoutMs: 2000 });
@@ -65,7 +65,7 @@ it("replaces a process that hangs, and ends its process when closed", async () =
   await waitFor("both processes to end", () => ended.length === 2);
 });
 
-it.each(["false", "no-such-nft"])(
+test.each(["false", "no-such-nft"])(
   "declines with the program %s, and does not keep starting it",
   async (program) => {
     const { started } = open({ program });

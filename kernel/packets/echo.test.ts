@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { createServer } from "node:net";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { echo, tryConnect } from "./index.ts";
@@ -33,7 +33,7 @@ describe.each([
   ["IPv4", here4, parseIp("192.0.2.77"), parseIp("198.51.100.1")],
   ["IPv6", here6, parseIp("2001:db8::77"), parseIp("2001:db8:1::1")],
 ])("over %s", (_, here, nobody, elsewhere) => {
-  it("a ping from another namespace is answered, up to the MTU and no further", async () => {
+  test("a ping from another namespace is answered, up to the MTU and no further", async () => {
     expect(await echo({ netns, to: here, timeoutMs })).toMatchObject({ kind: "reply" });
     expect(await echo({ netns, to: here, timeoutMs, packetBytes: 1500 })).toMatchObject({ kind: "reply" });
     expect(await echo({ netns, to: here, timeoutMs, packetBytes: 1501 })).toMatchObject({
@@ -42,7 +42,7 @@ describe.each([
     });
   });
 
-  it("tells silence from an address without a route", async () => {
+  test("tells silence from an address without a route", async () => {
     expect(await echo({ netns, to: nobody, timeoutMs: 50 })).toEqual({ kind: "silence" });
     expect(await echo({ netns, to: elsewhere, timeoutMs })).toEqual({
       kind: "error",
@@ -50,7 +50,7 @@ describe.each([
     });
   });
 
-  it("a connection from another namespace is accepted, refused or fails", async () => {
+  test("a connection from another namespace is accepted, refused or fails", async () => {
     expect(await tryConnect({ netns, to: here, port, timeoutMs })).toMatchObject({ kind: "reply" });
     expect(await tryConnect({ netns, to: here, port: 1, timeoutMs })).toMatchObject({ kind: "refused" });
     expect(await tryConnect({ netns, to: nobody, port, timeoutMs: 50 })).toEqual({ kind: "silence" });
@@ -58,13 +58,13 @@ describe.each([
   });
 });
 
-it("a namespace that is gone is an error of its own", async () => {
+test("a namespace that is gone is an error of its own", async () => {
   const gone = "/run/netns/probe-gone";
   await expect(echo({ netns: gone, to: here4, timeoutMs })).rejects.toThrow("open network namespace");
   await expect(tryConnect({ netns: gone, to: here4, port, timeoutMs })).rejects.toThrow(gone);
 });
 
-it("a firewall that rejects packets is named", async () => {
+test("a firewall that rejects packets is named", async () => {
   run("nft add table inet guard");
   run("nft 'add chain inet guard input { type filter hook input priority 0 ; }'");
   run("nft add rule inet guard input icmp type echo-request reject with icmp type admin-prohibited");

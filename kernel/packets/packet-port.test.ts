@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { type Kernel, type OutgoingPacket, openKernel } from "../index.ts";
@@ -29,7 +29,7 @@ afterAll(() => {
 });
 
 describe("a packet port", () => {
-  it.each([
+  test.each([
     ["IPv4", "10.1.1.0", "10.1.2.0", "192.0.2.2"],
     ["IPv6", "fd00:1::", "fd00:2::", "2001:db8::2"],
   ])(
@@ -59,7 +59,7 @@ describe("a packet port", () => {
     },
   );
 
-  it("is refused for a link or an address that does not exist", () => {
+  test("is refused for a link or an address that does not exist", () => {
     const [, a] = kernels;
     const open = (link: string, ip: string) => () =>
       a?.openPacketPort({ link, ip: parseIp(ip), port: 7272 }, () => {});

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
@@ -73,7 +73,7 @@ async function node() {
 }
 
 describe("a network with backend bridge", () => {
-  it("has a bridge with a container and a VXLAN device that copies frames to the other nodes", async () => {
+  test("has a bridge with a container and a VXLAN device that copies frames to the other nodes", async () => {
     const { kernel, reconciler, bridges, tunnel } = await node();
     const endpoint = await reconciler.attach(container());
     reconciler.setDesired({ ...desired, endpoints: [endpoint] });
@@ -97,7 +97,7 @@ describe("a network with backend bridge", () => {
     await reconciler.check(endpoint);
   });
 
-  it("has no links on a node without its containers, which reaches them by routes", async () => {
+  test("has no links on a node without its containers, which reaches them by routes", async () => {
     const { kernel, reconciler, bridges, tunnel } = await node();
     reconciler.setDesired(desired);
     await reconciler.reconcileNow();
@@ -107,7 +107,7 @@ describe("a network with backend bridge", () => {
     );
   });
 
-  it("gets a deleted bridge back with its ports", async () => {
+  test("gets a deleted bridge back with its ports", async () => {
     const { kernel, reconciler, bridges, tunnel } = await node();
     const endpoint = await reconciler.attach(container());
     reconciler.setDesired({ ...desired, endpoints: [endpoint] });
@@ -121,7 +121,7 @@ describe("a network with backend bridge", () => {
     expect((await reconciler.reconcileNow()).done).toBe(0);
   });
 
-  it("leaves nothing after its last container, nor after a purge", async () => {
+  test("leaves nothing after its last container, nor after a purge", async () => {
     const { reconciler, bridges, tunnel } = await node();
     const endpoint = await reconciler.attach(container());
     reconciler.setDesired({ ...desired, endpoints: [endpoint] });
@@ -140,7 +140,7 @@ describe("a network with backend bridge", () => {
   });
 });
 
-it("networks have different segments, which are the same on every node", async () => {
+test("networks have different segments, which are the same on every node", async () => {
   const vnis = new Set<number>();
   for (const name of ["n1", "n3"]) {
     const { kernel, reconciler } = await node();

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 import { refusal } from "../../kernel/refusal.ts";
@@ -42,7 +42,7 @@ async function stateOf(kernel: Kernel): Promise<string[]> {
 }
 
 describe("attachEndpoint", () => {
-  it("programs the host and the container", async () => {
+  test("programs the host and the container", async () => {
     const { host, container } = world();
     await attachEndpoint(host, spec);
     expect((await stateOf(host)).filter((text) => text.includes(hostIfname))).toEqual([
@@ -66,7 +66,7 @@ describe("attachEndpoint", () => {
     );
   });
 
-  it("repeats the host's side if another program has turned IPv6 off meanwhile", async () => {
+  test("repeats the host's side if another program has turned IPv6 off meanwhile", async () => {
     const { host } = world();
     const apply = host.apply.bind(host);
     const spy = vi.spyOn(host, "apply").mockImplementation(async (operations) => {
@@ -80,13 +80,13 @@ describe("attachEndpoint", () => {
     expect(await stateOf(host)).toContain(`address fe80::1/64 dev ${hostIfname}`);
   });
 
-  it("gives one gateway per family of the addresses", async () => {
+  test("gives one gateway per family of the addresses", async () => {
     const attached = await attachEndpoint(world().host, spec);
     expect(attached.gateways).toEqual(["169.254.1.1", "fe80::1"]);
     expect(JSON.parse(JSON.stringify(attached))).toEqual(attached);
   });
 
-  it("returns the same result and changes nothing when repeated", async () => {
+  test("returns the same result and changes nothing when repeated", async () => {
     const { host, container } = world();
     const first = await attachEndpoint(host, spec);
     const before = [await host.links(), await stateOf(host), await stateOf(container)];
@@ -94,7 +94,7 @@ describe("attachEndpoint", () => {
     expect([await host.links(), await stateOf(host), await stateOf(container)]).toEqual(before);
   });
 
-  it("recreates the pair when the other end moved to another namespace", async () => {
+  test("recreates the pair when the other end moved to another namespace", async () => {
     const { host } = world();
     await attachEndpoint(host, spec);
     const other = host.addNetns("/run/netns/c2");
@@ -103,7 +103,7 @@ describe("attachEndpoint", () => {
     expect((await host.links()).filter((link) => link.name === hostIfname)).toHaveLength(1);
   });
 
-  it("leaves nothing behind whichever step fails, unless the step is optional", async () => {
+  test("leaves nothing behind whichever step fails, unless the step is optional", async () => {
     const steps = await (async () => {
       const { host } = world();
       await attachEndpoint(host, spec);
@@ -139,19 +139,19 @@ describe("attachEndpoint", () => {
       return hosts;
     }
 
-    it("recreates it", async () => {
+    test("recreates it", async () => {
       const { host } = await halfMade();
       await checkEndpoint(host, await attachEndpoint(host, spec));
     });
 
-    it("detaches it", async () => {
+    test("detaches it", async () => {
       const { host, container } = await halfMade();
       await detachEndpoint(host, { hostIfname, addresses: [], netns });
       expect([await host.link(hostIfname), await container.link("eth0")]).toEqual([undefined, undefined]);
     });
   });
 
-  it("refuses a host link that is not Heddle's and leaves it", async () => {
+  test("refuses a host link that is not Heddle's and leaves it", async () => {
     const { host } = world();
     host.addDevice(hostIfname);
     const before = await stateOf(host);
@@ -159,7 +159,7 @@ describe("attachEndpoint", () => {
     expect(await stateOf(host)).toEqual(before);
   });
 
-  it("disables IPv6 on the host end of an IPv4 endpoint", async () => {
+  test("disables IPv6 on the host end of an IPv4 endpoint", async () => {
     const { host } = world();
     await attachEndpoint(host, { ...spec, addresses: [parseIp("10.1.0.5")] });
     expect(await host.sysctl(["ipv6", "conf", hostIfname, "disable_ipv6"])).toBe("1");
@@ -167,7 +167,7 @@ describe("attachEndpoint", () => {
 });
 
 describe("detachEndpoint", () => {
-  it("leaves both namespaces as before attach, and succeeds again", async () => {
+  test("leaves both namespaces as before attach, and succeeds again", async () => {
     const { host, container } = world();
     const before = [await stateOf(host), await stateOf(container)];
     await attachEndpoint(host, spec);
@@ -176,7 +176,7 @@ describe("detachEndpoint", () => {
     expect([await stateOf(host), await stateOf(container)]).toEqual(before);
   });
 
-  it("succeeds when the namespace is gone", async () => {
+  test("succeeds when the namespace is gone", async () => {
     const { host } = world();
     await attachEndpoint(host, spec);
     host.removeNetns(netns);
@@ -184,7 +184,7 @@ describe("detachEndpoint", () => {
     expect(await host.link(hostIfname)).toBeUndefined();
   });
 
-  it("withdraws the routes first and keeps those of another link", async () => {
+  test("withdraws the routes first and keeps those of another link", async () => {
     const { host } = world();
     await attachEndpoint(host, spec);
     const other = { ...spec, containerId: "c2", hostIfname: hostInterfaceName("c2", "eth0") };
@@ -196,7 +196,7 @@ describe("detachEndpoint", () => {
     ]);
   });
 
-  it("never touches a link that is not Heddle's", async () => {
+  test("never touches a link that is not Heddle's", async () => {
     const { host } = world();
     host.addDevice(hostIfname);
     await detachEndpoint(host, spec);
@@ -205,13 +205,13 @@ describe("detachEndpoint", () => {
 });
 
 describe("checkEndpoint", () => {
-  it("succeeds after attach", async () => {
+  test("succeeds after attach", async () => {
     const { host } = world();
     await attachEndpoint(host, spec);
     await expect(checkEndpoint(host, spec)).resolves.toBeUndefined();
   });
 
-  it("names each missing entry", async () => {
+  test("names each missing entry", async () => {
     const { host, container } = world();
     await attachEndpoint(host, spec);
     await host.apply([{ op: "link.change", link: hostIfname, change: { mtu: 1400 } }]);
@@ -224,7 +224,7 @@ describe("checkEndpoint", () => {
     });
   });
 
-  it("allows what later plugins of a chain change: MAC, MTU, and the table of the routes", async () => {
+  test("allows what later plugins of a chain change: MAC, MTU, and the table of the routes", async () => {
     const { host, container } = world();
     await attachEndpoint(host, spec);
     const routes = (await container.routes({ table: 254 })).filter(({ protocol }) => protocol === 3);
@@ -243,7 +243,7 @@ describe("checkEndpoint", () => {
     await expect(checkEndpoint(host, spec)).resolves.toBeUndefined();
   });
 
-  it("names the link when it is gone", async () => {
+  test("names the link when it is gone", async () => {
     const { host } = world();
     await expect(checkEndpoint(host, spec)).rejects.toMatchObject({
       details: { missing: [`host: link ${hostIfname}`, "container: link eth0"] },
@@ -252,7 +252,7 @@ describe("checkEndpoint", () => {
 });
 
 describe("names", () => {
-  it("fit into 15 characters and differ by container and interface", () => {
+  test("fit into 15 characters and differ by container and interface", () => {
     const names = [
       hostInterfaceName("a", "eth0"),
       hostInterfaceName("a", "eth1"),
@@ -262,7 +262,7 @@ describe("names", () => {
     for (const name of names) expect(name).toMatch(/^hd[0-9a-f]{12}$/);
   });
 
-  it("keep the alias within the kernel's limit", () => {
+  test("keep the alias within the kernel's limit", () => {
     expect(endpointAlias("x".repeat(400), "eth0")).toHaveLength(255);
     expect(endpointAlias("abc", "eth0")).toBe("heddle:abc/eth0");
   });
@@ -273,7 +273,7 @@ describe("an endpoint that is handed over", () => {
   const gateways = [parseIp("169.254.1.2"), parseIp("fe80::2")];
   const handed: EndpointSpec = { ...spec, netns: "/not/visible/here", handover: { peerIfname, gateways } };
 
-  it("has its gateways on the host end and a peer without addresses", async () => {
+  test("has its gateways on the host end and a peer without addresses", async () => {
     const { host } = world();
     const attached = await attachEndpoint(host, handed);
     expect(attached.gateways).toEqual(gateways);
@@ -286,7 +286,7 @@ describe("an endpoint that is handed over", () => {
     await expect(checkEndpoint(host, handed)).resolves.toBeUndefined();
   });
 
-  it("keeps its pair when attached again, wherever the peer is", async () => {
+  test("keeps its pair when attached again, wherever the peer is", async () => {
     const { host, container } = world();
     await attachEndpoint(host, handed);
     const index = (await host.link(hostIfname))?.index;
@@ -296,7 +296,7 @@ describe("an endpoint that is handed over", () => {
     expect(await container.link(peerIfname)).toBeDefined();
   });
 
-  it("is removed with its peer, also after the runtime returned the peer", async () => {
+  test("is removed with its peer, also after the runtime returned the peer", async () => {
     const { host } = world();
     const before = await stateOf(host);
     await attachEndpoint(host, handed);

@@ -1,5 +1,5 @@
 /** Attaching an endpoint lists no table that grows with the endpoints of the node. */
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { applyAll } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
@@ -22,7 +22,7 @@ async function openHost() {
   return { clock, kernel };
 }
 
-it("the underlay's MTU is current, and links are listed again only when the address moves", async () => {
+test("the underlay's MTU is current, and links are listed again only when the address moves", async () => {
   const { kernel } = await openHost();
   const mtu = new UnderlayMtu(kernel);
   expect(await mtu.read(self)).toBe(1500);
@@ -37,7 +37,7 @@ it("the underlay's MTU is current, and links are listed again only when the addr
   expect(await mtu.read(self)).toBe(1500);
 });
 
-it("attachments on a full node share one pass, and a later foreign change is repaired at once", async () => {
+test("attachments on a full node share one pass, and a later foreign change is repaired at once", async () => {
   const { kernel, clock } = await openHost();
   const reconciler = new Reconciler({
     kernel,

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
@@ -40,7 +40,7 @@ async function wayTo(container: Kernel, destination: string): Promise<string> {
 }
 
 describe("a further interface", () => {
-  it("leaves the default route and has routes to its own pools", async () => {
+  test("leaves the default route and has routes to its own pools", async () => {
     const { host, container } = world();
     await attach(host, 0);
     await attach(host, 1);
@@ -50,7 +50,7 @@ describe("a further interface", () => {
     expect(await wayTo(container, "fd00:1::99")).toBe("eth1");
   });
 
-  it("takes over when the first one is gone; both pass their checks before that", async () => {
+  test("takes over when the first one is gone; both pass their checks before that", async () => {
     const { host, container } = world();
     const [first, second] = [await attach(host, 0), await attach(host, 1)];
     await checkEndpoint(host, first);
@@ -60,7 +60,7 @@ describe("a further interface", () => {
     await checkEndpoint(host, second);
   });
 
-  it("leaves the default route of another plugin", async () => {
+  test("leaves the default route of another plugin", async () => {
     const { host, container } = world();
     await container.apply([
       { op: "link.create", link: { kind: "bridge", name: "cni0", up: true } },
@@ -82,7 +82,7 @@ describe("a further interface", () => {
     expect(await wayTo(container, "10.0.7.7")).toBe("eth0");
   });
 
-  it("sends replies from its own addresses", async () => {
+  test("sends replies from its own addresses", async () => {
     const { host, container } = world();
     await attach(host, 0);
     expect(await container.rules(4)).toEqual(await new MemoryKernel().rules(4));
@@ -95,7 +95,7 @@ describe("a further interface", () => {
 });
 
 describe("an interface that must have the default route", () => {
-  it("has it until it is removed, and the first one stays reachable", async () => {
+  test("has it until it is removed, and the first one stays reachable", async () => {
     const { host, container } = world();
     const before = await container.rules(4);
     const first = await attach(host, 0);
@@ -114,14 +114,14 @@ describe("an interface that must have the default route", () => {
   });
 });
 
-it("an interface that must not have the default route has none, even if it is the only one", async () => {
+test("an interface that must not have the default route has none, even if it is the only one", async () => {
   const { host, container } = world();
   await attach(host, 0, "never");
   await expect(container.routeTo(parseIp("192.0.2.1"))).rejects.toThrow();
   expect(await wayTo(container, "10.0.7.7")).toBe("eth0");
 });
 
-it("a repeated attachment keeps its routes", async () => {
+test("a repeated attachment keeps its routes", async () => {
   const { host, container } = world();
   const first = await attach(host, 0);
   await attach(host, 1);

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { entryText, isSameEntry, type TableEntry } from "./table-entry.ts";
 
@@ -53,13 +53,13 @@ const pair = fc.tuple(entry, entry, fc.nat()).map(([a, b, pick]): [TableEntry, T
   return [a, mixed];
 });
 
-it("isSameEntry() distinguishes one address on two links", () => {
+test("isSameEntry() distinguishes one address on two links", () => {
   const entry = { kind: "address", link: "a", ip: parseIp("192.0.2.1"), prefix: 24, scope: 0 } as const;
   expect(isSameEntry(entry, { ...entry })).toBe(true);
   expect(isSameEntry(entry, { ...entry, link: "b" })).toBe(false);
 });
 
-it("isSameEntry() agrees with a comparison of the texts", () => {
+test("isSameEntry() agrees with a comparison of the texts", () => {
   fc.assert(
     fc.property(pair, ([a, b]) => {
       expect(isSameEntry(a, b)).toBe(entryText(a) === entryText(b));

@@ -1,5 +1,5 @@
 /** The node 192.0.2.1 has the containers 10.1.0.2 and 10.1.0.3, publishes port 514 and balances 240.72.0.1:53. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { Flow } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
@@ -61,7 +61,7 @@ function judge(text: string, ended: Partial<Ended> = {}): string {
 }
 
 describe("isStale()", () => {
-  it.each([
+  test.each([
     ["stale", "a client from before the port", "udp 192.0.2.9:7 192.0.2.1:514"],
     ["stale", "a client on localhost from before the port", "udp 127.0.0.1:7 127.0.0.9:514"],
     ["stale", "a client of the port's previous container", "udp 192.0.2.9:7 192.0.2.1:514 to 10.1.0.9:5514"],
@@ -93,7 +93,7 @@ describe("isStale()", () => {
     expect(judge(flow)).toBe(verdict);
   });
 
-  it.each([
+  test.each([
     ["stale", "tcp 10.1.0.3:7 192.0.2.9:80 as 192.0.2.1:9"],
     ["stale", "sctp 192.0.2.9:7 192.0.2.1:99 to 10.1.0.3:99"],
     ["stale", "other 10.1.9.2 10.1.0.3"],
@@ -102,7 +102,7 @@ describe("isStale()", () => {
     expect(judge(flow, { addresses: new Set([parseIp("10.1.0.3")]) })).toBe(verdict);
   });
 
-  it.each([
+  test.each([
     ["stale", false, "tcp 10.1.9.2:7 10.1.0.2:80"],
     ["stale", true, "udp 10.1.0.2:7 10.1.9.2:80"],
     ["stale", false, "tcp 10.1.0.2:7 240.72.0.1:53 to 10.1.9.2:5353"],
@@ -113,7 +113,7 @@ describe("isStale()", () => {
     expect(judge(flow, { remote: [{ cidr: parseCidr("10.1.9.2/32"), isReused }] })).toBe(verdict);
   });
 
-  it("ends the flows of a withdrawn port and of a former service range", () => {
+  test("ends the flows of a withdrawn port and of a former service range", () => {
     const ended = { ports: [{ ...syslog, hostPort: 515 }], serviceRanges: [parseCidr("240.73.0.0/16")] };
     for (const to of ["192.0.2.1:515", "240.73.0.1:53"]) {
       const flow = `udp 192.0.2.9:7 ${to} to 10.1.0.2:5514`;

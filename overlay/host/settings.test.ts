@@ -1,6 +1,6 @@
 /** Checks on the real kernel that hosts with common configurations lose nothing by joining the fabric. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { ipToBytes, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { closeDescriptor, openSocket, sendTo, setSocketOption, withNetns } from "../../kernel/libc/index.ts";
@@ -142,7 +142,7 @@ describe("a host that joins the fabric", () => {
   let host: Host;
   afterEach(() => host.end());
 
-  it("keeps the default routes that routers advertise on any link, and gets those of links that come later", async () => {
+  test("keeps the default routes that routers advertise on any link, and gets those of links that come later", async () => {
     host = new Host();
     const learns = (link: string) =>
       expect
@@ -163,7 +163,7 @@ describe("a host that joins the fabric", () => {
     expect(["up0", "up1"].map((link) => host.get(`ipv6/conf/${link}/accept_ra`))).toEqual(["1", "1"]);
   });
 
-  it("is purged although a link with a changed setting disappears with its peer", async () => {
+  test("is purged although a link with a changed setting disappears with its peer", async () => {
     host = new Host();
     const reconciler = await host.join();
     host.run("ip link add other type veth peer name peer");
@@ -174,13 +174,13 @@ describe("a host that joins the fabric", () => {
     expect(host.run("ip -br link")).not.toContain("peer");
   });
 
-  it("does not accept advertisements that it ignored before, as a router", async () => {
+  test("does not accept advertisements that it ignored before, as a router", async () => {
     host = new Host("sysctl -qw net.ipv6.conf.all.forwarding=1");
     await host.join();
     expect(host.get("ipv6/conf/up0/accept_ra")).toBe("1");
   });
 
-  it("may have IPv6 disabled: the fabric's own links have it enabled", async () => {
+  test("may have IPv6 disabled: the fabric's own links have it enabled", async () => {
     host = new Host("sysctl -qw net.ipv6.conf.all.disable_ipv6=1 net.ipv6.conf.default.disable_ipv6=1");
     await host.join();
     const links = ["up0", "heddle0", spec.hostIfname].map((link) =>
@@ -190,7 +190,7 @@ describe("a host that joins the fabric", () => {
     expect(spawnSync("ip", ["netns", "exec", "c1", "ping", "-c1", "-W2", "fe80::1%eth0"]).status).toBe(0);
   });
 
-  it("may disable IPv6 while containers run: their gateway comes back", async () => {
+  test("may disable IPv6 while containers run: their gateway comes back", async () => {
     host = new Host();
     await host.join();
     host.run("sysctl -qw net.ipv6.conf.all.disable_ipv6=1");
@@ -209,7 +209,7 @@ describe("a host that joins the fabric", () => {
     "ipv6/conf/up1/accept_ra",
   ];
 
-  it.each([
+  test.each([
     ["as installed", "true"],
     ["hardened", "sysctl -qw net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.all.rp_filter=1"],
     ["that forwards on one link", "sysctl -qw net.ipv4.conf.up1.forwarding=1 net.ipv6.conf.up1.forwarding=1"],
@@ -245,7 +245,7 @@ describe("a host that joins the fabric", () => {
     ],
   ];
 
-  it("has its settings restored when others change them", async () => {
+  test("has its settings restored when others change them", async () => {
     host = new Host();
     const reconciler = await host.join();
     for (const [what, command] of changes) {

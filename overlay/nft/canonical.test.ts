@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { canonicalTable } from "./canonical.ts";
 import { nodeTable } from "./ruleset.ts";
@@ -28,7 +28,7 @@ function listed(flags: (flags: readonly unknown[]) => unknown): unknown[] {
 }
 
 describe("canonicalTable", () => {
-  it("treats a rule listed by nft 1.1.5 as equal to the same rule listed by nft 1.0.6", () => {
+  test("treats a rule listed by nft 1.1.5 as equal to the same rule listed by nft 1.0.6", () => {
     const rule = (flags: unknown, handle: number) => [
       {
         rule: {
@@ -44,7 +44,7 @@ describe("canonicalTable", () => {
     expect(canonicalTable(rule(["random"], 12))).not.toBe(canonicalTable(rule("fully-random", 12)));
   });
 
-  it.each([
+  test.each([
     ["always an array, as since nft 1.1.5", (flags: readonly unknown[]) => flags],
     [
       "text when there is one, as in nft 1.1.4",

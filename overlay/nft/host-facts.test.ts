@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { applyAll, type KernelOperation } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
@@ -45,20 +45,20 @@ async function inputOf(remotes: readonly string[], ...routes: readonly KernelOpe
   return { ...desired, ...hostFacts(desired, await observe(kernel, desired, new PathCache())) };
 }
 
-it("the links in the subnet of another node are shared", async () => {
+test("the links in the subnet of another node are shared", async () => {
   expect((await inputOf(["192.0.2.2", "198.51.100.3"])).sharedLinks).toEqual(["eth0", "eth1"]);
 });
 
-it("no link is shared when all nodes are behind a router", async () => {
+test("no link is shared when all nodes are behind a router", async () => {
   expect((await inputOf(["198.51.100.3"])).sharedLinks).toEqual([]);
 });
 
-it("a pool is routed by a route of the host inside it, not by one around it or one that BIRD learned", async () => {
+test("a pool is routed by a route of the host inside it, not by one around it or one that BIRD learned", async () => {
   expect((await inputOf([], route("10.1.200.0/24", 0))).routedPools).toEqual([pool]);
   expect((await inputOf([], route("10.0.0.0/8", 0), route("10.1.200.0/24", 5000))).routedPools).toEqual([]);
 });
 
-it("further nodes do not change the table", async () => {
+test("further nodes do not change the table", async () => {
   const few = await inputOf(["192.0.2.2"]);
   const more = await inputOf(["192.0.2.2", "192.0.2.4", "198.51.100.3"]);
   expect(canonicalTable(nodeTable(more))).toBe(canonicalTable(nodeTable(few)));

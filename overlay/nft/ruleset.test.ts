@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import {
   type Cidr,
   cidrFromIp,
@@ -54,14 +54,14 @@ function areDisjoint(pools: readonly Cidr[]): boolean {
 }
 
 describe("nodeTable", () => {
-  it("gives packets from a container's pool the address of the node when they leave the fabric", () => {
+  test("gives packets from a container's pool the address of the node when they leave the fabric", () => {
     nft(replaceTable(desiredTable([web])));
     const { stdout } = spawnSync("nft", ["list", "table", "inet", "heddle"], { encoding: "utf8" });
     expect(stdout).toMatch(/set masquerade4 \{[^}]*10\.1\.0\.0\/16/);
     expect(stdout).toContain("ip saddr @masquerade4 ip daddr != @pools4 masquerade");
   });
 
-  it("equals the table that nft lists after loading it, for any pools of a fabric", () => {
+  test("equals the table that nft lists after loading it, for any pools of a fabric", () => {
     const pool4 = fc
       .tuple(fc.bigInt(0n, 0xffffffffn), fc.integer({ min: 4, max: 32 }))
       .map(([n, prefix]) => cidrFromIp(ipFromBigInt(4, n), prefix));
@@ -88,7 +88,7 @@ describe("nodeTable", () => {
     );
   });
 
-  it("equals the table that nft lists after loading it, for any published ports", () => {
+  test("equals the table that nft lists after loading it, for any published ports", () => {
     const port = fc.integer({ min: 1, max: 65_535 });
     const published = fc.array(
       fc.record(
@@ -114,7 +114,7 @@ describe("nodeTable", () => {
     );
   });
 
-  it("is the same after the ruleset was saved as text and loaded again, with every feature in use", () => {
+  test("is the same after the ruleset was saved as text and loaded again, with every feature in use", () => {
     const networks = backendNames.map((backend, i): FabricNetwork => {
       const pools = [parseCidr(`10.${i}.0.0/16`), parseCidr(`fd00:${i}::/32`)];
       const policy = (["open", "internal", "isolated"] as const)[i % 3] ?? "open";
@@ -140,7 +140,7 @@ describe("nodeTable", () => {
     nft(deleteTable("heddle", "bridge"));
   });
 
-  it.each([
+  test.each([
     ["a pool", [{ ...web, pools: [parseCidr("10.2.0.0/16")] }]],
     ["masquerading", [{ ...web, masquerade: false }]],
     ["the policy", [{ ...web, policy: "internal" }] as const],
@@ -148,14 +148,14 @@ describe("nodeTable", () => {
     expect(canonicalTable(desiredTable(networks))).not.toBe(canonicalTable(desiredTable([web])));
   });
 
-  it("differs from a table where somebody removed a rule or added one", () => {
+  test("differs from a table where somebody removed a rule or added one", () => {
     const wanted = desiredTable([web]);
     nft(replaceTable(wanted));
     spawnSync("nft", ["add", "rule", "inet", "heddle", "antispoof", "accept"]);
     expect(canonicalTable(listed())).not.toBe(canonicalTable(wanted));
   });
 
-  it("can be deleted as a whole, and repeatedly", () => {
+  test("can be deleted as a whole, and repeatedly", () => {
     nft(replaceTable(desiredTable([web])));
     nft(deleteTable());
     nft(deleteTable());

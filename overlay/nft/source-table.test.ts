@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { sourceChains } from "./source-rules.ts";
 import { sourceTable } from "./source-table.ts";
 
-it("SECURITY.md prints the source table", () => {
+test("SECURITY.md prints the source table", () => {
   const page = readFileSync(new URL("../../SECURITY.md", import.meta.url), "utf8");
   const printed = /^\| row +\| way.*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
   const rows = sourceTable.map(
@@ -16,7 +16,7 @@ it("SECURITY.md prints the source table", () => {
   expect(printed.replaceAll(/ +/g, " ")).toBe(rows.join(""));
 });
 
-it("each row with a stage has rules in a fabric that uses every feature", () => {
+test("each row with a stage has rules in a fabric that uses every feature", () => {
   const networks = backendNames.map(
     (backend, i): FabricNetwork => ({
       name: backend,

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeEach, expect, it } from "vitest";
+import { afterAll, beforeEach, expect, test } from "vitest";
 import { requireSandbox } from "../../test/world.ts";
 import { userChainCommands, userChainRemoval } from "./user-chain.ts";
 
@@ -42,13 +42,13 @@ beforeEach(() => {
   inside("nft", "flush", "ruleset");
 });
 
-it("returns no commands where Docker has no chain", () => {
+test("returns no commands where Docker has no chain", () => {
   expect(userChainCommands("ip", listed())).toEqual([]);
   iptables("-N", "OTHER");
   expect(userChainCommands("ip", listed())).toEqual([]);
 });
 
-it.each([
+test.each([
   ["with Docker's final return", ["-j", "RETURN"], ["-j RETURN"]],
   ["without one", [], []],
 ])("stands behind an operator's rules, %s, and iptables can read it", (_, last, end) => {
@@ -69,7 +69,7 @@ it.each([
   expect(userChainCommands("ip", listed())).toEqual([]);
 });
 
-it("is restored when one rule was removed, and can be removed completely", () => {
+test("is restored when one rule was removed, and can be removed completely", () => {
   iptables("-N", "DOCKER-USER");
   iptables("-A", "DOCKER-USER", "-j", "RETURN");
   const before = iptables("-S");

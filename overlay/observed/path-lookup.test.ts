@@ -1,5 +1,5 @@
 /** Against Linux: the paths equal those of one look-up per address. */
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type Ip, ipAdd, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import { type BigNode, openBigNode } from "../../test/bench/big-node.ts";
@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => node.close());
 
-it("lookUpPaths() asks only for a sample of the addresses behind one router", async () => {
+test("lookUpPaths() asks only for a sample of the addresses behind one router", async () => {
   const routeTo = vi.spyOn(node.kernel, "routeTo");
   const paths = new Map<Ip, RoutePath | undefined>();
   await lookUpPaths(node.kernel, ips, paths);
@@ -25,7 +25,7 @@ it("lookUpPaths() asks only for a sample of the addresses behind one router", as
   expect(routeTo.mock.calls.length).toBeLessThan(100);
 });
 
-it.each([
+test.each([
   ["a single address on a link", ["route add 100.64.2.7 dev eth0"]],
   ["an unreachable range", ["route add unreachable 100.64.1.0/25"]],
   ["a rule", ["route add default via 192.0.2.9 table 9", "rule add to 100.64.3.0/28 table 9"]],

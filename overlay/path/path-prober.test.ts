@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { type Ip, ipAdd, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import type { Kernel, Link, OutgoingPacket } from "../../kernel/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -101,7 +101,7 @@ describe("PathProber", () => {
   const isDirect = (node: Node | undefined) => node?.prober.proven.size === 1;
   const reasons = (node: Node) => node.prober.report(10).map(({ way, reason }) => `${way}: ${reason}`);
 
-  it("proves the direct path between two nodes within seconds, and notifies once", async () => {
+  test("proves the direct path between two nodes within seconds, and notifies once", async () => {
     const nodes = [segment.node(1, [2]), segment.node(2, [1])];
     await segment.clock.advance(500);
     expect(nodes.map(isDirect)).toEqual([false, false]);
@@ -113,7 +113,7 @@ describe("PathProber", () => {
     );
   });
 
-  it("keeps the direct path to a node of an earlier release until its upgraded agent answers in the tunnel", async () => {
+  test("keeps the direct path to a node of an earlier release until its upgraded agent answers in the tunnel", async () => {
     segment.passes = ownSourceOnly;
     const node = segment.node(1, []);
     node.prober.follow(selfOf(1), [{ ...candidate(1, 2), lacksProbes: true }], links);
@@ -127,7 +127,7 @@ describe("PathProber", () => {
     expect(isDirect(node)).toBe(false);
   });
 
-  it("never proves a path on which the network drops foreign sources", async () => {
+  test("never proves a path on which the network drops foreign sources", async () => {
     segment.passes = ownSourceOnly;
     const nodes = [segment.node(1, [2]), segment.node(2, [1])];
     await segment.clock.advance(600_000);
@@ -137,7 +137,7 @@ describe("PathProber", () => {
     );
   });
 
-  it("proves each network separately, because a cloud may accept only some address ranges", async () => {
+  test("proves each network separately, because a cloud may accept only some address ranges", async () => {
     segment.passes = ({ source }) => source.startsWith("10.1.");
     const nodes = [segment.node(1, []), segment.node(2, [])];
     for (const [i, { prober }] of nodes.entries()) {
@@ -148,7 +148,7 @@ describe("PathProber", () => {
     expect(nodes.map(({ prober }) => [...prober.proven])).toEqual([["4 n2 web"], ["4 n1 web"]]);
   });
 
-  it("never proves a path that is open in one direction only", async () => {
+  test("never proves a path that is open in one direction only", async () => {
     segment.passes = ({ source }) => source !== "10.1.1.0";
     const nodes = [segment.node(1, [2]), segment.node(2, [1])];
     await segment.clock.advance(600_000);
@@ -158,7 +158,7 @@ describe("PathProber", () => {
     ]);
   });
 
-  it.each([
+  test.each([
     ["both directions", ownSourceOnly],
     ["one direction", ({ source }: OutgoingPacket) => source !== "10.1.2.0"],
   ])(
@@ -177,7 +177,7 @@ describe("PathProber", () => {
     },
   );
 
-  it("stays direct while the other node's process restarts quickly", async () => {
+  test("stays direct while the other node's process restarts quickly", async () => {
     const first = segment.node(1, [2]);
     const second = segment.node(2, [1]);
     await segment.clock.advance(10_000);
@@ -189,7 +189,7 @@ describe("PathProber", () => {
     expect([first, again].map(isDirect)).toEqual([true, true]);
   });
 
-  it("does not mistake its own pause for silence of the other node", async () => {
+  test("does not mistake its own pause for silence of the other node", async () => {
     const nodes = [segment.node(1, [2]), segment.node(2, [1])];
     await segment.clock.advance(10_000);
     segment.clock.standStill(60_000);
@@ -197,7 +197,7 @@ describe("PathProber", () => {
     expect(nodes.map(({ changes }) => changes)).toEqual([1, 1]);
   });
 
-  it("sends no more than a hundred packets a second, however many nodes share the link", async () => {
+  test("sends no more than a hundred packets a second, however many nodes share the link", async () => {
     segment.passes = () => false;
     segment.node(
       0,
@@ -208,7 +208,7 @@ describe("PathProber", () => {
     expect(segment.sent).toBeLessThan(1100);
   });
 
-  it("reports why it cannot probe", async () => {
+  test("reports why it cannot probe", async () => {
     const kernel = segment.node(1, [2]);
     kernel.prober.follow({ ...selfOf(1), fabric: [] }, [candidate(1, 2)], links);
     expect(reasons(kernel)).toEqual([

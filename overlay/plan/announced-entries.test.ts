@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { segmentOf } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
@@ -30,14 +30,14 @@ function routeTypes(foreign: Readonly<Record<string, number>>, hasBridge = false
   );
 }
 
-it("an announced block is unreachable first, also beside a default route, a VPN and a learned aggregate", () => {
+test("an announced block is unreachable first, also beside a default route, a VPN and a learned aggregate", () => {
   expect(routeTypes({ "0.0.0.0/0": 0, "10.0.0.0/8": 0, "10.1.0.0/16": 5000 })).toEqual([
     "unreachable",
     "blackhole",
   ]);
 });
 
-it("a block on a bridge is only announced", () => {
+test("a block on a bridge is only announced", () => {
   expect(routeTypes({}, true)).toEqual(["blackhole"]);
   expect(routeTypes({ "10.1.0.0/16": 0 })).toEqual(["blackhole"]);
 });

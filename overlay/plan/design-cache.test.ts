@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
@@ -51,13 +51,13 @@ const behindRouter = new Map<Ip, RoutePath>([
 ]);
 
 describe("DesignCache", () => {
-  it("returns the identical design while its inputs are the same", () => {
+  test("returns the identical design while its inputs are the same", () => {
     const cache = new DesignCache();
     const first = cache.design(desired, observed);
     expect(cache.design({ ...desired, endpoints: [] }, structuredCloneOf(observed))).toBe(first);
   });
 
-  it.each<[string, Partial<NodeDesired>, Partial<typeof observed>]>([
+  test.each<[string, Partial<NodeDesired>, Partial<typeof observed>]>([
     ["a remote", { remotes: [] }, {}],
     ["a network", { networks: [] }, {}],
     ["this node", { self: { ...desired.self, underlay: [parseIp("192.0.2.9")] } }, {}],

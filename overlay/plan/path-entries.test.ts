@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
@@ -61,7 +61,7 @@ function entryOf(kind: TableEntry["kind"]): TableEntry {
 }
 
 describe("pathEntries()", () => {
-  it("lists the route, the neighbour and the FDB entry of the tunnel, as desired and as Linux has them", () => {
+  test("lists the route, the neighbour and the FDB entry of the tunnel, as desired and as Linux has them", () => {
     const { way, link, entries } = pathEntries(container, table, table);
     expect({ way, link }).toEqual({ way: "vxlan", link: "heddle0" });
     expect(entries.map(({ kind }) => kind)).toEqual(["route", "neighbour", "fdb"]);
@@ -69,12 +69,12 @@ describe("pathEntries()", () => {
     expect(entries[2]?.desired).toBe("fdb 02:00:00:00:02:00 dev heddle0 dst 192.0.2.2 permanent");
   });
 
-  it.each(["route", "neighbour", "fdb"] as const)("finds a lost %s, and only that", (kind) => {
+  test.each(["route", "neighbour", "fdb"] as const)("finds a lost %s, and only that", (kind) => {
     const { entries } = pathEntries(container, table, kernelWith(entryOf(kind)));
     expect(entries.filter(({ kernel }) => kernel === undefined).map((each) => each.kind)).toEqual([kind]);
   });
 
-  it("finds an entry that another program changed", () => {
+  test("finds an entry that another program changed", () => {
     const entry = entryOf("fdb");
     if (entry.kind !== "fdb") throw new Error("no FDB entry");
     const changed = { ...entry, entry: { ...entry.entry, destination: parseIp("192.0.2.66") } };
@@ -83,7 +83,7 @@ describe("pathEntries()", () => {
     expect(entries[2]?.desired).toContain("dst 192.0.2.2");
   });
 
-  it("has no path to an address that no node holds", () => {
+  test("has no path to an address that no node holds", () => {
     expect(pathEntries(parseIp("10.1.9.9"), table, table)).toEqual({ way: "none", entries: [] });
   });
 });

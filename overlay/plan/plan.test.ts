@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { describeOperation, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
@@ -124,7 +124,7 @@ async function endpointOn(kernel: MemoryKernel, id: string, address: string): Pr
 }
 
 describe("planNode", () => {
-  it("routes to a proven node on the link directly and to another by VXLAN, neighbour and FDB before the route", async () => {
+  test("routes to a proven node on the link directly and to another by VXLAN, neighbour and FDB before the route", async () => {
     const kernel = await host();
     const self = { ...nodeWith({}).self, blocks: ["10.1.1.1/32", "fd00:1:1::1/128"].map(parseCidr) };
     const operations = await planOn(kernel, nodeWith({ self, remotes: [far, near] }), [
@@ -160,7 +160,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("gives no pool or own block a route that could affect the host's own traffic", async () => {
+  test("gives no pool or own block a route that could affect the host's own traffic", async () => {
     const kernel = await host();
     const self = { ...nodeWith({}).self, blocks: [parseCidr("10.1.1.0/26")] };
     await done(kernel, await planOn(kernel, nodeWith({ self })));
@@ -169,7 +169,7 @@ describe("planNode", () => {
       expect(await kernel.routeTo(parseIp(ip))).toMatchObject({ via: "192.0.2.254" });
   });
 
-  it("removes the rule that refuses addresses of a pool before the one that finds its containers", async () => {
+  test("removes the rule that refuses addresses of a pool before the one that finds its containers", async () => {
     const kernel = await host();
     await done(kernel, await planOn(kernel, nodeWith({})));
     const operations = await planOn(kernel, nodeWith({ networks: [] }));
@@ -184,7 +184,7 @@ describe("planNode", () => {
     expect(await planOn(kernel, nodeWith({ networks: [] }))).toEqual([]);
   });
 
-  it("plans nothing the second time", async () => {
+  test("plans nothing the second time", async () => {
     const kernel = await host();
     const desired = nodeWith({
       remotes: [near, far],
@@ -194,13 +194,13 @@ describe("planNode", () => {
     expect(await planOn(kernel, desired)).toEqual([]);
   });
 
-  it("has no VXLAN device while every network is direct", async () => {
+  test("has no VXLAN device while every network is direct", async () => {
     const kernel = await host();
     const lines = await words(kernel, await planOn(kernel, nodeWith({ remotes: [near] }, "direct")));
     expect(lines.filter((line) => line.includes("heddle0"))).toEqual([]);
   });
 
-  it("changes only one route per block when a path is proven or lost, and keeps the host's own source", async () => {
+  test("changes only one route per block when a path is proven or lost, and keeps the host's own source", async () => {
     const kernel = await host();
     const self = { ...nodeWith({}).self, fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")] };
     const desired = nodeWith({ self, remotes: [near] });
@@ -217,7 +217,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("lets the prober check nodes on a common link, and only those", async () => {
+  test("lets the prober check nodes on a common link, and only those", async () => {
     const kernel = await host();
     const candidates = async (backend: "auto" | "vxlan" | "direct") => {
       const blocks = [parseCidr("10.1.1.64/26")];
@@ -234,14 +234,14 @@ describe("planNode", () => {
     expect(await candidates("direct")).toEqual([]);
   });
 
-  it("uses the direct path without proof where there is no tunnel", async () => {
+  test("uses the direct path without proof where there is no tunnel", async () => {
     const kernel = await host();
     const other = { ...near, vxlanPort: 4790 };
     const lines = await words(kernel, await planOn(kernel, nodeWith({ remotes: [other] })));
     expect(lines.join()).toContain("10.1.2.0/26 via 192.0.2.2 dev eth0");
   });
 
-  it("removes a leaving node's route first, then FDB and neighbour", async () => {
+  test("removes a leaving node's route first, then FDB and neighbour", async () => {
     const kernel = await host();
     await done(kernel, await planOn(kernel, nodeWith({ remotes: [far, { ...near, name: "n4" }] }, "vxlan")));
     const operations = await planOn(kernel, nodeWith({ remotes: [{ ...near, name: "n4" }] }, "vxlan"));
@@ -254,7 +254,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("moves routes to their new path before deleting the device", async () => {
+  test("moves routes to their new path before deleting the device", async () => {
     const kernel = await host();
     await done(kernel, await planOn(kernel, nodeWith({ remotes: [near] }, "vxlan")));
     const operations = await planOn(kernel, nodeWith({ remotes: [near] }, "direct"));
@@ -265,7 +265,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it.each<[string, Partial<NodeDesired["self"]>]>([
+  test.each<[string, Partial<NodeDesired["self"]>]>([
     ["VNI", { vni: parseVni(7) }],
     ["port", { vxlanPort: 4790 }],
     ["family of the local address", { underlay: [parseIp("2001:db8::1")] }],
@@ -283,7 +283,7 @@ describe("planNode", () => {
     expect(await ours(kernel, after)).toContain("fdb heddle0 02:00:00:00:03:00");
   });
 
-  it.each<[string, Partial<NodeDesired["self"]>, string]>([
+  test.each<[string, Partial<NodeDesired["self"]>, string]>([
     ["underlay address", { underlay: [parseIp("192.0.2.9")] }, "type vxlan local 192.0.2.9"],
     [
       "MAC",
@@ -301,7 +301,7 @@ describe("planNode", () => {
     expect(await planOn(kernel, after)).toEqual([]);
   });
 
-  it("gives the device the node's own addresses, from which the host itself sends", async () => {
+  test("gives the device the node's own addresses, from which the host itself sends", async () => {
     const kernel = await host();
     const plain = nodeWith({ remotes: [far] });
     await done(kernel, await planOn(kernel, plain));
@@ -324,7 +324,7 @@ describe("planNode", () => {
     expect(await planOn(kernel, plain)).toEqual([]);
   });
 
-  it("changes the device's MTU in place", async () => {
+  test("changes the device's MTU in place", async () => {
     const kernel = await host();
     const desired = nodeWith({ remotes: [far] });
     await done(kernel, await planOn(kernel, desired));
@@ -334,7 +334,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("never changes a foreign device named heddle0, and reports it", async () => {
+  test("never changes a foreign device named heddle0, and reports it", async () => {
     const kernel = await host();
     kernel.addDevice("heddle0");
     const desired = nodeWith({ remotes: [near, far] });
@@ -345,7 +345,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("reports a node off the link that only direct may reach", async () => {
+  test("reports a node off the link that only direct may reach", async () => {
     const kernel = await host();
     const desired = nodeWith({ remotes: [far] }, "direct");
     const { problems } = designNode(desired, await see(kernel, desired));
@@ -355,7 +355,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("never replaces a route that is not Heddle's", async () => {
+  test("never replaces a route that is not Heddle's", async () => {
     const kernel = await host();
     const route = { to: parseCidr("10.1.2.0/26"), type: "blackhole", protocol: 4, table: 254 } as const;
     await kernel.apply([{ op: "route.put", route }]);
@@ -366,7 +366,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("gives an entry that two nodes request to the first by name, in any order", async () => {
+  test("gives an entry that two nodes request to the first by name, in any order", async () => {
     const kernel = await host();
     const twin = { ...near, name: "n9", underlay: [parseIp("192.0.2.9"), parseIp("2001:db8::9")] };
     const one = await words(kernel, await planOn(kernel, nodeWith({ remotes: [near, twin] }, "direct")));
@@ -377,7 +377,7 @@ describe("planNode", () => {
     );
   });
 
-  it("restores an endpoint's host entries and link state", async () => {
+  test("restores an endpoint's host entries and link state", async () => {
     const kernel = await host();
     const endpoint = await endpointOn(kernel, "c1", "10.1.1.5");
     const desired = nodeWith({ endpoints: [endpoint] });
@@ -390,7 +390,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("deletes host ends that no endpoint claims, but not spared ones", async () => {
+  test("deletes host ends that no endpoint claims, but not spared ones", async () => {
     const kernel = await host();
     const endpoint = await endpointOn(kernel, "c1", "10.1.1.5");
     const desired = nodeWith({});
@@ -402,7 +402,7 @@ describe("planNode", () => {
     );
   });
 
-  it("keeps router advertisements on the underlay when it turns IPv6 forwarding on, and loosens rp_filter", async () => {
+  test("keeps router advertisements on the underlay when it turns IPv6 forwarding on, and loosens rp_filter", async () => {
     const kernel = await host();
     await kernel.apply([
       { op: "sysctl.put", path: ["ipv6", "conf", "eth0", "accept_ra"], value: "1" },
@@ -417,7 +417,7 @@ describe("planNode", () => {
     ]);
   });
 
-  it("skips IPv6 on a kernel without it, and programs all of IPv4", async () => {
+  test("skips IPv6 on a kernel without it, and programs all of IPv4", async () => {
     const kernel = await host({ hasIpv6: false });
     const self = { ...nodeWith({}).self, fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")] };
     const endpoints = [await endpointOn(kernel, "c1", "10.1.1.5")];
@@ -429,7 +429,7 @@ describe("planNode", () => {
     expect(await kernel.routeTo(parseIp("10.1.3.1"))).toMatchObject({ via: "198.51.100.3" });
   });
 
-  it("routes IPv4 blocks of a node without IPv4 underlay over an IPv6 next hop", async () => {
+  test("routes IPv4 blocks of a node without IPv4 underlay over an IPv6 next hop", async () => {
     const kernel = await host();
     const six = { ...far, underlay: [parseIp("2001:db8:9::3")] };
     const self = { ...nodeWith({}).self, underlay: [parseIp("2001:db8::1")] };
@@ -455,7 +455,7 @@ describe("planNode", () => {
 });
 
 describe("planNode, with a bridge that no container uses", () => {
-  it("deletes it, unless a container is being attached, which may become its port", async () => {
+  test("deletes it, unless a container is being attached, which may become its port", async () => {
     const kernel = await host();
     const mac = parseMac("02:00:00:00:00:07");
     await kernel.apply([
@@ -487,7 +487,7 @@ describe("planNode, from any earlier state", () => {
   const remoteSets = fc.subarray([near, far, { ...far, name: "n5", underlay: [parseIp("198.51.100.5")] }]);
   const choices = fc.constantFrom("auto" as const, "direct" as const, "vxlan" as const);
 
-  it("converges in one pass and leaves foreign entries", async () => {
+  test("converges in one pass and leaves foreign entries", async () => {
     const states = fc.record({
       before: remoteSets,
       now: remoteSets,
@@ -511,7 +511,7 @@ describe("planNode, from any earlier state", () => {
     );
   });
 
-  it("produces the same entries in whatever order nodes join and leave", async () => {
+  test("produces the same entries in whatever order nodes join and leave", async () => {
     const all = [near, far, { ...near, name: "n6", prefixes: [], vtepMac: parseMac("02:00:00:00:06:00") }];
     const goal = nodeWith({ remotes: all }, "vxlan");
     const straight = await host();

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type Cidr, hostCidr, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
@@ -135,7 +135,7 @@ async function hasRoute(kernel: MemoryKernel, to: string): Promise<boolean> {
 }
 
 describe("Reconciler", () => {
-  it("does nothing before the first desired state", async () => {
+  test("does nothing before the first desired state", async () => {
     const { clock, kernel, reconciler } = await bench();
     const before = await snapshot(kernel);
     reconciler.start();
@@ -145,7 +145,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("brings the kernel to the desired state, and then stays idle", async () => {
+  test("brings the kernel to the desired state, and then stays idle", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -159,7 +159,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it.each<[string, KernelOperation]>([
+  test.each<[string, KernelOperation]>([
     ["route", routeOf(parseCidr("10.1.2.0/26"))],
     [
       "neighbour",
@@ -186,7 +186,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("puts back a lost route before the next pass, which takes long on a large node", async () => {
+  test("puts back a lost route before the next pass, which takes long on a large node", async () => {
     const { clock, kernel, reconciler } = await bench({ debounceMs: 1000 });
     reconciler.start();
     reconciler.setDesired(desired);
@@ -199,7 +199,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("repairs changes without a notification through the full dump", async () => {
+  test("repairs changes without a notification through the full dump", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -211,7 +211,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it.each([
+  test.each([
     ["its table", { delete: { table: heddleTable } }],
     ["a chain's rules", { flush: { chain: { family: "inet", table: "heddle", name: "antispoof" } } }],
     ["everybody's tables", { flush: { ruleset: null } }],
@@ -229,7 +229,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("lists the table when another program changed it, not after its own changes or those to other tables", async () => {
+  test("lists the table when another program changed it, not after its own changes or those to other tables", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -252,7 +252,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("does not fight for its table endlessly", async () => {
+  test("does not fight for its table endlessly", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -267,7 +267,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("repairs a setting within 100 ms", async () => {
+  test("repairs a setting within 100 ms", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -278,7 +278,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("checks everything after an overrun", async () => {
+  test("checks everything after an overrun", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -290,7 +290,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("reports what Linux refuses, retries, and drops the problem when it is solved", async () => {
+  test("reports what Linux refuses, retries, and drops the problem when it is solved", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);
@@ -303,7 +303,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("reports a failed pass once when the journal fails, and continues", async () => {
+  test("reports a failed pass once when the journal fails, and continues", async () => {
     const { kernel, clock } = await bench();
     let isBroken = true;
     const journal = {
@@ -324,7 +324,7 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
-  it("limits the problems that it keeps, and counts all", async () => {
+  test("limits the problems that it keeps, and counts all", async () => {
     const { reconciler } = await bench({ problemsMax: 2 });
     const endpoints = ["a", "b", "c"].map((id) => ({ ...specOf(id), gateways: [] }));
     reconciler.setDesired({ ...desired, endpoints });
@@ -335,7 +335,7 @@ describe("Reconciler", () => {
 });
 
 describe("Reconciler with an nft that lists tables differently", () => {
-  it("replaces the table at most twice, and again when another program changes it", async () => {
+  test("replaces the table at most twice, and again when another program changes it", async () => {
     const { kernel } = await bench();
     const spelled = new Proxy<Kernel>(kernel, {
       get: (_target, name) => {
@@ -374,7 +374,7 @@ describe("Reconciler with an nft that lists tables differently", () => {
 });
 
 describe("Reconciler.purge", () => {
-  it("restores the host, endpoints included", async () => {
+  test("restores the host, endpoints included", async () => {
     const { kernel, reconciler } = await bench();
     const before = await snapshot(kernel);
     kernel.addNetns("/run/netns/c1");
@@ -389,7 +389,7 @@ describe("Reconciler.purge", () => {
     expect((await reconciler.dryPurge()).operations).toEqual([]);
   });
 
-  it("keeps a gateway address that was there before", async () => {
+  test("keeps a gateway address that was there before", async () => {
     const { kernel, reconciler } = await bench();
     await kernel.apply([
       { op: "address.put", link: "lo", ip: parseIp("169.254.1.1"), prefix: 32, scope: 253 },
@@ -401,7 +401,7 @@ describe("Reconciler.purge", () => {
     expect(await snapshot(kernel)).toEqual(before);
   });
 
-  it("restores settings that an earlier process changed", async () => {
+  test("restores settings that an earlier process changed", async () => {
     const { kernel, clock, saved, reconciler } = await bench();
     reconciler.setDesired(desired);
     await reconciler.reconcileNow();
@@ -410,7 +410,7 @@ describe("Reconciler.purge", () => {
     expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("0");
   });
 
-  it("leaves forwarding on where Docker's chain shows that an engine relies on it", async () => {
+  test("leaves forwarding on where Docker's chain shows that an engine relies on it", async () => {
     const { kernel, reconciler } = await bench();
     reconciler.setDesired(desired);
     await reconciler.reconcileNow();
@@ -421,7 +421,7 @@ describe("Reconciler.purge", () => {
     expect(await kernel.sysctl(["ipv4", "ip_forward"])).toBe("1");
   });
 
-  it.each([
+  test.each([
     ["DOCKER-USER", { forwarding: "1", acceptRa: "2" }],
     ["OTHER", { forwarding: "0", acceptRa: "1" }],
   ])("leaves a host with the chain %s accepting router advertisements", async (name, expected) => {
@@ -446,7 +446,7 @@ describe("Reconciler.purge", () => {
     );
   });
 
-  it("continues after a failure and returns what is left", async () => {
+  test("continues after a failure and returns what is left", async () => {
     const { kernel, reconciler } = await bench();
     reconciler.setDesired(desired);
     await reconciler.reconcileNow();
@@ -458,7 +458,7 @@ describe("Reconciler.purge", () => {
 });
 
 describe("Reconciler.attach and detach", () => {
-  it("keep a new container that the desired state does not name yet", async () => {
+  test("keep a new container that the desired state does not name yet", async () => {
     const { clock, kernel, reconciler } = await bench();
     kernel.addNetns("/run/netns/c1");
     reconciler.start();
@@ -470,7 +470,7 @@ describe("Reconciler.attach and detach", () => {
     await reconciler.stop();
   });
 
-  it("do not let a stale desired state restore a withdrawn address", async () => {
+  test("do not let a stale desired state restore a withdrawn address", async () => {
     const { clock, kernel, reconciler } = await bench();
     kernel.addNetns("/run/netns/c1");
     reconciler.start();
@@ -487,7 +487,7 @@ describe("Reconciler.attach and detach", () => {
     await reconciler.stop();
   });
 
-  it("make the address unreachable at once and delete the link in a quiet moment", async () => {
+  test("make the address unreachable at once and delete the link in a quiet moment", async () => {
     const { clock, kernel, reconciler } = await bench();
     kernel.addNetns("/run/netns/c1");
     await reconciler.attach(specOf("c1"));
@@ -498,7 +498,7 @@ describe("Reconciler.attach and detach", () => {
     expect(await kernel.link(specOf("c1").hostIfname)).toBeUndefined();
   });
 
-  it("delete queued links in one list", async () => {
+  test("delete queued links in one list", async () => {
     const { clock, kernel, reconciler } = await bench();
     for (const id of ["a", "b", "c"]) {
       kernel.addNetns(`/run/netns/${id}`);
@@ -513,7 +513,7 @@ describe("Reconciler.attach and detach", () => {
     expect((await kernel.links()).map(({ name }) => name)).toEqual(["lo", "eth0"]);
   });
 
-  it("attach again at once after a detach, under the same name or another container id", async () => {
+  test("attach again at once after a detach, under the same name or another container id", async () => {
     const { kernel, reconciler } = await bench();
     kernel.addNetns("/run/netns/c1");
     await reconciler.attach(specOf("c1"));
@@ -526,7 +526,7 @@ describe("Reconciler.attach and detach", () => {
     await reconciler.check(other);
   });
 
-  it("delete a host end without an endpoint after the grace period, not before", async () => {
+  test("delete a host end without an endpoint after the grace period, not before", async () => {
     const { clock, kernel, reconciler } = await bench();
     kernel.addNetns("/run/netns/c1");
     const lost = new Reconciler({ kernel, clock, journal: forgetful });
@@ -540,7 +540,7 @@ describe("Reconciler.attach and detach", () => {
     await reconciler.stop();
   });
 
-  it("detach waits for a plan that is being applied, so that the plan cannot restore the route", async () => {
+  test("detach waits for a plan that is being applied, so that the plan cannot restore the route", async () => {
     const { clock, kernel, reconciler: earlier } = await bench();
     kernel.addNetns("/run/netns/c1");
     const endpoint = await earlier.attach(specOf("c1"));
@@ -558,7 +558,7 @@ describe("Reconciler.attach and detach", () => {
     expect(await hasRoute(kernel, "10.1.0.5/32")).toBe(false);
   });
 
-  it("attach protects its link from a concurrent reconciliation", async () => {
+  test("attach protects its link from a concurrent reconciliation", async () => {
     const { clock, kernel } = await bench();
     kernel.addNetns("/run/netns/c1");
     const gate = gateApply(kernel, 2);
@@ -573,7 +573,7 @@ describe("Reconciler.attach and detach", () => {
     await reconciler.check(specOf("c1"));
   });
 
-  it("refuse calls above their limit instead of queueing endlessly", async () => {
+  test("refuse calls above their limit instead of queueing endlessly", async () => {
     const { kernel, reconciler } = await bench({ attachmentsMax: 2 });
     for (const id of ["a", "b", "c"]) kernel.addNetns(`/run/netns/${id}`);
     const all = await Promise.allSettled(["a", "b", "c"].map((id) => reconciler.attach(specOf(id))));
@@ -581,7 +581,7 @@ describe("Reconciler.attach and detach", () => {
     expect(all[2]).toMatchObject({ reason: { code: "OVERLAY_QUEUE_FULL" } });
   });
 
-  it("end in the state requested last, whatever runs concurrently", async () => {
+  test("end in the state requested last, whatever runs concurrently", async () => {
     const step = fc.record({
       id: fc.constantFrom("a", "b", "c"),
       what: fc.constantFrom("attach", "detach", "reconcile", "desire", "wait"),

@@ -1,6 +1,6 @@
 /** Balances real connections: containers in two networks of one node, and the node itself. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
@@ -115,7 +115,7 @@ describe("ServiceBalancer", () => {
     kernel?.close();
   });
 
-  it.each([
+  test.each([
     ["a container", "d", web],
     ["a container, over IPv6", "d", web6],
     ["the node", "node", web],
@@ -127,7 +127,7 @@ describe("ServiceBalancer", () => {
     expect(answers).toHaveLength(60);
   });
 
-  it("names the version that it needs when nft is too old", async () => {
+  test("names the version that it needs when nft is too old", async () => {
     const refusal =
       "nft says: Error: datatype mismatch, expected concatenation of (IPv4 address, internet network service, TC classid)";
     const nftApply = () => Promise.reject(new FabricError("KERNEL_NFT_REFUSED", refusal));
@@ -142,7 +142,7 @@ describe("ServiceBalancer", () => {
     expect(other.status.problem?.message).toContain("install nftables 1.0.6 or later");
   });
 
-  it("applies a state that is set while the previous change ends", async () => {
+  test("applies a state that is set while the previous change ends", async () => {
     const nftApply = vi.fn(async () => undefined);
     const other = new ServiceBalancer({
       kernel: Object.assign(new MemoryKernel(), { nftApply }),
@@ -155,21 +155,21 @@ describe("ServiceBalancer", () => {
     expect(nftApply).toHaveBeenCalledOnce();
   });
 
-  it("shows instances the container's own address", () => {
+  test("shows instances the container's own address", () => {
     expect(ask("d", web)[0]).toMatch(/^[abc] 10\.1\.0\.4$/);
   });
 
-  it("lets an instance reach itself", () => {
+  test("lets an instance reach itself", () => {
     const answers = ask("a", web, 80, 90);
     expect(answers.filter((answer) => answer.startsWith("a ")).length).toBeGreaterThan(3);
     expect(answers.filter((answer) => !/^[abc] /.test(answer))).toEqual([]);
   });
 
-  it("sends a client of a sticky service to the same instance each time", () => {
+  test("sends a client of a sticky service to the same instance each time", () => {
     for (const from of ["d", "a", "node"]) expect(new Set(ask(from, sticky, 80, 20)).size).toBe(1);
   });
 
-  it.each([
+  test.each([
     ["an unknown port", web, 81],
     ["an unknown port, over IPv6", web6, 81],
     ["a service without instances", empty, 80],
@@ -178,7 +178,7 @@ describe("ServiceBalancer", () => {
     for (const from of ["d", "node"]) expect(ask(from, address, port)).toEqual(["ECONNREFUSED"]);
   });
 
-  it("refuses UDP packets to a service without instances", () => {
+  test("refuses UDP packets to a service without instances", () => {
     for (const from of ["d", "node"]) {
       const enter = from === "node" ? "" : `nsenter --net=/run/netns/${from}`;
       const client = `${enter} timeout 60 ${process.execPath} ${who} udp ${empty} 80 2>&1`;
@@ -186,14 +186,14 @@ describe("ServiceBalancer", () => {
     }
   });
 
-  it("is restored when another program deletes the table", async () => {
+  test("is restored when another program deletes the table", async () => {
     run("nft delete table inet heddle_services");
     await expect.poll(() => run("nft list tables")).toContain("heddle_services");
     await balancer.settled();
     expect(ask("d", web)[0]).toMatch(/^[abc] /);
   });
 
-  it("has a table that loads again from a saved ruleset", () => {
+  test("has a table that loads again from a saved ruleset", () => {
     const saved = run("nft list ruleset");
     expect(saved).toContain("chain source");
     const load = "nft -f - && nft list table inet heddle_services";
@@ -201,7 +201,7 @@ describe("ServiceBalancer", () => {
     expect(loaded).toContain(`${web} . 80 : goto random_3`);
   });
 
-  it("does not lead into a network that the client cannot reach itself", () => {
+  test("does not lead into a network that the client cannot reach itself", () => {
     expect(ask("x", containers[0]?.ip ?? "", 8080)).toEqual(["ETIMEDOUT"]);
     expect(ask("x", web)).toEqual(["ETIMEDOUT"]);
   });

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { hashedSlots, serviceSlots, weightedSlots } from "./slots.ts";
 
 const targets = (count: number, weight = 1) =>
@@ -11,13 +11,13 @@ function shares(slots: readonly { readonly key: string }[]): ReadonlyMap<string,
 }
 
 describe("weightedSlots()", () => {
-  it("returns each instance once if all weights are equal, however large", () => {
+  test("returns each instance once if all weights are equal, however large", () => {
     expect(weightedSlots(targets(3, 10))).toEqual(targets(3, 10));
     expect(weightedSlots(targets(200))).toHaveLength(200);
     expect(weightedSlots([])).toEqual([]);
   });
 
-  it("repeats instances in proportion to their weights, within the limit", () => {
+  test("repeats instances in proportion to their weights, within the limit", () => {
     const weight = fc.integer({ min: 1, max: 65_535 });
     fc.assert(
       fc.property(fc.array(weight, { minLength: 1, maxLength: 30 }), (weights) => {
@@ -32,7 +32,7 @@ describe("weightedSlots()", () => {
 });
 
 describe("hashedSlots()", () => {
-  it("gives all instances a similar share, by weight", () => {
+  test("gives all instances a similar share, by weight", () => {
     for (const count of [2, 3, 8]) {
       const each = serviceSlots.stickySlots / count;
       for (const share of shares(hashedSlots(targets(count))).values()) {
@@ -44,7 +44,7 @@ describe("hashedSlots()", () => {
     expect(Math.max(light, heavy) / Math.min(light, heavy)).toBeGreaterThan(2);
   });
 
-  it("moves only the slots of a lost instance", () => {
+  test("moves only the slots of a lost instance", () => {
     const [lost, ...others] = targets(5);
     const before = hashedSlots([...others, ...(lost ? [lost] : [])]);
     const after = hashedSlots(others);

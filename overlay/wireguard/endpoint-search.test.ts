@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { type EndpointFacts, EndpointSearch } from "./endpoint-search.ts";
 
@@ -21,19 +21,19 @@ function attempts(turns: number, factsAt: (turn: number) => Partial<EndpointFact
 
 const receiving = (turn: number) => ({ peer: { endpoint: outside, receivedBytes: turn + 1 } });
 
-it("tries the endpoint that a relay sees and the underlay address in turn", () => {
+test("tries the endpoint that a relay sees and the underlay address in turn", () => {
   expect(attempts(13, () => ({}))).toEqual([outside, inside, outside]);
 });
 
-it("leaves an endpoint alone while packets arrive", () => {
+test("leaves an endpoint alone while packets arrive", () => {
   expect(attempts(100, receiving)).toEqual([]);
 });
 
-it("tries a neighbour's underlay address a limited number of times", () => {
+test("tries a neighbour's underlay address a limited number of times", () => {
   expect(attempts(100, (turn) => ({ ...receiving(turn), isNear: true }))).toEqual([inside, inside, inside]);
 });
 
-it("reports a peer as silent after 20 turns without a packet, until it is recreated or a packet arrives", () => {
+test("reports a peer as silent after 20 turns without a packet, until it is recreated or a packet arrives", () => {
   const search = new EndpointSearch();
   const peerWith = (receivedBytes: number) => ({ endpoint: outside, receivedBytes });
   const isSilentAfter = (turns: number, receivedBytes: number) => {

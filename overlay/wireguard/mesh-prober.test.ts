@@ -1,6 +1,6 @@
 /** Probers of several nodes, connected in memory. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { newPath } from "./inherited-paths.ts";
@@ -95,7 +95,7 @@ class Network {
 }
 
 describe("MeshProber", () => {
-  it("starts by a relay, changes to another when it dies, and to the direct path when that answers", async () => {
+  test("starts by a relay, changes to another when it dies, and to the direct path when that answers", async () => {
     const network = await new Network().turns(5, { cut: ["a-b"] });
     expect(network.carriers).toEqual(["r1", "r1"]);
     expect((await network.turns(4, { stopped: ["r1"] })).carriers).toEqual(["r2", "r2"]);
@@ -104,19 +104,19 @@ describe("MeshProber", () => {
     expect(history.map(({ way, relay }) => relay ?? way)).toEqual(["r2", "r1", "silent"]);
   });
 
-  it("changes nothing while the other agent is stopped", async () => {
+  test("changes nothing while the other agent is stopped", async () => {
     const network = await new Network().turns(5, { near: ["a-b"] });
     await network.turns(20, { stopped: ["b"] });
     expect([network.carriers, network.tunnel?.avoidsVxlan]).toEqual([["b", "a"], false]);
   });
 
-  it("uses WireGuard while VXLAN does not pass", async () => {
+  test("uses WireGuard while VXLAN does not pass", async () => {
     const network = await new Network().turns(5, { near: ["a-b"] });
     expect((await network.turns(4, { near: [] })).tunnel?.avoidsVxlan).toBe(true);
     expect((await network.turns(4, { near: ["a-b"] })).tunnel?.avoidsVxlan).toBe(false);
   });
 
-  it("stays on the relay while the direct path is unstable", async () => {
+  test("stays on the relay while the direct path is unstable", async () => {
     const network = await new Network().turns(5);
     for (let i = 0; i < 3; i++) {
       await network.turns(5, { cut: ["a-b"] });
@@ -124,13 +124,13 @@ describe("MeshProber", () => {
     }
   });
 
-  it("follows the MTU of a relayed path down and up", async () => {
+  test("follows the MTU of a relayed path down and up", async () => {
     const network = await new Network().turns(10, { cut: ["a-b"], mtu: 1379 });
     expect(network.tunnel?.mtu).toBe(1320);
     expect((await network.turns(35, { mtu: 1420 })).tunnel?.mtu).toBe(1420);
   });
 
-  it.each([
+  test.each([
     [1279, 1200],
     [1100, 1024],
     [500, 576],
@@ -140,14 +140,14 @@ describe("MeshProber", () => {
     expect((await network.turns(35, { mtu: 1420 })).tunnel).toMatchObject({ mtu: 1420, avoidsVxlan: false });
   });
 
-  it("keeps the MTU of a path that is cut, in whichever turn of a search", async () => {
+  test("keeps the MTU of a path that is cut, in whichever turn of a search", async () => {
     for (let turns = 28; turns < 36; turns++) {
       const network = await new Network().turns(turns, { mtu: 1380 });
       expect((await network.turns(40, { stopped: ["b"] })).tunnel?.mtu).toBe(1380);
     }
   });
 
-  it.each([
+  test.each([
     ["by VXLAN", "vxlan", "a", ping],
     ["from a third node that is no relay", "wireguard", "c", ping],
     ["of a node that is no relay", "wireguard", "a", { ...ping, relay: "c" }],
@@ -159,7 +159,7 @@ describe("MeshProber", () => {
     expect(network.carriers[1]).toBe("r1");
   });
 
-  it("agrees on a working path after any sequence of cuts, if there is one", async () => {
+  test("agrees on a working path after any sequence of cuts, if there is one", async () => {
     const steps = fc.array(fc.tuple(fc.subarray(pairs), fc.integer({ min: 1, max: 8 })), { maxLength: 4 });
     const property = fc.asyncProperty(steps, async (sequence) => {
       const network = new Network();
@@ -175,18 +175,18 @@ describe("MeshProber", () => {
   });
 });
 
-it("membersOf() leaves out a later node with the key of another", () => {
+test("membersOf() leaves out a later node with the key of another", () => {
   const copies = nodes.map((node) => ({ ...node, name: `0${node.name}`, epoch: 9 }));
   expect([...membersOf([...copies, ...nodes]).keys()]).toEqual(names);
 });
 
-it("decodeMessage() ignores other packets, and a size that the ping does not have", () => {
+test("decodeMessage() ignores other packets, and a size that the ping does not have", () => {
   for (const text of ["", "null", "[]", "{", JSON.stringify({ ...ping, from: "\u001b[2J" })])
     expect(decodeMessage(Buffer.from(text))).toBeUndefined();
   expect(decodeMessage(Buffer.from(JSON.stringify({ ...ping, bytes: 9000 })))).toEqual(ping);
 });
 
-it("two nodes with one address avoid VXLAN at first, but only in a fabric that spans networks", () => {
+test("two nodes with one address avoid VXLAN at first, but only in a fabric that spans networks", () => {
   const avoids = (isRelay: boolean) => {
     const same = nodes.slice(0, 2).map((node) => ({ ...node, isRelay, underlay: [parseIp("10.1.0.2")] }));
     return [...membersOf(same).values()].map((member) => newPath(member).avoidsVxlan);

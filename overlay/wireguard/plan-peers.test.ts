@@ -1,29 +1,29 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { planPeers } from "./plan-peers.ts";
 
 const [one, two] = [parseCidr("10.0.1.0/24"), parseCidr("10.0.2.0/24")];
 const relay = { publicKey: "relay", allowed: [one, two], keepaliveSeconds: 25, receivedBytes: 0 };
 
-it("moves a prefix without touching the peer that had it", () => {
+test("moves a prefix without touching the peer that had it", () => {
   const moved = { publicKey: "direct", allowed: [two] };
   expect(planPeers([{ ...relay, allowed: [one] }, moved], [relay])).toMatchObject([
     { ...moved, replacesAllowed: false },
   ]);
 });
 
-it("changes nothing on a device in the desired state", () => {
+test("changes nothing on a device in the desired state", () => {
   expect(planPeers([relay], [relay])).toEqual([]);
 });
 
-it("removes prefixes and peers that have left the fabric", () => {
+test("removes prefixes and peers that have left the fabric", () => {
   expect(planPeers([{ ...relay, allowed: [one] }], [relay])).toMatchObject([
     { allowed: [one], replacesAllowed: true },
   ]);
   expect(planPeers([], [relay])).toEqual([{ publicKey: "relay", isRemoved: true }]);
 });
 
-it("recreates a peer with its prefixes and its endpoint", () => {
+test("recreates a peer with its prefixes and its endpoint", () => {
   const endpoint = { ip: parseIp("203.0.113.2"), port: 1 };
   expect(planPeers([{ ...relay, needsReset: true }], [{ ...relay, endpoint }])).toEqual([
     { publicKey: "relay", isRemoved: true },

@@ -2,7 +2,7 @@
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { tryRun } from "../../test/lab/command.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-setup-"));
@@ -29,7 +29,7 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe("installFor()", () => {
-  it("installs missing packages and says why, removes nothing, and accepts an existing Docker", () => {
+  test("installs missing packages and says why, removes nothing, and accepts an existing Docker", () => {
     const { status, stderr } = evaluate('setup.installFor("test")');
     expect(status, stderr).toBe(0);
     const install =
@@ -44,7 +44,7 @@ describe("installFor()", () => {
 });
 
 describe("requireFor()", () => {
-  it("names the missing program and the command that installs it", () => {
+  test("names the missing program and the command that installs it", () => {
     const { status, stderr } = evaluate('setup.requireFor("demo")');
     expect(status).not.toBe(0);
     expect(stderr).toMatch(/ping, tcpdump.*: not installed; run apt install .*iputils-ping tcpdump/);

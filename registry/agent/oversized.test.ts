@@ -1,5 +1,5 @@
 /** A registration that a later step cannot take is refused whole, and never blocks the others of its node. */
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { MemoryStore } from "../../store/index.ts";
 import { startApi } from "../../test/fixtures/api.ts";
 import { AgentState } from "./agent-state.ts";
@@ -10,7 +10,7 @@ const tagsOf = (filler: string) => Array.from({ length: 256 }, (_, at) => `${at}
 const checks = [{ probe: { kind: "ttl", ttlMs: 1000 } }] as const;
 const { proxyDepthMax } = defaultAgentLimits;
 
-it.each([
+test.each([
   ["a Proxy at the maximum depth", 200, `"Proxy":{"Config":{"a":${nested(proxyDepthMax - 2)}}}`],
   ["a Proxy one level deeper", 400, `"Proxy":{"Config":{"a":${nested(proxyDepthMax - 1)}}}`],
   ["a Proxy of 3,000 levels", 400, `"Proxy":{"Config":${nested(3000)}}`],
@@ -25,14 +25,14 @@ it.each([
   expect(registry.status()).toMatchObject({ damaged: 0, services: status === 200 ? 2 : 0 });
 });
 
-it("large services that were accepted one by one can be synced together", async () => {
+test("large services that were accepted one by one can be synced together", async () => {
   const { state, writer, registry } = await startApi();
   for (let at = 0; at < 40; at++) await state.registerService({ name: `web${at}`, tags: tagsOf("x") });
   await writer.syncNode("n1", 1, state.snapshot());
   expect(registry.servicesOfNode("n1")).toHaveLength(40);
 });
 
-it("a node accepts no more than it can send, also after a restart", async () => {
+test("a node accepts no more than it can send, also after a restart", async () => {
   const options = { store: new MemoryStore(), node: "n1", limits: { registeredBytesMax: 200_000 } };
   const large = (name: string) => ({ name, tags: tagsOf("x") });
   await (await AgentState.open(options)).registerService(large("a"));
@@ -43,7 +43,7 @@ it("a node accepts no more than it can send, also after a restart", async () => 
   await state.registerService(large("b"));
 });
 
-it("a registration that makes a listener fail is taken back", async () => {
+test("a registration that makes a listener fail is taken back", async () => {
   const state = await AgentState.open({ store: new MemoryStore(), node: "n1" });
   state.onChange(() => {
     if (state.service("odd")) throw new Error("cannot encode");
@@ -53,7 +53,7 @@ it("a registration that makes a listener fail is taken back", async () => {
   expect(state.services().map(({ id }) => id)).toEqual(["web"]);
 });
 
-it.each([
+test.each([
   ["deregistered", 0, (state: AgentState) => state.deregisterService("a/b")],
   ["registered again", 1, (state: AgentState) => state.registerService({ name: "a/b" })],
 ])("a deep service in the journal is set aside with its checks until it is %s", async (_, entries, cure) => {

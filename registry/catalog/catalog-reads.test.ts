@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { defaultAgentLimits } from "../agent/definition.ts";
 import { checksOn, instancesOf, instancesOn, tagsByService } from "./catalog-reads.ts";
 import { CatalogState } from "./catalog-state.ts";
@@ -28,7 +28,7 @@ function check(on: string, id: string, serviceId: string) {
 }
 
 describe("reads of the catalog", () => {
-  it("visit only the entries that they return", () => {
+  test("visit only the entries that they return", () => {
     const visited = new Set<string>();
     const watched = <Entry extends { id: string }>(entry: Entry) =>
       new Proxy(entry, {
@@ -51,7 +51,7 @@ describe("reads of the catalog", () => {
     expect([...visited].sort()).toEqual(["c7", "s7"]);
   });
 
-  it("equal a scan of all entries after changes in any order", () => {
+  test("equal a scan of all entries after changes in any order", () => {
     const name = fc.constantFrom("a", "b");
     const change = fc.tuple(fc.nat(6), fc.constantFrom("n", "N", "m"), name, name, fc.subarray(["x", "y"]));
     const property = fc.property(fc.array(change, { minLength: 30, maxLength: 60 }), (changes) => {

@@ -1,6 +1,6 @@
 /** Compares the change log with a complete list of all changes. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Change } from "./change.ts";
 import { type ChangeCursor, ChangeLog } from "./change-log.ts";
 
@@ -24,7 +24,7 @@ function drain(cursor: ChangeCursor): string[] {
 }
 
 describe("a cursor", () => {
-  it("returns the changes under its prefix, with their revisions", () => {
+  test("returns the changes under its prefix, with their revisions", () => {
     const log = new ChangeLog();
     log.reset(1);
     const cursor = log.follow("a/", { revision: 1 });
@@ -33,7 +33,7 @@ describe("a cursor", () => {
     expect(drain(cursor)).toEqual(["2 a/1", "3 a/2"]);
   });
 
-  it("returns each change under its prefix after its revision once and in order, despite interruptions", () => {
+  test("returns each change under its prefix after its revision once and in order, despite interruptions", () => {
     const paths = fc.uniqueArray(fc.constantFrom("a/1", "a/2", "b/1", "ab"), { maxLength: 4 });
     fc.assert(
       fc.property(
@@ -67,7 +67,7 @@ describe("a cursor", () => {
     );
   });
 
-  it("continues after sleeping through more changes than the log holds, if none concerned it", async () => {
+  test("continues after sleeping through more changes than the log holds, if none concerned it", async () => {
     const log = new ChangeLog({ changesMax: 2 });
     log.reset(1);
     const cursor = log.follow("a/", { revision: 1 });
@@ -79,7 +79,7 @@ describe("a cursor", () => {
     expect(drain(cursor)).toEqual(["10 a/1"]);
   });
 
-  it("fails if it is too slow or requests a revision that is too old", () => {
+  test("fails if it is too slow or requests a revision that is too old", () => {
     const log = new ChangeLog({ changesMax: 2 });
     log.reset(1);
     const slow = log.follow("a/", { revision: 1 });
@@ -89,7 +89,7 @@ describe("a cursor", () => {
     expect(drain(log.follow("a/", { revision: 7 }))).toEqual(["8 a/1", "9 a/1"]);
   });
 
-  it("fails if the registry reloaded everything while it slept", async () => {
+  test("fails if the registry reloaded everything while it slept", async () => {
     const log = new ChangeLog();
     log.reset(1);
     const cursor = log.follow("a/", { revision: 1 });
@@ -100,14 +100,14 @@ describe("a cursor", () => {
     expect(() => cursor.take()).toThrow(expect.objectContaining({ code: "REGISTRY_COMPACTED" }));
   });
 
-  it("is also limited by the size of the log in bytes", () => {
+  test("is also limited by the size of the log in bytes", () => {
     const log = new ChangeLog({ changeBytesMax: 10 });
     log.reset(1);
     for (let revision = 2; revision < 9; revision++) log.append(revision, [change("12345")]);
     expect(log.floor).toBe(7);
   });
 
-  it("waits for a revision that lies in the future", () => {
+  test("waits for a revision that lies in the future", () => {
     const log = new ChangeLog();
     log.reset(1);
     const cursor = log.follow("a", { revision: 3 });

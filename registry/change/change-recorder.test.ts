@@ -3,7 +3,7 @@
  * every kind.
  */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { catalogWrite, nodeNames, serviceNames } from "../../test/fixtures/random-catalog.ts";
@@ -54,7 +54,7 @@ const kvWrite = fc
   );
 
 describe("changes", () => {
-  it("report that a key was added, modified and deleted", async () => {
+  test("report that a key was added, modified and deleted", async () => {
     const store = new MemoryStore();
     const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1" });
     const cursor = registry.changesAfter("", { revision: registry.index });
@@ -74,7 +74,7 @@ describe("changes", () => {
     await registry.close();
   });
 
-  it("lead from the previous to the current state, each with its correct action", async () => {
+  test("lead from the previous to the current state, each with its correct action", async () => {
     const writes = fc.array(
       fc.array(fc.oneof({ weight: 3, arbitrary: catalogWrite }, kvWrite), { maxLength: 4 }),
       {
@@ -103,7 +103,7 @@ describe("changes", () => {
     );
   });
 
-  it("report that a node is no longer alive", async () => {
+  test("report that a node is no longer alive", async () => {
     const store = new MemoryStore();
     const registry = await Registry.open({ store, clock: systemClock, datacenter: "dc1" });
     const [name] = nodeNames;

@@ -1,6 +1,6 @@
 /** Compares the history with a complete list of all values of each key, whatever caused the changes. */
 import fc from "fast-check";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { gated } from "../../test/fixtures/gated-store.ts";
@@ -54,7 +54,7 @@ const step = fc.oneof(
 );
 
 describe("the history of a key", () => {
-  it("contains the changes of one key with their causes", async () => {
+  test("contains the changes of one key with their causes", async () => {
     const { registry, writer, clock } = await open();
     await writer.putHistoryRule(rule);
     await put(writer, "h/a", "1");
@@ -67,7 +67,7 @@ describe("the history of a key", () => {
     expect(actions).toEqual(["put", "delete", "put", "expire"]);
   });
 
-  it("returns the value at every revision since the rule, whoever changed it", async () => {
+  test("returns the value at every revision since the rule, whoever changed it", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
         const { registry, writer, clock } = await open();
@@ -113,7 +113,7 @@ describe("the history of a key", () => {
     );
   });
 
-  it("is limited by number, immediately", async () => {
+  test("is limited by number, immediately", async () => {
     const { registry, writer, store } = await open();
     await writer.putHistoryRule({ ...rule, versions: 3 });
     for (let i = 0; i < 10; i++) await put(writer, "h/a", `${i}`);
@@ -125,7 +125,7 @@ describe("the history of a key", () => {
     );
   });
 
-  it("is limited by age, and keeps the versions needed to answer within that age", async () => {
+  test("is limited by age, and keeps the versions needed to answer within that age", async () => {
     const { registry, writer, clock, store } = await open();
     await writer.putHistoryRule({ ...rule, ageMs: 10 * historyTickMs });
     await put(writer, "h/a", "1");
@@ -140,7 +140,7 @@ describe("the history of a key", () => {
     expect((await store.range("kv-history/")).items).toEqual([]);
   });
 
-  it("is limited by total size: the oldest versions are deleted first", async () => {
+  test("is limited by total size: the oldest versions are deleted first", async () => {
     const { registry, writer, clock } = await open({ bytesMax: 3000 });
     await writer.putHistoryRule(rule);
     for (let i = 0; i < 9; i++) {
@@ -153,7 +153,7 @@ describe("the history of a key", () => {
     expect(registry.history.versions("h/0")).toEqual([]);
   });
 
-  it("is deleted with its rule, and does not invent changes from times without a rule", async () => {
+  test("is deleted with its rule, and does not invent changes from times without a rule", async () => {
     const { registry, writer, clock, store } = await open();
     await writer.putHistoryRule(rule);
     const { revision } = await put(writer, "h/a", "1");
@@ -171,7 +171,7 @@ describe("the history of a key", () => {
     expect((await store.range("kv-history/")).items).toEqual([]);
   });
 
-  it("is unchanged after a restart", async () => {
+  test("is unchanged after a restart", async () => {
     const { registry, writer, store, clock } = await open();
     await writer.putHistoryRule(rule);
     await put(writer, "h/a", "1");
@@ -183,7 +183,7 @@ describe("the history of a key", () => {
     await again.close();
   });
 
-  it("contains the deletion of a key that its server had not seen yet", async () => {
+  test("contains the deletion of a key that its server had not seen yet", async () => {
     const { store, writer: other, clock } = await open();
     let release: () => void = () => undefined;
     const held = new Promise<void>((resolve) => {
@@ -205,7 +205,7 @@ describe("the history of a key", () => {
     await registry.close();
   });
 
-  it("is not kept for other keys, which cost nothing", async () => {
+  test("is not kept for other keys, which cost nothing", async () => {
     const { writer, store } = await open();
     await writer.putHistoryRule(rule);
     await put(writer, "other", "1");

@@ -1,5 +1,5 @@
 /** Keys with a TTL: when they expire, how readers are notified, and that no lease remains. */
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { changePath } from "../change/change.ts";
@@ -33,7 +33,7 @@ const value = Buffer.from("v");
 const marks = async (store: Store) => (await store.range("kv-ttl/")).items.length;
 
 describe("a key with a TTL", () => {
-  it("exists until its TTL is over, then expires for streams and for blocking queries", async () => {
+  test("exists until its TTL is over, then expires for streams and for blocking queries", async () => {
     const { clock, store } = start();
     const { registry, writer } = await open(clock, store);
     const { revision } = await writer.kvPut("a", value, { ttlMs: 5000 });
@@ -48,7 +48,7 @@ describe("a key with a TTL", () => {
     expect(await marks(store)).toBe(0);
   });
 
-  it("is renewed by the same write without a new revision; another value restarts its TTL", async () => {
+  test("is renewed by the same write without a new revision; another value restarts its TTL", async () => {
     const { clock, store } = start();
     const { registry, writer } = await open(clock, store);
     await writer.kvPut("a", value, { ttlMs: 5000 });
@@ -64,7 +64,7 @@ describe("a key with a TTL", () => {
     await settled(() => registry.kv("a") === undefined);
   });
 
-  it.each([
+  test.each([
     ["written without one", (writer: RegistryWriter) => writer.kvPut("a", value), true],
     ["deleted", (writer: RegistryWriter) => writer.kvDelete("a"), false],
     ["deleted with its tree", (writer: RegistryWriter) => writer.kvDeleteTree(""), false],
@@ -83,7 +83,7 @@ describe("a key with a TTL", () => {
     expect(registry.kv("a") !== undefined).toBe(stays);
   });
 
-  it("expires although no server was running when its TTL ended", async () => {
+  test("expires although no server was running when its TTL ended", async () => {
     const { clock, store } = start();
     const first = await open(clock, store);
     await first.writer.kvPut("a", value, { ttlMs: 5000 });
@@ -96,7 +96,7 @@ describe("a key with a TTL", () => {
     expect(registry.kvKeys("")).toEqual(["b", "c"]);
   });
 
-  it("expires once when several servers run, and can be written again", async () => {
+  test("expires once when several servers run, and can be written again", async () => {
     const { clock, store } = start();
     const [one, other] = [await open(clock, store), await open(clock, store)];
     await one.writer.kvPut("a", value, { ttlMs: 5000 });
@@ -108,7 +108,7 @@ describe("a key with a TTL", () => {
     expect([...one.failures, ...other.failures]).toEqual([]);
   });
 
-  it("leaves no lease if the write fails", async () => {
+  test("leaves no lease if the write fails", async () => {
     const { clock, store } = start();
     const { writer } = await open(clock, store);
     await writer.kvPut("a", value);
@@ -121,7 +121,7 @@ describe("a key with a TTL", () => {
     expect(leases).toBe(0);
   });
 
-  it.each([999, 8 * 24 * 3_600_000])("cannot have a TTL of %i ms", async (ttlMs) => {
+  test.each([999, 8 * 24 * 3_600_000])("cannot have a TTL of %i ms", async (ttlMs) => {
     const { clock, store } = start();
     const { writer } = await open(clock, store);
     await expect(writer.kvPut("a", value, { ttlMs })).rejects.toMatchObject({ code: "REGISTRY_INVALID" });

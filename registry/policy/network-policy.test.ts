@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import type { KubernetesPolicy } from "../../policy/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -26,7 +26,7 @@ async function open() {
   return { registry, writer: new RegistryWriter({ store, registry, clock }), policies, names };
 }
 
-it("policies are stored by network and name, and replaced", async () => {
+test("policies are stored by network and name, and replaced", async () => {
   const { registry, policies, names } = await open();
   await policies.put([
     policy("b"),
@@ -41,7 +41,7 @@ it("policies are stored by network and name, and replaced", async () => {
   await expect(policies.delete("shop", "a")).rejects.toMatchObject({ code: "POLICY_NOT_FOUND" });
 });
 
-it("a snapshot restores them", async () => {
+test("a snapshot restores them", async () => {
   const [from, to] = [await open(), await open()];
   await from.policies.put([policy("a", "shop/x"), policy("b")]);
   await to.policies.put([policy("old")]);
@@ -49,7 +49,7 @@ it("a snapshot restores them", async () => {
   expect(to.names()).toEqual(["default/b", "shop/x/a"]);
 });
 
-it("too many or too large policies are refused before anything is written", async () => {
+test("too many or too large policies are refused before anything is written", async () => {
   const { policies, names } = await open();
   const many = Array.from({ length: networkPoliciesMax + 1 }, (_, i) => policy(`n${i}`));
   await expect(policies.put(many)).rejects.toMatchObject({ code: "POLICY_LIMIT" });

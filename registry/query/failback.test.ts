@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { Failback, failbackLimits } from "./failback.ts";
 
@@ -21,7 +21,7 @@ function open() {
 }
 
 describe("Failback", () => {
-  it("leaves a failed target at once and returns after the delay", async () => {
+  test("leaves a failed target at once and returns after the delay", async () => {
     const { clock, choose, failback } = open();
     expect([choose("up up"), choose("down up")]).toEqual([0, 1]);
     await clock.advance(failbackMs - 1);
@@ -30,7 +30,7 @@ describe("Failback", () => {
     expect([choose("up up"), failback.isFailedOver("web")]).toEqual([0, false]);
   });
 
-  it("stays away from a flapping target", async () => {
+  test("stays away from a flapping target", async () => {
     const { clock, choose } = open();
     for (let turn = 0; turn < 20; turn++) {
       expect(choose(turn % 2 === 0 ? "down up" : "up up")).toBe(1);
@@ -38,12 +38,12 @@ describe("Failback", () => {
     }
   });
 
-  it.each(["up down", "up stale"])("returns at once when no other target works: %s", (states) => {
+  test.each(["up down", "up stale"])("returns at once when no other target works: %s", (states) => {
     const { choose } = open();
     expect([choose("down up"), choose(states)]).toEqual([1, 0]);
   });
 
-  it("uses a broken link only as the last resort", () => {
+  test("uses a broken link only as the last resort", () => {
     const { choose } = open();
     expect(["down stale up", "down stale down", "down down down"].map((each) => choose(each))).toEqual([
       2,
@@ -52,7 +52,7 @@ describe("Failback", () => {
     ]);
   });
 
-  it("asks once for a new choice, and limits the number of names", async () => {
+  test("asks once for a new choice, and limits the number of names", async () => {
     const { clock, choose, failback, onDue } = open();
     for (let count = 0; count <= failedOverMax; count++) choose("down up", `s${count}`);
     expect([failback.isFailedOver("s0"), failback.isFailedOver("s1")]).toEqual([false, true]);

@@ -1,9 +1,9 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { failoverPolicyOf, failoverTargets } from "./failover-policy.ts";
 
 const read = (policy: string) => failoverTargets(policy, "dc1", ["near", "far"]);
 
-it.each([
+test.each([
   ["nearest", [{ datacenter: "near" }, { datacenter: "far" }]],
   ["FAR, nearest:1", [{ datacenter: "far" }, { datacenter: "near" }]],
   ["standby@dc1", [{ datacenter: "dc1", service: "standby" }]],
@@ -12,14 +12,14 @@ it.each([
   expect(read(policy)).toEqual({ targets, skipped: [] });
 });
 
-it.each(["dc9", "nearest:0", "web@", "@far", "a b", ""])(
+test.each(["dc9", "nearest:0", "web@", "@far", "a b", ""])(
   "failoverTargets() skips %j and keeps the rest",
   (entry) => {
     expect(read(`${entry},far`)).toEqual({ targets: [{ datacenter: "far" }], skipped: [entry] });
   },
 );
 
-it("failoverPolicyOf() does not depend on the order of instances", () => {
+test("failoverPolicyOf() does not depend on the order of instances", () => {
   const instances = [{ meta: { "heddle-failover": "a" } }, {}, { meta: { "heddle-failover": "b" } }];
   expect([instances, instances.toReversed(), [{}]].map(failoverPolicyOf)).toEqual(["b", "b", undefined]);
 });

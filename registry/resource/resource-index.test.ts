@@ -1,6 +1,6 @@
 /** Compares discovery with a check of every instance, and verifies that topics change with every answer. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -33,7 +33,7 @@ const path = fc
 const paths = fc.array(path, { maxLength: 3 });
 
 describe("discovery", () => {
-  it("finds a service by a resource that it provides, or by a path above it", async () => {
+  test("finds a service by a resource that it provides, or by a path above it", async () => {
     const { registry, writer } = await open();
     await writer.registerService(service("n1", "print", { meta: { [providesMeta]: "/printer/a4" } }));
     const find = (path: string) => registry.providersOf([path]).map((each) => each.service.id);
@@ -43,7 +43,7 @@ describe("discovery", () => {
     await registry.close();
   });
 
-  it("returns exactly the instances with a path below each need, compared by segment", async () => {
+  test("returns exactly the instances with a path below each need, compared by segment", async () => {
     const step = fc.record({
       id: fc.constantFrom("s1", "s2", "s3"),
       provides: fc.option(paths, { nil: undefined }),
@@ -84,13 +84,15 @@ describe("discovery", () => {
 });
 
 describe("paths", () => {
-  it.each(["/a", "/cluster/1", "/a.b/c-d/ü"])("accept %s", (text) => expect(isResourcePath(text)).toBe(true));
-  it.each(["", "/", "a", "/a/", "//a", "/a//b", "/a b", `/${"a/".repeat(16)}b`, `/${"x".repeat(255)}`])(
+  test.each(["/a", "/cluster/1", "/a.b/c-d/ü"])("accept %s", (text) =>
+    expect(isResourcePath(text)).toBe(true),
+  );
+  test.each(["", "/", "a", "/a/", "//a", "/a//b", "/a b", `/${"a/".repeat(16)}b`, `/${"x".repeat(255)}`])(
     "reject %j",
     (text) => expect(isResourcePath(text)).toBe(false),
   );
 
-  it("are rejected with an explanation at registration", () => {
+  test("are rejected with an explanation at registration", () => {
     const meta = { [providesMeta]: "/a nonsense" };
     expect(() => planService("n1", { name: "web", meta }, defaultAgentLimits)).toThrow(
       expect.objectContaining({ code: "REGISTRY_INVALID", message: expect.stringContaining("nonsense") }),

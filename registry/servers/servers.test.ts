@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
@@ -39,7 +39,7 @@ async function start() {
 }
 
 describe("the service consul", () => {
-  it("has an instance on the node whose process runs a server", async () => {
+  test("has an instance on the node whose process runs a server", async () => {
     const { announce, consul } = await start();
     await announce("n1", nodeRecord("n1").id);
     expect(await consul.catalog.service.list()).toEqual({ consul: [] });
@@ -50,7 +50,7 @@ describe("the service consul", () => {
     expect(await consul.agent.service.list()).toEqual({});
   });
 
-  it("follows the checks of that node, and wakes its readers only then", async () => {
+  test("follows the checks of that node, and wakes its readers only then", async () => {
     const { announce, registry, writer, consul } = await start();
     await announce("n1", nodeRecord("n1").id);
     const index = () => registry.indexOf({ kind: "service", name: "consul" });
@@ -62,7 +62,7 @@ describe("the service consul", () => {
     expect(registry.service("consul")).toMatchObject([{ checks: [{ status: "critical" }] }]);
   });
 
-  it("gives each server without an agent a name of its own, but no node", async () => {
+  test("gives each server without an agent a name of its own, but no node", async () => {
     const { announce, registry, listed } = await start();
     await announce("s1", "a");
     await announce("n1", "b");
@@ -72,7 +72,7 @@ describe("the service consul", () => {
     expect(registry.status()).toMatchObject({ nodes: 1, services: 0, checks: 0 });
   });
 
-  it("is in no snapshot, and outlasts a restore, a full sync and a deregistration", async () => {
+  test("is in no snapshot, and outlasts a restore, a full sync and a deregistration", async () => {
     const { announce, registry, writer, listed } = await start();
     await announce("n1", nodeRecord("n1").id);
     await announce("s1", "a");
@@ -85,7 +85,7 @@ describe("the service consul", () => {
 });
 
 describe("ServerPresence", () => {
-  it("renews without a revision, and leaves when it closes", async () => {
+  test("renews without a revision, and leaves when it closes", async () => {
     const { announce, registry, pass, listed } = await start();
     const presence = await announce("s1", "a");
     const { index } = registry;
@@ -95,7 +95,7 @@ describe("ServerPresence", () => {
     await until(() => registry.serviceNames().size === 0);
   });
 
-  it("disappears while it cannot reach the store, logs that once, and returns", async () => {
+  test("disappears while it cannot reach the store, logs that once, and returns", async () => {
     const { announce, store, pass, listed, failures } = await start();
     let isCut = true;
     await announce("s1", "a", {
@@ -113,7 +113,7 @@ describe("ServerPresence", () => {
     expect(listed()).toEqual(["s1"]);
   });
 
-  it("replaces its predecessor on an embedded store", async () => {
+  test("replaces its predecessor on an embedded store", async () => {
     const { announce, listed } = await start();
     await announce("old", "a", { shared: false });
     await announce("new", "b", { shared: false });

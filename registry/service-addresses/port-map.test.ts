@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { portMap, virtualPortsMax } from "./port-map.ts";
 
 const named = {
@@ -11,7 +11,7 @@ const named = {
 };
 
 describe("portMap()", () => {
-  it.each([
+  test.each([
     [
       "keeps the numbers without metadata",
       undefined,
@@ -35,12 +35,12 @@ describe("portMap()", () => {
     expect([...portMap(text, named)]).toEqual(pairs);
   });
 
-  it("is empty for an instance without a port", () => {
+  test("is empty for an instance without a port", () => {
     expect(portMap(undefined, { port: 0 }).size).toBe(0);
     expect(portMap("80", { port: 0 }).size).toBe(0);
   });
 
-  it("returns only ports, and not too many, whatever the text", () => {
+  test("returns only ports, and not too many, whatever the text", () => {
     const text = fc.oneof(
       fc.string(),
       fc.array(fc.integer({ min: -9, max: 70_000 })).map((all) => all.join(",")),

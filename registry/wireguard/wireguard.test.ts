@@ -1,5 +1,5 @@
 /** WireGuard keys and relays in the catalog, with two servers on one store. */
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp, parseMac } from "../../base/addr/index.ts";
 import { systemClock as clock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
@@ -41,7 +41,7 @@ async function start(...earlier: readonly NodeRecord[]) {
 }
 
 describe("a WireGuard key", () => {
-  it("is refused while another node has it", async () => {
+  test("is refused while another node has it", async () => {
     const { first, second } = await start();
     await first.upsertNode(node("a"));
     const error = await second.upsertNode(node("b", "a")).catch((cause: unknown) => cause);
@@ -51,7 +51,7 @@ describe("a WireGuard key", () => {
     expect(refusedWireguardKey(error)).toBe(keyOf("a"));
   });
 
-  it("goes to one of two nodes that claim it at two servers at once", async () => {
+  test("goes to one of two nodes that claim it at two servers at once", async () => {
     const { first, second } = await start();
     const results = await Promise.allSettled([
       first.upsertNode(node("a", "k")),
@@ -60,7 +60,7 @@ describe("a WireGuard key", () => {
     expect(results.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
   });
 
-  it("is free after a rotation and after the node's removal, and leaves no entry", async () => {
+  test("is free after a rotation and after the node's removal, and leaves no entry", async () => {
     const { store, first, second } = await start();
     await first.upsertNode(node("a", "1"));
     await first.upsertNode(node("a", "2"));
@@ -71,7 +71,7 @@ describe("a WireGuard key", () => {
     expect((await store.range("")).items).toEqual([]);
   });
 
-  it("is protected if an earlier release stored it, and stays with both nodes if that stored it twice", async () => {
+  test("is protected if an earlier release stored it, and stays with both nodes if that stored it twice", async () => {
     const { first } = await start(node("a", "k"), node("b", "k"));
     await first.upsertNode({ ...node("b", "k"), meta: { rack: "1" } });
     await expect(first.upsertNode(node("c", "k"))).rejects.toThrow("has the same WireGuard key");
@@ -81,7 +81,7 @@ describe("a WireGuard key", () => {
 describe("the list of relays", () => {
   const relay = (name: string) => node(name, name, true);
 
-  it("applies to nodes that joined before, and to those that join later", async () => {
+  test("applies to nodes that joined before, and to those that join later", async () => {
     const { first, second, relays } = await start(relay("a"), relay("b"), node("c"));
     expect(await relays()).toEqual(["a", "b"]);
     await first.setRelayList(["A", "c", "e"]);
@@ -93,7 +93,7 @@ describe("the list of relays", () => {
     expect(await relays()).toEqual(["a", "b", "d", "e"]);
   });
 
-  it("applies to a node that joins while it is written", async () => {
+  test("applies to a node that joins while it is written", async () => {
     const { first, second, relays } = await start();
     await Promise.all([second.upsertNode(relay("a")), first.setRelayList([])]);
     expect(await relays()).toEqual([]);

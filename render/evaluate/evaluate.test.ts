@@ -1,5 +1,5 @@
 /** A module's function runs on complete views. Missing data is named, and wrong results are refused. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Fabric, Render, ServiceOptions } from "../author.ts";
 import type { InstanceItem, Item, View } from "../fabric/view.ts";
 import { renderLimits } from "../limits.ts";
@@ -31,13 +31,13 @@ describe("evaluate()", () => {
       .map(({ hostPort }) => hostPort)
       .join(" ");
 
-  it("returns the text of a module, with instances in a stable order", async () => {
+  test("returns the text of a module, with instances in a stable order", async () => {
     const web = [instance("2"), instance("1"), instance("3", { address: "fd00::1" })];
     const result = await resultOf(list, data({ "service web": web }));
     expect(result).toMatchObject({ kind: "rendered", files: { "": "10.0.0.1:80 10.0.0.2:80 [fd00::1]:80" } });
   });
 
-  it("names everything that is missing at once, and follows it", async () => {
+  test("names everything that is missing at once, and follows it", async () => {
     const render: Render = ({ service, key }) => `${service("web").length}${key("a")}${key("b", "default")}`;
     const first = await evaluate(render, data({}));
     expect(first.result).toMatchObject({ kind: "waiting", isLoading: true });
@@ -53,7 +53,7 @@ describe("evaluate()", () => {
     });
   });
 
-  it("leaves out and names instances that a load balancer cannot use", async () => {
+  test("leaves out and names instances that a load balancer cannot use", async () => {
     const render: Render = ({ service }) =>
       service("web", { usable: true, resolve: true })
         .map(({ hostPort }) => hostPort)
@@ -81,12 +81,12 @@ describe("evaluate()", () => {
     expect(await resultOf(render, data(onlyWrong))).toMatchObject({ code: "RENDER_NO_SERVER" });
   });
 
-  it("discards an error that an empty value caused", async () => {
+  test("discards an error that an empty value caused", async () => {
     const render: Render = ({ service }) => (service("web")[0] as { address: string }).address;
     expect(await resultOf(render, data({ "service web": [] }))).toMatchObject({ kind: "waiting" });
   });
 
-  it("keeps the last instances of a service without a healthy one, unless it may be empty", async () => {
+  test("keeps the last instances of a service without a healthy one, unless it may be empty", async () => {
     const before = await resultOf(list, data({ "service web": [instance("1")] }));
     if (before.kind !== "rendered") throw new Error(before.kind);
     const down = { "service web": [instance("1", { status: "critical" })] };
@@ -96,7 +96,7 @@ describe("evaluate()", () => {
     expect(await resultOf(allowed, data(down, before.last))).toMatchObject({ files: { "": "0" }, kept: [] });
   });
 
-  it("services() keeps a service whose instances are critical, and drops one that lost its tag", async () => {
+  test("services() keeps a service whose instances are critical, and drops one that lost its tag", async () => {
     const render: Render = ({ services }) =>
       services({ tag: "http" })
         .map(({ name, instances }) => `${name}:${instances.length}`)
@@ -111,7 +111,7 @@ describe("evaluate()", () => {
     expect(await resultOf(render, data(after, before.last))).toMatchObject({ files: { "": "web:1" } });
   });
 
-  it("selects instances by tag and state", async () => {
+  test("selects instances by tag and state", async () => {
     const web = [
       instance("1", { tags: ["a"] }),
       instance("2", { status: "warning", weights: { passing: 9, warning: 3 } }),
@@ -131,7 +131,7 @@ describe("evaluate()", () => {
     expect(await ids({ status: ["passing", "warning", "critical"] })).toBe("1:1,2:3,3:0");
   });
 
-  it("reads all services, keys, nodes and datacenters", async () => {
+  test("reads all services, keys, nodes and datacenters", async () => {
     const node = { name: "n1", address: "192.0.2.1", alive: true, meta: {} };
     const views = {
       services: [instance("1", { tags: ["x"] }), instance("2", { name: "api", tags: ["y", "y"] })],
@@ -155,7 +155,7 @@ describe("evaluate()", () => {
     ]);
   });
 
-  it.each([
+  test.each([
     [undefined, "it returned undefined; return a text"],
     [["a"], "it returned an array"],
     [{}, "it returned an object without files"],
@@ -186,7 +186,7 @@ describe.each(["service", "services"])("%s() of another datacenter", (call) => {
     unreachable: new Set(["dc2"]),
   });
 
-  it("returns its instances, and keeps them beside local changes while the link is down", async () => {
+  test("returns its instances, and keeps them beside local changes while the link is down", async () => {
     expect(await resultOf(ids(), data(views))).toMatchObject({ kind: "waiting", isLoading: true });
     let result = await resultOf(ids(), data({ ...views, "linked dc2 web": [instance("2")] }));
     expect(result).toMatchObject({ files: { "": "1,2" } });
@@ -196,7 +196,7 @@ describe.each(["service", "services"])("%s() of another datacenter", (call) => {
     }
   });
 
-  it("waits for a link that is down or unknown, unless none is allowed", async () => {
+  test("waits for a link that is down or unknown, unless none is allowed", async () => {
     for (const fabric of [down({}), data({ datacenters: ["dc1"], services: [instance("3")] })]) {
       const missing = ["a working link to datacenter dc2"];
       expect(await resultOf(ids(), fabric)).toEqual({ kind: "waiting", missing, isLoading: false });
@@ -205,7 +205,7 @@ describe.each(["service", "services"])("%s() of another datacenter", (call) => {
   });
 });
 
-it("refuses to follow more than linkedServicesMax services of other datacenters", async () => {
+test("refuses to follow more than linkedServicesMax services of other datacenters", async () => {
   const names = Array.from({ length: renderLimits.linkedServicesMax + 1 }, (_, at) => `s${at}`);
   const loaded = Object.fromEntries(names.map((name) => [`linked dc2 ${name}`, []]));
   const fabric = data({ datacenters: ["dc1", "dc2"], "linked dc2": names, ...loaded });

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { until } from "../../test/fixtures/api.ts";
 import { UserModule } from "./user-module.ts";
@@ -37,11 +37,11 @@ export default render;
 `;
 
 describe("a module", () => {
-  it("returns a text", async () => {
+  test("returns a text", async () => {
     expect(await resultOf(plain)).toMatchObject({ kind: "rendered", files: { "": "text" } });
   });
 
-  it.each([
+  test.each([
     ["a byte-order mark", `\uFEFF${plain}`],
     ["Windows line ends", plain.replaceAll("\n", "\r\n")],
     ["UTF-16", Buffer.from(`\uFEFF${plain}`, "utf16le")],
@@ -49,7 +49,7 @@ describe("a module", () => {
     expect(await resultOf(content)).toMatchObject({ kind: "rendered", files: { "": "text" } });
   });
 
-  it.each([
+  test.each([
     ["a syntax error", "site.ts", "const a: string = '';\nconst b = a +;\n", 2, /Expression expected/],
     [
       "a name declared twice",
@@ -69,7 +69,7 @@ describe("a module", () => {
     expect(result).toHaveProperty("message", expect.stringMatching(message));
   });
 
-  it.each([
+  test.each([
     ["without a default export", "export const a = 1;", /add `export default render`/],
     ["that ends its thread", "export default () => process.exit(0);", /ended its thread/],
     [
@@ -82,7 +82,7 @@ describe("a module", () => {
     expect(result).toHaveProperty("message", expect.stringMatching(message));
   });
 
-  it("is loaded again after an edit of what it imports", async () => {
+  test("is loaded again after an edit of what it imports", async () => {
     write("a.ts", "export const a = 'old';\n");
     expect(await resultOf("import { a } from './a.ts';\nexport default () => a;\n")).toMatchObject({
       files: { "": "old" },

@@ -1,7 +1,7 @@
 /** Views are complete at any time: during the first load, after a disconnect, and while a new stream begins. */
 import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { renderLimits } from "../limits.ts";
 import { FabricFollower } from "./fabric-follower.ts";
@@ -45,7 +45,7 @@ function start() {
 }
 
 describe("FabricFollower", () => {
-  it("has a view when all items have arrived, and follows changes", async () => {
+  test("has a view when all items have arrived, and follows changes", async () => {
     const { follower, opened, changes, send, ids } = start();
     follower.follow([web]);
     expect(opened.map(({ path }) => path)).toEqual(["/v1/heddle/watch/services/web"]);
@@ -58,7 +58,7 @@ describe("FabricFollower", () => {
     expect(changes).toEqual(["loaded", "changed"]);
   });
 
-  it("keeps the previous view after a disconnect until the new one is complete", async () => {
+  test("keeps the previous view after a disconnect until the new one is complete", async () => {
     const { clock, follower, opened, send, ids } = start();
     follower.follow([web]);
     await send(["current", "a"], ["current", "b"], ["synced", ""]);
@@ -71,7 +71,7 @@ describe("FabricFollower", () => {
     expect(ids()).toEqual(["b"]);
   });
 
-  it("reports a broken stream and opens it again, but not one that nobody reads any more", async () => {
+  test("reports a broken stream and opens it again, but not one that nobody reads any more", async () => {
     const { clock, follower, opened, failures } = start();
     follower.follow([web]);
     opened[0]?.body.destroy(new Error("reset"));
@@ -85,7 +85,7 @@ describe("FabricFollower", () => {
   });
 });
 
-it("an outage is reported for one query only", async () => {
+test("an outage is reported for one query only", async () => {
   const { clock, follower, opened, failures } = start();
   follower.follow([web, { kind: "nodes" }]);
   for (const { body } of opened) body.destroy(new Error("reset"));
@@ -93,7 +93,7 @@ it("an outage is reported for one query only", async () => {
   expect(failures).toHaveLength(1);
 });
 
-it("a link keeps its view while it is stale or briefly unreachable", async () => {
+test("a link keeps its view while it is stale or briefly unreachable", async () => {
   const { clock, follower, remote, changes, failures } = start();
   const seconds = async (count: number) => {
     for (let at = 0; at < count; at++) await clock.advance(1000);
@@ -112,7 +112,7 @@ it("a link keeps its view while it is stale or briefly unreachable", async () =>
   expect([changes, failures]).toEqual([["loaded", "changed", "changed"], []]);
 });
 
-it("the datacenters change with a new link, but not with round trips", async () => {
+test("the datacenters change with a new link, but not with round trips", async () => {
   const { clock, follower, remote, changes } = start();
   follower.follow([{ kind: "datacenters" }]);
   await clock.advance(0);
@@ -124,7 +124,7 @@ it("the datacenters change with a new link, but not with round trips", async () 
   expect(changes).toEqual(["loaded", "changed"]);
 });
 
-it("distinctQueries() replaces many single services by one stream of all", () => {
+test("distinctQueries() replaces many single services by one stream of all", () => {
   const services = (count: number) =>
     Array.from({ length: count }, (_, at): Query => ({ kind: "service", name: `s${at}` }));
   expect(distinctQueries([...services(16), ...services(16)]).size).toBe(16);

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { renderLimits } from "../limits.ts";
 import { followHost, type HostLookup } from "./follow-host.ts";
@@ -13,7 +13,7 @@ function follow(lookUp: HostLookup) {
   return { clock, results };
 }
 
-it("followHost() reports changes, and keeps the addresses while the resolver fails", async () => {
+test("followHost() reports changes, and keeps the addresses while the resolver fails", async () => {
   const answers = [
     ["10.0.0.2", "10.0.0.1"],
     ["10.0.0.1", "10.0.0.2"],
@@ -31,7 +31,7 @@ it("followHost() reports changes, and keeps the addresses while the resolver fai
   expect(results).toEqual([["10.0.0.1", "10.0.0.2"], ["10.0.0.3"], []]);
 });
 
-it("followHost() stops waiting for a slow resolver, and uses its answer later", async () => {
+test("followHost() stops waiting for a slow resolver, and uses its answer later", async () => {
   const answer = Promise.withResolvers<readonly string[]>();
   const { clock, results } = follow(() => answer.promise);
   await clock.advance(renderLimits.hostWaitMs);

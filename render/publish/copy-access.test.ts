@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { readFileAttributes, setFileAttribute } from "../../kernel/index.ts";
 import { publishFiles } from "./publish-files.ts";
 
@@ -34,7 +34,7 @@ function readers(): readonly number[] {
   return [owner, group, guest].filter((id) => spawnSync("cat", [file], { uid: id, gid: id }).status === 0);
 }
 
-it("keeps the owner, the ACL and extended attributes", async () => {
+test("keeps the owner, the ACL and extended attributes", async () => {
   setFileAttribute(file, "system.posix_acl_access", guestAcl());
   setFileAttribute(file, "user.origin", Buffer.from("team a"));
   setFileAttribute(file, "user.empty", Buffer.alloc(0));
@@ -46,18 +46,18 @@ it("keeps the owner, the ACL and extended attributes", async () => {
   expect(attributes.get("user.origin")?.toString()).toBe("team a");
 });
 
-it("does not add the default ACL of the directory", async () => {
+test("does not add the default ACL of the directory", async () => {
   setFileAttribute(directory, "system.posix_acl_default", guestAcl());
   await publishFiles({ [file]: "new" }, {});
   expect(readers()).toEqual([owner, group]);
 });
 
-it("keeps a restriction that was made during the check", async () => {
+test("keeps a restriction that was made during the check", async () => {
   await publishFiles({ [file]: "new" }, { check: `test -e {} && chmod 600 ${file}` });
   expect(readers()).toEqual([owner]);
 });
 
-it("does not replace a pipe by a file", async () => {
+test("does not replace a pipe by a file", async () => {
   const pipe = join(directory, "pipe");
   spawnSync("mkfifo", [pipe]);
   await expect(publishFiles({ [pipe]: "new" }, {})).rejects.toThrow(/pipe or socket; name a regular file/);

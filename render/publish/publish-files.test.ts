@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { renderLimits } from "../limits.ts";
 import { publishFiles } from "./publish-files.ts";
 
@@ -36,7 +36,7 @@ function expectOnly(...names: readonly string[]): void {
   expect(readdirSync(directory).toSorted()).toEqual([...names, "log"].toSorted());
 }
 
-it("writes files, and reloads once and only after a change", async () => {
+test("writes files, and reloads once and only after a change", async () => {
   const texts = { [at("a")]: "1", [at("b")]: "2" };
   const reload = `echo reload >> ${log}`;
   expect(await publishFiles(texts, { reload })).toEqual({ changed: [at("a"), at("b")], isReloaded: true });
@@ -45,7 +45,7 @@ it("writes files, and reloads once and only after a change", async () => {
   expectOnly("a", "b");
 });
 
-it("checks the new file first, and keeps the old one if the check fails", async () => {
+test("checks the new file first, and keeps the old one if the check fails", async () => {
   writeFileSync(at("a"), "good");
   const commands = { check: "grep good {}", reload: `echo reload >> ${log}` };
   const failing = publishFiles({ [at("a")]: "bad" }, { ...commands, check: "echo line 7 >&2; grep good {}" });
@@ -59,7 +59,7 @@ it("checks the new file first, and keeps the old one if the check fails", async 
   expectOnly("a");
 });
 
-it("repeats a failed reload, although the files are already new", async () => {
+test("repeats a failed reload, although the files are already new", async () => {
   const texts = { [at("a")]: "1" };
   await expect(publishFiles(texts, { reload: "exit 3" })).rejects.toMatchObject({
     code: "RENDER_RELOAD_FAILED",
@@ -71,7 +71,7 @@ it("repeats a failed reload, although the files are already new", async () => {
   expectOnly("a");
 });
 
-it("replaces all files or none", async () => {
+test("replaces all files or none", async () => {
   writeFileSync(at("a"), "old");
   mkdirSync(at("z"));
   writeFileSync(at("z/keep"), "");
@@ -84,7 +84,7 @@ it("replaces all files or none", async () => {
   expectOnly("a", "z");
 });
 
-it("keeps modes and symbolic links", async () => {
+test("keeps modes and symbolic links", async () => {
   writeFileSync(at("real"), "old");
   chmodSync(at("real"), 0o640);
   symlinkSync("real", at("link"));
@@ -93,7 +93,7 @@ it("keeps modes and symbolic links", async () => {
   expect([read("real"), statSync(at("real")).mode & 0o777]).toEqual(["new", 0o640]);
 });
 
-it("gives all hard links of a file the new text", async () => {
+test("gives all hard links of a file the new text", async () => {
   writeFileSync(at("a"), "a longer text");
   linkSync(at("a"), at("b"));
   await publishFiles({ [at("a")]: "new" }, {});
@@ -101,7 +101,7 @@ it("gives all hard links of a file the new text", async () => {
   expectOnly("a", "b");
 });
 
-it("leaves a program running that the reload started, whatever it prints later", async () => {
+test("leaves a program running that the reload started, whatever it prints later", async () => {
   const waits = `for i in $(seq 3000); do [ -e ${at("go")} ] && break; sleep 0.01; done`;
   const program = `${waits}; seq 200000 && seq 200000 >&2 && touch ${at("survived")}`;
   await publishFiles({ [at("a")]: "1" }, { reload: `(${program}) &` });
@@ -109,12 +109,12 @@ it("leaves a program running that the reload started, whatever it prints later",
   await expect.poll(() => existsSync(at("survived"))).toBe(true);
 });
 
-it("lets commands open /dev/stderr", async () => {
+test("lets commands open /dev/stderr", async () => {
   const failing = publishFiles({ [at("a")]: "1" }, { reload: "echo why >/dev/stderr; exit 1" });
   await expect(failing).rejects.toThrow(/status 1: why$/);
 });
 
-it("reports a reload that does not end and belongs to another user", async () => {
+test("reports a reload that does not end and belongs to another user", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const kill = vi.spyOn(process, "kill").mockImplementation(() => {
     throw Object.assign(new Error("kill EPERM"), { code: "EPERM" });
@@ -133,12 +133,12 @@ it("reports a reload that does not end and belongs to another user", async () =>
   });
 });
 
-it("says what to do about a missing directory", async () => {
+test("says what to do about a missing directory", async () => {
   const path = at("no/such/file");
   await expect(publishFiles({ [path]: "" }, {})).rejects.toThrow(/write .*: .*; create its directory/);
 });
 
-it("of two renderers, neither installs the unchecked text of the other", async () => {
+test("of two renderers, neither installs the unchecked text of the other", async () => {
   const [check, path] = ["grep -q good {}", at("a")];
   const good = publishFiles({ [path]: "good" }, { check });
   const bad = publishFiles({ [path]: "bad" }, { check });
@@ -150,7 +150,7 @@ it("of two renderers, neither installs the unchecked text of the other", async (
   expectOnly("a");
 });
 
-it("keeps an edit that was saved during the check", async () => {
+test("keeps an edit that was saved during the check", async () => {
   const published = publishFiles({ [at("a")]: "new" }, { check: "test -e {}" });
   writeFileSync(at("a"), "edited");
   await expect(published).rejects.toMatchObject({ code: "RENDER_FILE_CHANGED" });

@@ -1,5 +1,5 @@
 /** The ready modules: what they write for which services, and how they treat the operator's own configuration. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Fabric, Instance } from "../author.ts";
 import { identifier, parseFrontends, serversOf } from "./frontend.ts";
 import { haproxy, withSection } from "./haproxy.ts";
@@ -18,7 +18,7 @@ const fabricOf = (instances: readonly Instance[]) => ({ service: () => instances
 const web = parseFrontends(["web=8080"]);
 
 describe("haproxy()", () => {
-  it("appends a section to the configuration, and replaces it later", async () => {
+  test("appends a section to the configuration, and replaces it later", async () => {
     const own = "global\n  maxconn 100\n";
     const first = await haproxy(web, {}, () => own)(fabricOf([instance("10.0.0.1")]));
     expect(first).toContain("  server 10.0.0.1:80 10.0.0.1:80 check weight 1\n");
@@ -28,7 +28,7 @@ describe("haproxy()", () => {
     expect(second).toBe(edited.replaceAll("10.0.0.1", "10.0.0.2"));
   });
 
-  it.each([
+  test.each([
     ["CR LF", (text: string) => text.replaceAll("\n", "\r\n")],
     ["blanks around the comments", (text: string) => text.replace(/^# heddle.*/gm, "\t$& ")],
     ["no final line break", (text: string) => text.trimEnd()],
@@ -37,7 +37,7 @@ describe("haproxy()", () => {
     expect(withSection(saved(withSection(own, "a\nb")), "c\nd")).toBe(saved(withSection(own, "c\nd")));
   });
 
-  it("keeps the name of the backend, and that of a frontend to which a rule refers", async () => {
+  test("keeps the name of the backend, and that of a frontend to which a rule refers", async () => {
     const sections = async (own: string) =>
       String(await haproxy(web, {}, () => own)(fabricOf([]))).match(/^(?:front|back)end .*/gm);
     expect(await sections("  use_backend web # fe_conn(web)\n")).toEqual([
@@ -47,37 +47,37 @@ describe("haproxy()", () => {
     expect(await sections("  acl full fe_conn(web) gt 9\n")).toEqual(["frontend web", "backend web"]);
   });
 
-  it("refuses half a section", () => {
+  test("refuses half a section", () => {
     const text = withSection("", "x");
     expect(() => withSection(text.replace("# heddle: end", ""), "y")).toThrow(/only one of/);
   });
 });
 
 describe("nginx()", () => {
-  it("writes an upstream and a server", async () => {
+  test("writes an upstream and a server", async () => {
     const text = await nginx(web, {})(fabricOf([instance("10.0.0.1", { weight: 3 })]));
     expect(text).toMatch(/upstream web \{[^}]*server 10\.0\.0\.1:80 weight=3;/);
     expect(text).toContain("listen 8080 default_server;");
   });
 
-  it("has a server that is down for an empty service, because nginx needs one", async () => {
+  test("has a server that is down for an empty service, because nginx needs one", async () => {
     expect(await nginx(web, { allowNone: true })(fabricOf([]))).toContain("server 127.0.0.1:1 down;");
   });
 });
 
 describe("serversOf()", () => {
-  it("returns one server per address and port", () => {
+  test("returns one server per address and port", () => {
     const twice = [instance("10.0.0.1"), instance("10.0.0.1")];
     expect(serversOf(twice)).toEqual([{ hostPort: "10.0.0.1:80", weight: 1 }]);
   });
 
-  it("scales weights to what both formats accept", () => {
+  test("scales weights to what both formats accept", () => {
     const weights = [65_535, 100, 0].map((weight, at) => instance(`10.0.0.${at + 1}`, { weight }));
     expect(serversOf(weights).map(({ weight }) => weight)).toEqual([256, 1, 1]);
   });
 });
 
-it("parseFrontends() reads a service and its place", () => {
+test("parseFrontends() reads a service and its place", () => {
   expect(parseFrontends(["web", "a=b=80", "api=127.0.0.1:81", "v6=[::1]:82"])).toEqual([
     { service: "web", host: "", port: 8080 },
     { service: "a=b", host: "", port: 80 },
@@ -89,13 +89,13 @@ it("parseFrontends() reads a service and its place", () => {
     expect(() => parseFrontends([text])).toThrow(/expected NAME, NAME=PORT or NAME=HOST:PORT/);
 });
 
-it("identifier() gives different services different names without special characters", () => {
+test("identifier() gives different services different names without special characters", () => {
   const names = ["web", "my web", "my_web", "grün", "a;b", 'x"\n'].map(identifier);
   expect(new Set(names).size).toBe(names.length);
   for (const name of names) expect(name).toMatch(/^[\w.-]+$/);
 });
 
-it("a service on two ports has one backend", async () => {
+test("a service on two ports has one backend", async () => {
   const [twice, fabric] = [parseFrontends(["web=80", "web=81"]), fabricOf([instance("10.0.0.1")])];
   expect(await haproxy(twice, {}, () => undefined)(fabric)).toContain("bind *:80\n  bind *:81\n");
   expect(await nginx(twice, {})(fabric)).toContain(

@@ -2,7 +2,7 @@
  * A replacement as a log of commands: it becomes one revision without other writes in between, and an aborted one
  * leaves nothing behind.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { restoreState } from "../core/state.ts";
 import { HoldWatch, stages } from "./hold.ts";
@@ -24,7 +24,7 @@ function follow(...commands: Command[]) {
 }
 
 describe("a hold in the log", () => {
-  it("refuses all transactions until the staged writes are applied as one revision", () => {
+  test("refuses all transactions until the staged writes are applied as one revision", () => {
     expect(
       follow(
         txn("a", "1"),
@@ -43,7 +43,7 @@ describe("a hold in the log", () => {
     });
   });
 
-  it("belongs to one server; another server's hold can neither extend nor complete it, but can drop it", () => {
+  test("belongs to one server; another server's hold can neither extend nor complete it, but can drop it", () => {
     expect(
       follow(
         { kind: "hold", id: "x" },
@@ -72,7 +72,7 @@ describe("a hold in the log", () => {
     });
   });
 
-  it("is staged in parts that fit an entry, each with at least one write", () => {
+  test("is staged in parts that fit an entry, each with at least one write", () => {
     const writes = Array.from({ length: 50 }, (_, at) => put(`key ${at}`, "x".repeat(100)));
     const parts = stages(writes, 1000);
     expect(parts.flat()).toEqual(writes);
@@ -80,7 +80,7 @@ describe("a hold in the log", () => {
     expect(stages([put("large", "x".repeat(5000))], 1000)).toHaveLength(1);
   });
 
-  it("is dropped after a time without progress, with retries until that succeeds", async () => {
+  test("is dropped after a time without progress, with retries until that succeeds", async () => {
     const clock = new ManualClock();
     const dropped: string[] = [];
     let fails = true;

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { encodeStoreRecord } from "../core/store-record.ts";
 import { identify } from "./identity.ts";
 
@@ -26,16 +26,16 @@ function meanwhile(later: Readonly<Record<string, string>>) {
   };
 }
 
-it("identify() accepts a record that another server created since the first read, with other keys beside it", async () => {
+test("identify() accepts a record that another server created since the first read, with other keys beside it", async () => {
   const api = meanwhile({ "heddle/store": record, "heddle/log/1": "{}" });
   expect(await identify(api, keys, () => "ours")).toMatchObject({ id: "theirs" });
 });
 
-it("identify() creates the record for a prefix without keys", async () => {
+test("identify() creates the record for a prefix without keys", async () => {
   expect(await identify(meanwhile({}), keys, () => "ours")).toMatchObject({ id: "ours" });
 });
 
-it("identify() refuses keys without a record", async () => {
+test("identify() refuses keys without a record", async () => {
   const api = meanwhile({ "heddle/strange": "somebody's" });
   await expect(identify(api, keys, () => "ours")).rejects.toMatchObject({ code: "STORE_CORRUPT" });
 });

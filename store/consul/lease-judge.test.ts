@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { LeaseSightings } from "./lease-judge.ts";
 
 const limits = { gapMaxMs: 5000, strayMs: 60_000 };
@@ -13,12 +13,12 @@ function looks(found: readonly (readonly [atMs: number, rows: Record<string, num
 }
 
 describe("lease sightings", () => {
-  it("report a lease as overdue when it was unchanged for its TTL", () => {
+  test("report a lease as overdue when it was unchanged for its TTL", () => {
     const rows = Array.from({ length: 12 }, (_, second) => [second * 1000, { a: 7 }] as const);
     expect(looks(rows)).toEqual(["10000: a", "11000: a"]);
   });
 
-  it("count from the check that found the lease renewed", () => {
+  test("count from the check that found the lease renewed", () => {
     const rows = Array.from(
       { length: 15 },
       (_, second) => [second * 1000, { a: second < 4 ? 7 : 9 }] as const,
@@ -26,7 +26,7 @@ describe("lease sightings", () => {
     expect(looks(rows)).toEqual(["14000: a"]);
   });
 
-  it("start over after a long gap or a failed check", () => {
+  test("start over after a long gap or a failed check", () => {
     const seconds = [0, 1, 2, 3, 4, 5, 11, 12, 15, 20];
     expect(looks(seconds.map((second) => [second * 1000, { a: 7 }] as const))).toEqual([]);
     const sightings = new LeaseSightings(limits);
@@ -37,12 +37,12 @@ describe("lease sightings", () => {
     expect(look(22)).toBe(1);
   });
 
-  it("keep a key for a minute while its lease is not yet in the log", () => {
+  test("keep a key for a minute while its lease is not yet in the log", () => {
     const rows = Array.from({ length: 62 }, (_, second) => [second * 1000, { stray: 1 }] as const);
     expect(looks(rows)).toEqual(["60000: stray", "61000: stray"]);
   });
 
-  it("never report a lease as overdue within its TTL after a renewal", () => {
+  test("never report a lease as overdue within its TTL after a renewal", () => {
     const step = fc.record({ afterMs: fc.integer({ min: 1, max: 7000 }), renews: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {

@@ -5,7 +5,7 @@
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { keys, put, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { type ConsulApiServer, consulApiServer } from "../../test/lab/consul-api-server.ts";
@@ -59,13 +59,13 @@ async function open(consulLimits: ConsulStoreOptions["consulLimits"] = {}): Prom
   return store;
 }
 
-it("connects to an IPv6 address", async () => {
+test("connects to an IPv6 address", async () => {
   const opened = await open();
   await write(opened, put("k", "1"));
   expect(await keys(opened)).toEqual(["k"]);
 });
 
-it("refuses a write at once when the token lacks the permission", async () => {
+test("refuses a write at once when the token lacks the permission", async () => {
   const opened = await open();
   isReadOnly = true;
   await expect(write(opened, put("k", "1"))).rejects.toMatchObject({ code: "STORE_DENIED" });
@@ -75,14 +75,14 @@ it("refuses a write at once when the token lacks the permission", async () => {
   expect(await keys(opened)).toEqual(["later"]);
 });
 
-it("does not treat a denied renewal as the end of a lease", async () => {
+test("does not treat a denied renewal as the end of a lease", async () => {
   const opened = await open();
   const { id } = await opened.grantLease(60_000);
   isReadOnly = true;
   await expect(opened.keepAlive(id)).rejects.toMatchObject({ code: "STORE_DENIED" });
 });
 
-it("closes while Consul is unreachable; a write in progress is ambiguous", async () => {
+test("closes while Consul is unreachable; a write in progress is ambiguous", async () => {
   const opened = await open({ requestTimeoutMs: 500 });
   await api.stop();
   const waiting = expect(write(opened, put("k", "1"))).rejects.toMatchObject({ code: "STORE_AMBIGUOUS" });

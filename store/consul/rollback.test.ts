@@ -1,5 +1,5 @@
 /** A Consul that is restored from a backup while servers run holds another store. */
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
@@ -42,7 +42,7 @@ async function values(store: ConsulStore): Promise<Record<string, string | undef
 }
 
 describe("Consul restored from a backup", () => {
-  it.each([
+  test.each([
     ["a few entries", 3],
     ["more entries than the log keeps", 70],
   ])(
@@ -73,7 +73,7 @@ describe("Consul restored from a backup", () => {
     },
   );
 
-  it("does not get a snapshot from a server that has not detected the restore yet", async () => {
+  test("does not get a snapshot from a server that has not detected the restore yet", async () => {
     const limits = { ...consulLimits, snapshotEntries: 1 };
     const api = new ConsulApi({ addresses: [server.address] }, limits);
     const keys = new LogKeys("heddle/");
@@ -91,7 +91,7 @@ describe("Consul restored from a backup", () => {
     api.close();
   });
 
-  it("is another store when the caller that opens it says so", async () => {
+  test("is another store when the caller that opens it says so", async () => {
     const before = await openStore("before");
     await write(before, put("k", "1"));
     const after = await openStore("after", undefined, true);

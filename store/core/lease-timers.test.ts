@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import type { Timer } from "../../base/clock/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { LeaseTimers } from "./lease-timers.ts";
@@ -11,7 +11,7 @@ class LateClock extends ManualClock {
   }
 }
 
-it("a lease that has expired cannot be kept alive, even when its timer is late", async () => {
+test("a lease that has expired cannot be kept alive, even when its timer is late", async () => {
   const clock = new LateClock();
   const timers = new LeaseTimers(clock, () => {});
   timers.start({ id: "lease", ttlMs: 1000 });
@@ -24,7 +24,7 @@ it("a lease that has expired cannot be kept alive, even when its timer is late",
 /** Tolerance for sums of fractions. */
 const roundingMs = 1e-6;
 
-it("each of many leases ends within a millisecond of its TTL, with or without keep-alives, and a stopped one never ends", async () => {
+test("each of many leases ends within a millisecond of its TTL, with or without keep-alives, and a stopped one never ends", async () => {
   const lease = fc.record({
     ttlMs: fc.integer({ min: 1, max: 60_000 }),
     /** Intervals between keep-alives, as fractions of the TTL. */
@@ -62,7 +62,7 @@ it("each of many leases ends within a millisecond of its TTL, with or without ke
   );
 });
 
-it("ten thousand leases that are kept alive share a few timers", async () => {
+test("ten thousand leases that are kept alive share a few timers", async () => {
   let made = 0;
   class CountingClock extends ManualClock {
     override setTimer(delayMs: number, callback: () => void): Timer {

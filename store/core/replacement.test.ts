@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { inParts, type ReplacementWrite } from "./replacement.ts";
 
 const put = (key: string, bytes: number): ReplacementWrite => ({
@@ -12,7 +12,7 @@ const keysOf = (parts: readonly (readonly ReplacementWrite[])[]) =>
   parts.map((part) => part.map(({ key }) => key).join(""));
 
 describe("inParts()", () => {
-  it.each([
+  test.each([
     ["nothing", [], []],
     ["what fits exactly", [put("a", 6), put("b", 4)], ["ab"]],
     ["what is a byte too much", [put("a", 6), put("b", 5)], ["a", "b"]],
@@ -23,7 +23,7 @@ describe("inParts()", () => {
     expect(keysOf(inParts(writes, { bytesMax: 10, writesMax: 3, sizeOf }))).toEqual(expected);
   });
 
-  it("keeps the order, fills each part up to the limit, and starts a new one only when the next write does not fit", () => {
+  test("keeps the order, fills each part up to the limit, and starts a new one only when the next write does not fit", () => {
     const limits = { bytesMax: 20, writesMax: 4, sizeOf };
     const bytesIn = (part: readonly ReplacementWrite[]) =>
       part.reduce((sum, write) => sum + sizeOf(write), 0);

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { SharedRound } from "./shared-round.ts";
 
 function rounds() {
@@ -9,7 +9,7 @@ function rounds() {
   return { asked, round, begun: () => new Promise((resolve) => setImmediate(resolve)) };
 }
 
-it("serves callers that arrive during a round with the next round, which they share", async () => {
+test("serves callers that arrive during a round with the next round, which they share", async () => {
   const { asked, round, begun } = rounds();
   const first = round.join();
   await begun();
@@ -24,7 +24,7 @@ it("serves callers that arrive during a round with the next round, which they sh
   expect(await Promise.all(later)).toEqual(["new", "new"]);
 });
 
-it("continues after a failed round, whose callers get the error", async () => {
+test("continues after a failed round, whose callers get the error", async () => {
   const { asked, round, begun } = rounds();
   const first = round.join();
   await begun();

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { SortedMap } from "./sorted-map.ts";
 
 type Entry = readonly [string, number];
@@ -28,7 +28,7 @@ const change = fc.oneof(
 );
 
 describe("SortedMap", () => {
-  it("returns a new map for each change, with the keys in order", () => {
+  test("returns a new map for each change, with the keys in order", () => {
     const map = SortedMap.empty<number>().with("b", 2).with("a", 1);
     expect(entries(map)).toEqual([
       ["a", 1],
@@ -38,7 +38,7 @@ describe("SortedMap", () => {
     expect(map.get("a")).toBe(1);
   });
 
-  it("contains the same entries as a Map, in order, after any inserts and deletes", () => {
+  test("contains the same entries as a Map, in order, after any inserts and deletes", () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 600 }), key, (changes, from) => {
         const reference = new Map<string, number>();
@@ -56,7 +56,7 @@ describe("SortedMap", () => {
     );
   });
 
-  it("is immutable: an older version still reads the same", () => {
+  test("is immutable: an older version still reads the same", () => {
     fc.assert(
       fc.property(fc.array(key, { minLength: 1, maxLength: 200 }), (names) => {
         const old = SortedMap.from(names.map((name, index): Entry => [name, index]));
@@ -68,7 +68,7 @@ describe("SortedMap", () => {
     );
   });
 
-  it("is the same when built at once or entry by entry, in any order", () => {
+  test("is the same when built at once or entry by entry, in any order", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(key, fc.nat()), { maxLength: 200 }), (list) => {
         const reference = new Map(list);
@@ -78,7 +78,7 @@ describe("SortedMap", () => {
     );
   });
 
-  it("reads a prefix from a given key, up to a limit", () => {
+  test("reads a prefix from a given key, up to a limit", () => {
     fc.assert(
       fc.property(fc.array(key, { maxLength: 200 }), key, key, fc.nat(5), (names, prefix, from, limit) => {
         const list = [...new Set(names)].map((name, index): Entry => [name, index]);
@@ -89,7 +89,7 @@ describe("SortedMap", () => {
     );
   });
 
-  it("handles 100,000 keys that are inserted in order, deleted in order, or inserted at random", () => {
+  test("handles 100,000 keys that are inserted in order, deleted in order, or inserted at random", () => {
     const count = 100_000;
     const name = (n: number) => `key/${n}`.padEnd(12, "_");
     let map = SortedMap.empty<number>();

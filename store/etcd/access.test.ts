@@ -2,7 +2,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { run, waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
 import { openStore, type Store } from "../index.ts";
@@ -83,7 +83,7 @@ async function use(store: Store): Promise<void> {
 }
 
 describe("etcd over TLS", () => {
-  it("accepts the CA and a certificate signed by it, and rejects those of another CA", async () => {
+  test("accepts the CA and a certificate signed by it, and rejects those of another CA", async () => {
     certify("ca", "etcd", "heddle");
     certify("stranger", "intruder");
     etcd = await EtcdCluster.start({
@@ -113,7 +113,7 @@ describe("etcd over TLS", () => {
 });
 
 describe("etcd with users", () => {
-  it("works with a user name and a password, and replaces an expired token", async () => {
+  test("works with a user name and a password, and replaces an expired token", async () => {
     etcd = await EtcdCluster.start({ size: 1, flags: ["--auth-token-ttl=1"] });
     for (const command of [
       "user add root:secret",

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { encodeStoreRecord } from "../core/store-record.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
@@ -33,7 +33,7 @@ function raced(): Pick<Cluster, "call" | "clusterId"> {
   return { clusterId: "c1", call: call as Cluster["call"] };
 }
 
-it("identify() accepts a record that another server created since the first read, with other keys beside it", async () => {
+test("identify() accepts a record that another server created since the first read, with other keys beside it", async () => {
   expect(await identify(raced() as Cluster, space, () => "ours")).toMatchObject({
     id: "theirs",
     created: false,

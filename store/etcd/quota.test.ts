@@ -1,5 +1,5 @@
 /** etcd's quota limits the writes of this store like those of any other client. */
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { put, write } from "../../test/contract/store-subject.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
 
@@ -8,7 +8,7 @@ let etcd: EtcdCluster;
 
 afterEach(() => etcd?.dispose());
 
-it("a transaction above etcd's quota is refused, while reads and deletes still work", async () => {
+test("a transaction above etcd's quota is refused, while reads and deletes still work", async () => {
   etcd = await EtcdCluster.start({ size: 1, flags: [`--quota-backend-bytes=${4 * mib}`] });
   const store = await etcd.open("heddle/");
   const fill = async () => {

@@ -1,5 +1,5 @@
 /** An etcd that is restored in place from a backup keeps its cluster id, but is another store. */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
@@ -27,7 +27,7 @@ async function values(store: EtcdStore): Promise<Record<string, string | undefin
 }
 
 describe("etcd restored from a backup in place", () => {
-  it("closes a store that was open; opened again it is another store and has the marks", async () => {
+  test("closes a store that was open; opened again it is another store and has the marks", async () => {
     etcd = await EtcdCluster.start({ size: 1 });
     const closed: string[] = [];
     const first = await openStore("first", () => closed.push("first"));
@@ -47,7 +47,7 @@ describe("etcd restored from a backup in place", () => {
     expect((await openStore("later")).id).toBe(again.id);
   });
 
-  it("is another store when no server ran meanwhile, since the terms of etcd's leaders start again at 1", async () => {
+  test("is another store when no server ran meanwhile, since the terms of etcd's leaders start again at 1", async () => {
     etcd = await EtcdCluster.start({ size: 1 });
     // Each start of a single member causes an election.
     for (let start = 0; start < 2; start++) {
@@ -64,14 +64,14 @@ describe("etcd restored from a backup in place", () => {
     expect(await values(after)).toEqual({ k: "backup", mark: "after" });
   });
 
-  it("is another store when the caller that opens it says so", async () => {
+  test("is another store when the caller that opens it says so", async () => {
     etcd = await EtcdCluster.start({ size: 1 });
     const before = await openStore("before");
     const after = await openStore("after", undefined, true);
     expect(after.id).not.toBe(before.id);
   });
 
-  it("is not assumed after restarts of members and a change of the leader", async () => {
+  test("is not assumed after restarts of members and a change of the leader", async () => {
     etcd = await EtcdCluster.start();
     const closed: string[] = [];
     const store = await openStore("store", () => closed.push("store"));

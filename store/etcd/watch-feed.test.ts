@@ -1,5 +1,5 @@
 import { credentials } from "@grpc/grpc-js";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
@@ -70,7 +70,7 @@ async function next(source: AsyncIterable<WatchBatch>): Promise<WatchBatch | und
 
 const forever = new AbortController().signal;
 
-it("reports a gap caused by etcd's compaction to readers, and delivers the events after it", async () => {
+test("reports a gap caused by etcd's compaction to readers, and delivers the events after it", async () => {
   const first = put("feed/data/k", "1");
   put("feed/data/k", "2");
   const last = put("feed/data/k", "3");
@@ -83,7 +83,7 @@ it("reports a gap caused by etcd's compaction to readers, and delivers the event
   await close();
 });
 
-it("combines fragments of a response into whole revisions", async () => {
+test("combines fragments of a response into whole revisions", async () => {
   const from = put("feed/data/k", "5") + 1;
   const value = "x".repeat(100 * 1024);
   const revisions = Array.from({ length: 40 }, (_, index) => put(`feed/data/${index}`, value));
@@ -98,7 +98,7 @@ it("combines fragments of a response into whole revisions", async () => {
   await close();
 });
 
-it("ignores keys of other programs below the prefix", async () => {
+test("ignores keys of other programs below the prefix", async () => {
   const { hub, close } = await fed(put("feed/data/k", "5") + 1, async () => 0);
   put("feed/stranger", "x");
   const revision = put("feed/data/k", "6");
@@ -106,7 +106,7 @@ it("ignores keys of other programs below the prefix", async () => {
   await close();
 });
 
-it("resumes when the member has restarted and rejects its old token", async () => {
+test("resumes when the member has restarted and rejects its old token", async () => {
   etcd.ctl(["user", "add", "root:secret"]);
   etcd.ctl(["auth", "enable"]);
   const root = ["--user=root:secret"];

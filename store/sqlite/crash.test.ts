@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { loops, parts } from "../../test/crash/store-writer.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
@@ -51,7 +51,7 @@ async function writeAndKill(round: number, lines: number): Promise<Acknowledged>
 }
 
 describe("a killed store", () => {
-  it(`has every acknowledged transaction, complete, after each of ${rounds} kills`, async () => {
+  test(`has every acknowledged transaction, complete, after each of ${rounds} kills`, async () => {
     let id: string | undefined;
     for (let round = 0; round < rounds; round++) {
       // Some kills happen while many transactions are in progress.

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { Database } from "./database.ts";
 import type { Changes, ItemRow } from "./protocol.ts";
 
@@ -28,7 +28,7 @@ function changes(revision: number, ...puts: readonly Partial<ItemRow>[]): Change
   return { revision, puts: rows, deletes: [], leasesGranted: [], leasesEnded: [] };
 }
 
-it("a commit that fails in the middle changes nothing, and the next one succeeds", () => {
+test("a commit that fails in the middle changes nothing, and the next one succeeds", () => {
   const good = { key: "good", value: new Uint8Array(1) };
   // Without a value, the table refuses the row after the first one was inserted.
   expect(() =>
@@ -39,7 +39,7 @@ it("a commit that fails in the middle changes nothing, and the next one succeeds
   expect([[...database.items()].map((row) => row.key), database.head().revision]).toEqual([["good"], 2]);
 });
 
-it("a lease that is granted and ended in one group is not stored", () => {
+test("a lease that is granted and ended in one group is not stored", () => {
   const group = {
     ...changes(1),
     leasesGranted: [
@@ -52,12 +52,12 @@ it("a lease that is granted and ended in one group is not stored", () => {
   expect(database.head().leases).toEqual([{ id: "b", ttlMs: 1 }]);
 });
 
-it("an empty value is kept, also by Node 22, which binds it as NULL", () => {
+test("an empty value is kept, also by Node 22, which binds it as NULL", () => {
   database.commit(changes(2, { key: "empty", value: new Uint8Array() }));
   expect([...database.items()]).toMatchObject([{ key: "empty", value: new Uint8Array() }]);
 });
 
-it("a copy of an earlier state gets a new id and keeps its contents", () => {
+test("a copy of an earlier state gets a new id and keeps its contents", () => {
   database.commit(changes(2, { key: "k", value: new Uint8Array(1) }));
   database.close();
   database = openDatabase("other", false);

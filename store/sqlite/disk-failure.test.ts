@@ -1,10 +1,10 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { describeFailure, isUndone } from "./disk-failure.ts";
 
 const ioErrorFsync = 10 | (4 << 8);
 
-it.each([
+test.each([
   ["busy", 5, "STORE_LOCKED", false],
   ["busy in recovery", 5 | (1 << 8), "STORE_LOCKED", false],
   ["corrupt", 11, "STORE_CORRUPT", false],
@@ -21,7 +21,7 @@ it.each([
   expect(isUndone(error)).toBe(undone);
 });
 
-it("an error that already has a code keeps it", () => {
+test("an error that already has a code keeps it", () => {
   const error = new FabricError("STORE_SCHEMA_NEWER", "open store: newer; install it", {
     details: { version: 2 },
   });

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { requireSandbox } from "../../test/world.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
@@ -24,7 +24,7 @@ function put(store: SqliteStore, key: string, bytes: number) {
   return store.txn({ success: [{ op: "put", key, value: new Uint8Array(bytes).fill(7) }] });
 }
 
-it("a store on a full file system undoes the failed write and continues when there is space again", async () => {
+test("a store on a full file system undoes the failed write and continues when there is space again", async () => {
   const path = join(String(directory), "store.db");
   const ballast = join(String(directory), "ballast");
   const store = await SqliteStore.open(path);

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import type { StoreEvent } from "../store.ts";
@@ -59,7 +59,7 @@ describe("GroupCommit", () => {
     });
   }
 
-  it("if eager, commits writes submitted together before the event loop turns", async () => {
+  test("if eager, commits writes submitted together before the event loop turns", async () => {
     group = new GroupCommit(disk, defaultStoreLimits, () => undefined, true);
     submit("a", 2);
     submit("b", 3);
@@ -67,7 +67,7 @@ describe("GroupCommit", () => {
     expect(disk.commits.map(({ puts }) => puts.length)).toEqual([2]);
   });
 
-  it("resolves nothing before the commit has returned, then everything in order", async () => {
+  test("resolves nothing before the commit has returned, then everything in order", async () => {
     submit("a", 2);
     submit("b", 3);
     await turn();
@@ -76,7 +76,7 @@ describe("GroupCommit", () => {
     expect(log).toEqual(["done a", "done b"]);
   });
 
-  it("puts everything that was queued during a commit into the next one", async () => {
+  test("puts everything that was queued during a commit into the next one", async () => {
     submit("a", 2);
     await turn();
     submit("b", 3);
@@ -97,14 +97,14 @@ describe("GroupCommit", () => {
     ]);
   });
 
-  it("writes the net effect: a key created and deleted in one group is a delete", async () => {
+  test("writes the net effect: a key created and deleted in one group is a delete", async () => {
     submit("a", 2);
     submit("a", 3, [{ kind: "delete", key: "a", modRevision: 3 }]);
     await turn();
     expect(disk.commits[0]).toMatchObject({ puts: [], deletes: ["a"], revision: 3 });
   });
 
-  it("makes a job without writes wait for earlier jobs, and does not access the disk for it alone", async () => {
+  test("makes a job without writes wait for earlier jobs, and does not access the disk for it alone", async () => {
     submit("a", 2);
     await turn();
     submit("read", 2, []);
@@ -113,7 +113,7 @@ describe("GroupCommit", () => {
     expect([disk.commits.length, log]).toEqual([1, ["done a", "done read"]]);
   });
 
-  it("rejects the queue together with an undone commit, resets first, and continues", async () => {
+  test("rejects the queue together with an undone commit, resets first, and continues", async () => {
     submit("a", 2);
     await turn();
     submit("b", 3);
@@ -126,7 +126,7 @@ describe("GroupCommit", () => {
     expect(log.at(-1)).toBe("done c");
   });
 
-  it("writes nothing after a commit with an unknown outcome", async () => {
+  test("writes nothing after a commit with an unknown outcome", async () => {
     submit("a", 2);
     await turn();
     submit("b", 3);
@@ -135,7 +135,7 @@ describe("GroupCommit", () => {
     expect(() => group.assertRoom()).toThrow(expect.objectContaining({ code: "STORE_UNAVAILABLE" }));
   });
 
-  it("refuses jobs above the limit", async () => {
+  test("refuses jobs above the limit", async () => {
     submit("a", 2);
     await turn();
     for (const name of ["b", "c", "d"]) submit(name, 3);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { copyFormat1 } from "../../test/fixtures/format-1.ts";
 import { run, tryRun } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
@@ -52,20 +52,20 @@ function writeEarlierFile(): string {
   return contents();
 }
 
-it("values of 1 KB take less than 1.5 times their size", () => {
+test("values of 1 KB take less than 1.5 times their size", () => {
   openAndClose();
   addValues();
   expect(overhead()).toBeLessThan(1.5);
 });
 
-it("a file of an earlier release shrinks, and keeps its contents and its schema version", () => {
+test("a file of an earlier release shrinks, and keeps its contents and its schema version", () => {
   const before = writeEarlierFile();
   openAndClose();
   expect(overhead()).toBeLessThan(1.5);
   expect(contents() === before).toBe(true);
 });
 
-it("a file opens unconverted while the disk has no room for a copy", () => {
+test("a file opens unconverted while the disk has no room for a copy", () => {
   const before = writeEarlierFile();
   const { bavail, bsize } = statfsSync(directory);
   writeFileSync(join(directory, "ballast"), new Uint8Array(bavail * bsize - 2 ** 20));
@@ -74,7 +74,7 @@ it("a file opens unconverted while the disk has no room for a copy", () => {
   expect(contents() === before).toBe(true);
 });
 
-it.each(["INSERT INTO", "DROP TABLE", "VACUUM", "wal_checkpoint"])(
+test.each(["INSERT INTO", "DROP TABLE", "VACUUM", "wal_checkpoint"])(
   "a conversion that is killed before %s loses nothing, and the next start completes it",
   (step) => {
     const before = writeEarlierFile();

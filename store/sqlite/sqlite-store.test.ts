@@ -3,7 +3,7 @@ import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import type { StoreOptions } from "../core/options.ts";
 import type { Operation, TxnResult, WatchBatch } from "../store.ts";
@@ -47,7 +47,7 @@ function mode(file: string): string {
 }
 
 describe("the file", () => {
-  it("uses a write-ahead log, an fsync per commit and an exclusive lock", async () => {
+  test("uses a write-ahead log, an fsync per commit and an exclusive lock", async () => {
     expect((await open()).durability).toEqual({
       journalMode: "wal",
       synchronous: 2,
@@ -55,7 +55,7 @@ describe("the file", () => {
     });
   });
 
-  it("is accessible only to its owner, including log and directory, even if it was not before", async () => {
+  test("is accessible only to its owner, including log and directory, even if it was not before", async () => {
     const store = await open();
     expect([mode(join(directory, "data")), mode(path), mode(`${path}-wal`)]).toEqual(["700", "600", "600"]);
     await store.close();
@@ -64,7 +64,7 @@ describe("the file", () => {
     expect([mode(path), mode(`${path}-wal`)]).toEqual(["600", "600"]);
   });
 
-  it("can be opened only once: a second attempt is refused, in this process and in another", async () => {
+  test("can be opened only once: a second attempt is refused, in this process and in another", async () => {
     const store = await open();
     await expect(SqliteStore.open(path)).rejects.toMatchObject({ code: "STORE_LOCKED" });
     // The refused attempt must not release this process's locks (fcntl(2) does so when any handle closes).
@@ -79,7 +79,7 @@ describe("the file", () => {
     expect(await keys(await open())).toEqual(["k"]);
   });
 
-  it("is refused when it is not a database", async () => {
+  test("is refused when it is not a database", async () => {
     await (await open()).close();
     writeFileSync(path, "not a database, but long enough to be taken for one".repeat(100));
     await expect(open()).rejects.toMatchObject({
@@ -88,7 +88,7 @@ describe("the file", () => {
     });
   });
 
-  it("is refused when any of its pages is damaged", async () => {
+  test("is refused when any of its pages is damaged", async () => {
     const store = await open();
     for (let index = 0; index < 200; index++) await put(store, `k${index}`, "x".repeat(500));
     await store.close();
@@ -104,7 +104,7 @@ describe("the file", () => {
     await expect(open()).rejects.toMatchObject({ code: "STORE_CORRUPT" });
   });
 
-  it("is refused and left unchanged when another program created it", async () => {
+  test("is refused and left unchanged when another program created it", async () => {
     await (await open()).close();
     rmSync(path);
     const foreign = new DatabaseSync(path);
@@ -115,7 +115,7 @@ describe("the file", () => {
     expect(readFileSync(path)).toEqual(before);
   });
 
-  it("is refused when a newer version wrote it", async () => {
+  test("is refused when a newer version wrote it", async () => {
     await (await open()).close();
     const newer = new DatabaseSync(path);
     newer.exec("PRAGMA user_version = 2");
@@ -126,7 +126,7 @@ describe("the file", () => {
     });
   });
 
-  it("is refused when its revision went back", async () => {
+  test("is refused when its revision went back", async () => {
     const store = await open();
     await put(store, "k", "");
     await store.close();
@@ -136,7 +136,7 @@ describe("the file", () => {
     await expect(open()).rejects.toMatchObject({ code: "STORE_CORRUPT" });
   });
 
-  it("fails with the reason when it cannot be created", async () => {
+  test("fails with the reason when it cannot be created", async () => {
     const file = join(directory, "file");
     writeFileSync(file, "");
     await expect(SqliteStore.open(join(file, "store.db"))).rejects.toMatchObject({
@@ -145,7 +145,7 @@ describe("the file", () => {
     await expect(SqliteStore.open(directory)).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
   });
 
-  it("opens with its contents when copied together with its log while in use, as after kill -9", async () => {
+  test("opens with its contents when copied together with its log while in use, as after kill -9", async () => {
     const store = await open();
     for (let index = 0; index < 50; index++) await put(store, `k${index}`, "v");
     const copy = join(directory, "copy.db");
@@ -159,7 +159,7 @@ describe("the file", () => {
 });
 
 describe("a read", () => {
-  it("does not return data that is not yet on disk", async () => {
+  test("does not return data that is not yet on disk", async () => {
     const store = await open();
     const read = () => store.txn({ success: [{ op: "range", prefix: "" }] });
     const writing = put(store, "k", "1");
@@ -171,7 +171,7 @@ describe("a read", () => {
 });
 
 describe("after a restart", () => {
-  it("continues with the same id, revision and items", async () => {
+  test("continues with the same id, revision and items", async () => {
     const store = await open();
     await put(store, "a", "1");
     await put(store, "a", "2");
@@ -184,7 +184,7 @@ describe("after a restart", () => {
     expect((await put(again, "c", "")).revision).toBe(before.revision + 1);
   });
 
-  it("with a lower size limit, the store can shrink but not grow", async () => {
+  test("with a lower size limit, the store can shrink but not grow", async () => {
     const store = await open();
     await put(store, "a", "12345678");
     await put(store, "b", "12345678");
@@ -195,7 +195,7 @@ describe("after a restart", () => {
     expect(await keys(again)).toEqual(["a", "b"]);
   });
 
-  it("an old watch ends and must range again; one from the current revision continues", async () => {
+  test("an old watch ends and must range again; one from the current revision continues", async () => {
     const store = await open();
     const { revision } = await put(store, "a", "1");
     await store.close();
@@ -208,7 +208,7 @@ describe("after a restart", () => {
     expect((await next).value).toMatchObject({ revision: revision + 1 });
   });
 
-  it("a lease has its full TTL again, deletes its keys when it ends, and does not come back", async () => {
+  test("a lease has its full TTL again, deletes its keys when it ends, and does not come back", async () => {
     const clock = new ManualClock();
     const store = await open({ clock });
     const { id } = await store.grantLease(1000);
@@ -237,7 +237,7 @@ describe("a full disk", () => {
   const limits = { fileBytesMax: 40 * 4096, txnBytesMax: 1024 * 1024 };
   const big = new Uint8Array(300_000).fill(1);
 
-  it("undoes the transaction, reports the reason, and lets later ones succeed", async () => {
+  test("undoes the transaction, reports the reason, and lets later ones succeed", async () => {
     const store = await open({ limits });
     await put(store, "small", "1");
     const before = await store.range("");
@@ -258,7 +258,7 @@ describe("a full disk", () => {
     expect(await (await open({ limits })).range("")).toEqual(last);
   });
 
-  it("shows watches none of the undone changes", async () => {
+  test("shows watches none of the undone changes", async () => {
     const store = await open({ limits });
     const next = store.watch("", 2, new AbortController().signal)[Symbol.asyncIterator]().next();
     await expect(put(store, "big", big)).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
@@ -269,7 +269,7 @@ describe("a full disk", () => {
     });
   });
 
-  it("keeps a lease that could not be revoked", async () => {
+  test("keeps a lease that could not be revoked", async () => {
     const clock = new ManualClock();
     const store = await open({ limits, clock });
     const { id } = await store.grantLease(1000);
@@ -284,7 +284,7 @@ describe("a full disk", () => {
 describe("a replacement", () => {
   const item = (at: number) => ({ key: `new/${String(at).padStart(6, "0")}`, value: Buffer.from(`${at}`) });
 
-  it("larger than any transaction is one revision, keeps unchanged items, and survives a restart", async () => {
+  test("larger than any transaction is one revision, keeps unchanged items, and survives a restart", async () => {
     const store = await open();
     await put(store, "old/a", "1");
     await put(store, "keep/a", "1");
@@ -300,7 +300,7 @@ describe("a replacement", () => {
     expect(held.items.find(({ key }) => key === "old/a")).toBeUndefined();
   });
 
-  it("reaches watches, or ends them when it is too large for the history", async () => {
+  test("reaches watches, or ends them when it is too large for the history", async () => {
     const store = await open({ limits: { historyEventsMax: 10 } });
     const { revision } = await put(store, "a", "1");
     const watch = (from: number) =>

@@ -3,7 +3,7 @@
  * Acknowledged writes survive, all watches report the same changes, and a server that falls behind the log
  * catches up from a snapshot.
  */
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { ConsulApi } from "../../store/consul/consul-api.ts";
 import { ConsulStore, type ConsulStoreOptions } from "../../store/consul/consul-store.ts";
@@ -59,7 +59,7 @@ async function follow(store: ConsulStore): Promise<WatchBatch[]> {
   }
 }
 
-it("three servers that write at once agree on one order, and lose no increment", async () => {
+test("three servers that write at once agree on one order, and lose no increment", async () => {
   const servers = [await open(), await open(), await open()];
   const watches = servers.map(follow);
   const increment = async (store: ConsulStore): Promise<void> => {
@@ -80,7 +80,7 @@ it("three servers that write at once agree on one order, and lose no increment",
   expect(text((await (servers[2] as ConsulStore).range("n")).items[0])).toBe("15");
 });
 
-it("acknowledged writes survive kills of the API server; ambiguous writes are reported as such", async () => {
+test("acknowledged writes survive kills of the API server; ambiguous writes are reported as such", async () => {
   const store = await open();
   const watching = follow(store);
   const acknowledged: string[] = [];
@@ -116,7 +116,7 @@ it("acknowledged writes survive kills of the API server; ambiguous writes are re
   expect(watched.toSorted()).toEqual([...there, "end"].toSorted());
 });
 
-it("a lease expires once, within 3 s of its deadline, and never within one TTL of a renewal by any server", async () => {
+test("a lease expires once, within 3 s of its deadline, and never within one TTL of a renewal by any server", async () => {
   const servers = [await open(), await open(), await open()] as const;
   const ttlMs = 2000;
   const ends = follow(servers[2]).then((seen) =>
@@ -151,7 +151,7 @@ it("a lease expires once, within 3 s of its deadline, and never within one TTL o
   expect((await ends).toSorted()).toEqual(Array.from({ length: 12 }, (_, index) => `l/${index}`).toSorted());
 });
 
-it("an entry with a trimmed index is refused, and the lagging server loads the snapshot", async () => {
+test("an entry with a trimmed index is refused, and the lagging server loads the snapshot", async () => {
   const store = await open({ snapshotEntries: 20 });
   const limits = { ...consulLimits, snapshotEntries: 1e9 };
   const api = new ConsulApi({ addresses: [server.address] }, limits);
@@ -182,7 +182,7 @@ it("an entry with a trimmed index is refused, and the lagging server loads the s
   api.close();
 });
 
-it("a new server starts from the snapshot and the entries after it", async () => {
+test("a new server starts from the snapshot and the entries after it", async () => {
   const store = await open({ snapshotEntries: 10 });
   const lease = await store.grantLease(600_000);
   for (let index = 0; index < 35; index++) await write(store, put(`k/${index}`, `${index} – ü`, lease.id));
@@ -196,7 +196,7 @@ it("a new server starts from the snapshot and the entries after it", async () =>
   expect(await keys(store)).toEqual([]);
 });
 
-it.each([
+test.each([
   ["another program's keys", "stranger", "1", "STORE_CORRUPT"],
   ["a damaged record", "store", "{", "STORE_CORRUPT"],
   ["a record of a newer version", "store", '{"format":99}', "STORE_SCHEMA_NEWER"],
@@ -205,7 +205,7 @@ it.each([
   await expect(open()).rejects.toMatchObject({ code });
 });
 
-it("reports a damaged log instead of skipping entries", async () => {
+test("reports a damaged log instead of skipping entries", async () => {
   const store = await open();
   await server.client.kv.set(`${prefix}log/${"1".padStart(16, "0")}`, "garbage");
   await expect(store.range("")).rejects.toMatchObject({ code: "STORE_CORRUPT" });

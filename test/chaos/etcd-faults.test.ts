@@ -3,7 +3,7 @@
  * refused writes have no effect, and ambiguous writes are reported as such. The watch delivers every change
  * once, in order.
  */
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
@@ -170,7 +170,7 @@ const faults: readonly (readonly [what: string, of: (flow: Traffic) => Promise<v
 ];
 
 describe("a store over etcd", () => {
-  it.each(faults)(
+  test.each(faults)(
     "loses nothing and invents nothing while %s",
     async (_, fault) => {
       const flow = await traffic();
@@ -181,7 +181,7 @@ describe("a store over etcd", () => {
     90_000,
   );
 
-  it("reports an error when no member can be reached, and recovers", async () => {
+  test("reports an error when no member can be reached, and recovers", async () => {
     for (const index of [0, 1, 2]) await cluster.kill(index);
     await expect(store.range("")).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
     await expect(write(store, put("k", "1"))).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
@@ -195,7 +195,7 @@ describe("a store over etcd", () => {
 });
 
 describe("two fabrics on one etcd", () => {
-  it("do not see each other, and each knows its own last revision", async () => {
+  test("do not see each other, and each knows its own last revision", async () => {
     const other = await cluster.open("other/");
     const mine = await write(store, put("k", "mine"));
     for (let index = 0; index < 5; index++) await write(other, put("k", `${index}`));

@@ -4,7 +4,7 @@
  */
 
 import { credentials } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { replacementWrites } from "../../store/core/replacement.ts";
@@ -130,7 +130,7 @@ async function filled(stallMs = restoreStallMs, clock = systemClock) {
 }
 
 describe("a replacement whose server dies", () => {
-  it("at any of its steps is rolled back or finished by another server, and never seen half done", async () => {
+  test("at any of its steps is rolled back or finished by another server, and never seen half done", async () => {
     const outcomes = new Set<string>();
     for (let lives = 1; ; lives++) {
       const ended = Promise.withResolvers<void>();
@@ -167,7 +167,7 @@ describe("a replacement whose server dies", () => {
     expect([...outcomes].toSorted()).toEqual(["new", "old"]);
   });
 
-  it("writes nothing more if that server resumes after another one took over", async () => {
+  test("writes nothing more if that server resumes after another one took over", async () => {
     const { prefix, store } = await filled();
     const { restorer } = crashable(prefix, 1000);
     const frozen = Promise.withResolvers<void>();
@@ -187,7 +187,7 @@ describe("a replacement whose server dies", () => {
     restorer.close();
   });
 
-  it("lets no other server write, and a server that starts meanwhile waits", async () => {
+  test("lets no other server write, and a server that starts meanwhile waits", async () => {
     const { prefix, store } = await filled(600_000);
     const { restorer } = crashable(prefix, 1000);
     const holding = Promise.withResolvers<void>();

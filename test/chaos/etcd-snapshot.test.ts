@@ -2,7 +2,7 @@
  * Restores a snapshot on one of two servers that share an etcd. Reads and blocking queries on the other see
  * it atomically.
  */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { startApi } from "../fixtures/api.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 
@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => etcd?.dispose());
 
-it("is restored on one server and wakes blocking queries on the other once, with all of its data", async () => {
+test("is restored on one server and wakes blocking queries on the other once, with all of its data", async () => {
   const [one, other] = [
     await startApi({ store: await etcd.open("snapshot/") }),
     await startApi({ store: await etcd.open("snapshot/") }),

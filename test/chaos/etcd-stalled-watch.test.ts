@@ -2,7 +2,7 @@
  * Tests a server whose watch stalls silently because its etcd member is frozen or partitioned. Covers the
  * time to repair the watch, consistent reads in the meantime, and the status when no member is left.
  */
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { Registry, RegistryWriter } from "../../registry/index.ts";
 import { etcdLimits, type Store } from "../../store/index.ts";
@@ -63,7 +63,7 @@ const silences: readonly (readonly [what: string, begin: () => void, end: () => 
 ];
 
 describe.each(silences)("a server whose etcd member is %s", (_, begin, end) => {
-  it("answers consistent reads with other servers' writes, never with stale data", async () => {
+  test("answers consistent reads with other servers' writes, never with stale data", async () => {
     begin();
     await put("new");
     await behind.registry.barrier();
@@ -71,7 +71,7 @@ describe.each(silences)("a server whose etcd member is %s", (_, begin, end) => {
     end();
   });
 
-  it("resumes its watch within the documented time, even without reads", async () => {
+  test("resumes its watch within the documented time, even without reads", async () => {
     begin();
     await put("new");
     const startMs = performance.now();
@@ -81,7 +81,7 @@ describe.each(silences)("a server whose etcd member is %s", (_, begin, end) => {
   });
 });
 
-it("a server that reaches no member reports since when, refuses consistent reads, and recovers", async () => {
+test("a server that reaches no member reports since when, refuses consistent reads, and recovers", async () => {
   for (const index of [0, 1, 2]) cluster.signal(index, "SIGSTOP");
   const refused = expect(behind.registry.barrier()).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
   await waitFor(

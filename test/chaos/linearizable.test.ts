@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { judge, type Operation, type Value } from "./linearizable.ts";
 
 const read = (value: Value, invokedMs: number, returnedMs: number): Operation => {
@@ -63,31 +63,31 @@ const broken: readonly (readonly [name: string, history: readonly Operation[], c
 ];
 
 describe("judge()", () => {
-  it.each(linearizable)("finds an order of %s", (_, history) => {
+  test.each(linearizable)("finds an order of %s", (_, history) => {
     expect(judge(history)).toEqual({ kind: "linearizable" });
   });
 
-  it.each(broken)("finds no order of %s", (_, history, culprit) => {
+  test.each(broken)("finds no order of %s", (_, history, culprit) => {
     expect(judge(history)).toMatchObject({ kind: "broken", operation: history[culprit] });
   });
 
-  it("reports the values that the register may have held", () => {
+  test("reports the values that the register may have held", () => {
     expect(judge([write("a", 0), write("b", 1, 2), read("c", 3, 4)])).toMatchObject({
       possible: expect.arrayContaining(["a", "b"]),
     });
   });
 
-  it("starts from the given initial value", () => {
+  test("starts from the given initial value", () => {
     expect(judge([read("a", 0, 1)], { initial: "a" })).toEqual({ kind: "linearizable" });
   });
 
-  it("reports a search that exceeds its limit", () => {
+  test("reports a search that exceeds its limit", () => {
     const lost = Array.from({ length: 20 }, (_, index) => write(`${index}`, index));
     const history = [...lost, write("end", 100, 101)];
     expect(judge(history, { configurationsMax: 100 }).kind).toBe("undecided");
   });
 
-  it("accepts any history of a real register, and rejects it once a later read is falsified", () => {
+  test("accepts any history of a real register, and rejects it once a later read is falsified", () => {
     const step = fc.record({
       kind: fc.constantFrom("read", "write", "cas", "lost"),
       before: fc.nat(30),

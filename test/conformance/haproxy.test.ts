@@ -3,7 +3,7 @@
  * and down to 3 under load, and no request fails. Retries and health checks are off, so it relies on DNS
  * alone.
  */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { Backend } from "./backend.ts";
 import { dns, OneNode } from "./one-node.ts";
 
@@ -54,7 +54,7 @@ async function add(): Promise<void> {
   await node.register({ ID: id(backend), Name: "web", Address, Port });
 }
 
-it("1 → 20 → 3 instances without one failed request", async () => {
+test("1 → 20 → 3 instances without one failed request", async () => {
   await add();
   const haproxy = node.run(["haproxy", "-db", "-f", node.path("haproxy.cfg", configuration)]);
   const servers = async (count: number) => {

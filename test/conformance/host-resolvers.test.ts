@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Background, run, tryRun } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { OneNode } from "./one-node.ts";
@@ -67,7 +67,7 @@ const statusOf = (...question: readonly string[]) =>
   /status: (\w+)/.exec(run(["dig", "+tries=1", "+time=3", ...question]))?.[1];
 
 describe.each(["dnsmasq", "unbound"] as const)("%s", (program) => {
-  it("with the lines of docs/dns.md finds our names and all others", async () => {
+  test("with the lines of docs/dns.md finds our names and all others", async () => {
     await start(program, "right");
     expect(run(["dig", "+short", "web.service.consul", "SRV"])).toMatch(/^1 1 80 /);
     expect(statusOf("missing.service.consul")).toBe("NXDOMAIN");
@@ -76,14 +76,14 @@ describe.each(["dnsmasq", "unbound"] as const)("%s", (program) => {
     await expect.poll(() => statusOf("@127.0.0.1", "-p", "8600", "none.example.com")).toBe("NXDOMAIN");
   });
 
-  it("that sends every name to us fails immediately for unknown names", async () => {
+  test("that sends every name to us fails immediately for unknown names", async () => {
     await start(program, "wrong");
     // Without loop detection a reply takes 4.5 s, and dig gives up before that.
     for (const name of ["a.example.com", "b.example.com"])
       expect(["SERVFAIL", "REFUSED"]).toContain(statusOf(name));
   });
 
-  it("that sends every name to us does not make musl abandon its search list", async () => {
+  test("that sends every name to us does not make musl abandon its search list", async () => {
     await start(program, "wrong");
     const conf = "nameserver 127.0.0.1\nsearch corp.com\noptions ndots:5\n";
     const found = tryRun(node.withResolvConf(conf, [node.path("musl"), "web.service.consul"]));

@@ -3,7 +3,7 @@
  * and requests follow the service. It asks for A and AAAA in parallel, and accepts an empty answer for the
  * latter.
  */
-import { afterAll, beforeAll, it } from "vitest";
+import { afterAll, beforeAll, test } from "vitest";
 import type { Background } from "../lab/command.ts";
 import { Backend } from "./backend.ts";
 import { dns, OneNode } from "./one-node.ts";
@@ -61,7 +61,7 @@ function answers(what: string, wanted: readonly string[]): Promise<void> {
 const register = ({ address }: Backend) =>
   node.register({ ID: `web-${address}`, Name: "web", Address: address, Port: 7000 });
 
-it("requests follow the service: none, one, two, the other", async () => {
+test("requests follow the service: none, one, two, the other", async () => {
   await node.until("nginx", nginx, async () => (await ask()).startsWith("502"));
   await register(first);
   await answers("the first instance", ["200 127.0.1.1\n"]);

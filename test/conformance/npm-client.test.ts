@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import Consul from "consul";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { http, OneNode } from "./one-node.ts";
 
 /** The published types do not cover the whole client. */
@@ -80,7 +80,7 @@ const uuid = expect.stringMatching(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/
 const index = expect.any(Number);
 
 describe("agent", () => {
-  it("self, members, reload", async () => {
+  test("self, members, reload", async () => {
     expect(await agent.self()).toMatchObject({
       Config: { Datacenter: "dc1", NodeName: "n1", NodeID: uuid, Server: true, Version: expect.any(String) },
       Member: { Name: "n1", Status: 1 },
@@ -90,7 +90,7 @@ describe("agent", () => {
     expect(await agent.reload()).toBeUndefined();
   });
 
-  it("maintenance of the node is a critical check of it", async () => {
+  test("maintenance of the node is a critical check of it", async () => {
     await agent.maintenance({ enable: true, reason: "new disk" });
     expect(await agent.checks()).toMatchObject({
       _node_maintenance: { Status: "critical", Notes: "new disk", ServiceID: "" },
@@ -99,13 +99,13 @@ describe("agent", () => {
     expect(await agent.checks()).toEqual({});
   });
 
-  it("join is refused; forceLeave of a living node changes nothing", async () => {
+  test("join is refused; forceLeave of a living node changes nothing", async () => {
     await expect(agent.join("127.0.0.2")).rejects.toMatchObject({ statusCode: 501 });
     await agent.forceLeave("n1");
     expect(await agent.members()).toMatchObject([{ Name: "n1", Status: 1 }]);
   });
 
-  it("service: register, list, maintenance, deregister", async () => {
+  test("service: register, list, maintenance, deregister", async () => {
     const { service } = agent;
     await service.register({
       id: "web-1",
@@ -144,7 +144,7 @@ describe("agent", () => {
     await expect(service.deregister("web-1")).rejects.toMatchObject({ statusCode: 404 });
   });
 
-  it("check: register, pass, warn, fail, deregister", async () => {
+  test("check: register, pass, warn, fail, deregister", async () => {
     const { check } = agent;
     await check.register({ id: "disk", name: "Disk", ttl: "1m", notes: "space left" });
     for (const [verb, state] of [
@@ -163,7 +163,7 @@ describe("agent", () => {
 });
 
 describe("catalog", () => {
-  it("register, node.list, service.list, service.nodes, node.services, deregister", async () => {
+  test("register, node.list, service.list, service.nodes, node.services, deregister", async () => {
     await catalog.register({
       node: "outside",
       address: "192.0.2.1",
@@ -199,13 +199,13 @@ describe("catalog", () => {
     expect(await catalog.node.list()).toMatchObject([{ Node: "n1" }]);
   });
 
-  it("connect.nodes is empty: nothing is in a mesh", async () => {
+  test("connect.nodes is empty: nothing is in a mesh", async () => {
     expect(await catalog.connect.nodes("db")).toEqual([]);
   });
 });
 
 describe("health", () => {
-  it("service, checks, node, state", async () => {
+  test("service, checks, node, state", async () => {
     await agent.service.register({ name: "api", port: 1, check: { ttl: "1m" } });
     const ofService = { CheckID: "service:api", ServiceName: "api", Status: "critical" };
     expect(await health.service({ service: "api", passing: true })).toEqual([]);
@@ -225,7 +225,7 @@ describe("health", () => {
 });
 
 describe("kv", () => {
-  it("set, get, keys, del, delete; a missing key is undefined, missing keys are an error", async () => {
+  test("set, get, keys, del, delete; a missing key is undefined, missing keys are an error", async () => {
     expect(await kv.set("app/a", "1")).toBe(true);
     expect(await kv.set({ key: "app/b", value: Buffer.from([0, 255]), flags: 7 })).toBe(true);
     expect(await kv.get("app/a")).toEqual({
@@ -248,7 +248,7 @@ describe("kv", () => {
   });
 
   /** The client turns `false` into undefined. */
-  it("compare-and-set, acquire and release", async () => {
+  test("compare-and-set, acquire and release", async () => {
     expect(await kv.set({ key: "cas", value: "1", cas: "0" })).toBe(true);
     expect((await kv.set({ key: "cas", value: "2", cas: "0" })) ?? false).toBe(false);
     const { ID: first } = await session.create({ lockdelay: "0s" });
@@ -264,7 +264,7 @@ describe("kv", () => {
 });
 
 describe("session", () => {
-  it("create, info, get, node, list, renew, destroy", async () => {
+  test("create, info, get, node, list, renew, destroy", async () => {
     const { ID: id } = await session.create({
       name: "mine",
       ttl: "15s",
@@ -286,7 +286,7 @@ describe("session", () => {
 });
 
 describe("transaction", () => {
-  it("is applied atomically, or not at all if one operation fails", async () => {
+  test("is applied atomically, or not at all if one operation fails", async () => {
     const value = Buffer.from("v").toString("base64");
     expect(
       await transaction.create([
@@ -306,7 +306,7 @@ describe("transaction", () => {
 });
 
 describe("event", () => {
-  it("fire and list", async () => {
+  test("fire and list", async () => {
     const fired = await event.fire({ name: "deploy", payload: "v2", service: "web", tag: "blue" });
     expect(fired).toMatchObject({ ID: uuid, Name: "deploy", ServiceFilter: "web", TagFilter: "blue" });
     expect(await event.list("deploy")).toMatchObject([{ ID: fired.ID, Payload: "v2" }]);
@@ -315,7 +315,7 @@ describe("event", () => {
 });
 
 describe("query", () => {
-  it("create, get, list, update, execute, explain, destroy", async () => {
+  test("create, get, list, update, execute, explain, destroy", async () => {
     await agent.service.register({ name: "shop", port: 80 });
     const { ID: id } = await query.create({
       name: "shop-query",
@@ -346,14 +346,14 @@ describe("query", () => {
   });
 });
 
-it("status: leader and peers", async () => {
+test("status: leader and peers", async () => {
   const leader = await status.leader();
   expect(leader).toMatch(/:8300$/);
   expect(await status.peers()).toEqual([leader]);
 });
 
 describe("acl", () => {
-  it.each([["bootstrap"], ["replication"]] as const)(
+  test.each([["bootstrap"], ["replication"]] as const)(
     "%s: reports that ACLs are disabled, with Consul's message",
     async (name) => {
       await expect(acl[name]()).rejects.toMatchObject({
@@ -363,7 +363,7 @@ describe("acl", () => {
     },
   );
 
-  it.each([
+  test.each([
     ["create", {}],
     ["update", { id: "x" }],
     ["destroy", { id: "x" }],
@@ -377,7 +377,7 @@ describe("acl", () => {
 });
 
 describe("watch", () => {
-  it("reports each change, and stops on request", async () => {
+  test("reports each change, and stops on request", async () => {
     const watch = consul.watch({ method: consul.kv.get.bind(consul.kv), options: { key: "watched" } });
     const [absent] = await once(watch, "change");
     const next = once(watch, "change");
@@ -391,7 +391,7 @@ describe("watch", () => {
     expect(watch.isRunning()).toBe(false);
   });
 
-  it("stops on a 400 response", async () => {
+  test("stops on a 400 response", async () => {
     const options = { service: "web", filter: "not an expression" };
     const watch = consul.watch({
       method: consul.health.service.bind(consul.health),
@@ -403,7 +403,7 @@ describe("watch", () => {
   });
 });
 
-it("no call of the client was left out", () => {
+test("no call of the client was left out", () => {
   expect([...made].filter(([, called]) => !called).map(([name]) => name)).toEqual([]);
   expect(made.size).toBeGreaterThan(60);
 });

@@ -10,7 +10,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { documentedMetrics } from "../fixtures/metric-names.ts";
 import type { Background } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
@@ -51,7 +51,7 @@ async function targets(listen: string): Promise<readonly DiscoveredLabels[]> {
 }
 
 describe("Heddle's own metrics", () => {
-  it("are those of docs/metrics.md", async () => {
+  test("are those of docs/metrics.md", async () => {
     const answer = await fetch(`http://${server}/v1/agent/metrics?format=prometheus`);
     const served = [...(await answer.text()).matchAll(/^# TYPE (\w+)/gm)].map(([, name = ""]) => name);
     const documented = documentedMetrics();
@@ -60,7 +60,7 @@ describe("Heddle's own metrics", () => {
     expect(own.filter((name) => !documented.includes(name))).toEqual([]);
   });
 
-  it("are read with the configuration and the alert rules of examples/monitoring", async () => {
+  test("are read with the configuration and the alert rules of examples/monitoring", async () => {
     const listen = "127.0.0.1:9089";
     const example = (name: string) => readFileSync(join(projectRoot, "examples/monitoring", name), "utf8");
     node.path("heddle-alerts.yml", example("heddle-alerts.yml"));
@@ -122,7 +122,7 @@ describe("dns_sd_configs", () => {
   const addresses = async () =>
     (await targets(listen)).map((labels) => labels["__address__"] ?? "").toSorted();
 
-  it("targets appear, are scraped by name, and disappear", async () => {
+  test("targets appear, are scraped by name, and disappear", async () => {
     await register(first);
     await register(second);
     await node.until("both to be scraped", prometheus, () => first.served > 0 && second.served > 0);
@@ -189,7 +189,7 @@ describe("consul_sd_configs", () => {
     await become("__meta_consul_service_id", []);
   }
 
-  it("targets appear with their labels, change and disappear", async () => {
+  test("targets appear with their labels, change and disappear", async () => {
     const prometheus = node.run(commandOf("consul", listen, discovery));
     const isThere = () =>
       targets(listen).then(

@@ -4,7 +4,7 @@
  * a careful resolver sends.
  */
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Finished, run, tryRun } from "../lab/command.ts";
 import { OneNode } from "./one-node.ts";
 
@@ -39,7 +39,7 @@ describe.each([["glibc"], ["musl"]])("getaddrinfo of %s", (library) => {
   const addresses = (name: string, options?: string) =>
     resolve(name, options).stdout.trim().split("\n").toSorted();
 
-  it.each([
+  test.each([
     ["ndots:1"],
     ["ndots:5"],
     ["edns0"],
@@ -52,23 +52,23 @@ describe.each([["glibc"], ["musl"]])("getaddrinfo of %s", (library) => {
     expect(addresses("six.service.consul", options)).toEqual(["fd01::6"]);
   });
 
-  it("adds search domains: a name that is not in the first is found in the second", () => {
+  test("adds search domains: a name that is not in the first is found in the second", () => {
     expect(addresses("both")).toEqual(["10.1.0.1", "fd01::1"]);
     expect(addresses("blue.four", "ndots:2")).toEqual(["10.1.0.4"]);
     expect(addresses("n1")).toHaveLength(1);
   });
 
-  it("reports a name that does not exist", () => {
+  test("reports a name that does not exist", () => {
     const { status, stderr } = resolve("missing.service.consul");
     expect([status, stderr]).toEqual([1, expect.stringMatching(/not known|does not resolve/i)]);
   });
 
-  it("accepts names in any case, and with a trailing dot", () => {
+  test("accepts names in any case, and with a trailing dot", () => {
     expect(addresses("FoUr.SeRvIcE.cOnSuL")).toEqual(["10.1.0.4"]);
     expect(addresses("four.service.consul.")).toEqual(["10.1.0.4"]);
   });
 
-  it("resolves a service whose answer does not fit into a datagram", () => {
+  test("resolves a service whose answer does not fit into a datagram", () => {
     const found = addresses("many");
     // musl before 1.2.4 does not retry over TCP: it uses the truncated answer.
     if (library === "glibc") expect(found).toHaveLength(many);
@@ -77,7 +77,7 @@ describe.each([["glibc"], ["musl"]])("getaddrinfo of %s", (library) => {
 });
 
 describe("getent", () => {
-  it("ahosts", () => {
+  test("ahosts", () => {
     const command = node.withResolvConf("nameserver 127.0.0.1\nsearch service.consul\n", [
       "getent",
       "ahosts",
@@ -91,7 +91,7 @@ describe("kdig", () => {
   const ask = (...options: readonly string[]) =>
     run(["kdig", "@127.0.0.1", "four.service.consul", ...options]);
 
-  it.each([
+  test.each([
     ["+notcp"],
     ["+tcp"],
     ["+tcp +keepopen"],
@@ -115,7 +115,7 @@ describe("kdig", () => {
     expect(answer.includes("EDNS PSEUDOSECTION")).toBe(sendsEdns);
   });
 
-  it("a later version of EDNS is BADVERS", () => {
+  test("a later version of EDNS is BADVERS", () => {
     expect(ask("+edns=1")).toMatch(/status: (BADVERS|BADVERSION)/);
   });
 });
@@ -124,17 +124,17 @@ describe("dig", () => {
   const ask = (...options: readonly string[]) =>
     run(["dig", "@127.0.0.1", "+tries=1", "+time=2", ...options]);
 
-  it("of bind sends a cookie by itself, and is answered", () => {
+  test("of bind sends a cookie by itself, and is answered", () => {
     expect(ask("four.service.consul")).toMatch(/status: NOERROR[\s\S]*10\.1\.0\.4/);
     expect(ask("four.service.consul", "+cookie=0123456789abcdef", "+tcp")).toMatch(/10\.1\.0\.4/);
   });
 
-  it("keeps one connection for several questions", () => {
+  test("keeps one connection for several questions", () => {
     const answer = ask("+tcp", "+keepopen", "four.service.consul", "six.service.consul", "AAAA");
     expect(answer).toMatch(/10\.1\.0\.4[\s\S]*fd01::6/);
   });
 
-  it("ANY, TXT and an unknown class are answered without a server error", () => {
+  test("ANY, TXT and an unknown class are answered without a server error", () => {
     for (const type of ["ANY", "TXT", "SVCB", "TYPE65280"])
       expect(ask("four.service.consul", type)).toMatch(/status: NOERROR/);
     expect(ask("four.service.consul", "-c", "CH")).toMatch(/status: (REFUSED|NOTIMP)/);

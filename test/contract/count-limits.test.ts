@@ -1,5 +1,5 @@
 /** Each count limit admits exactly its maximum when the last places are requested concurrently. */
-import { expect, it, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { parseFilter } from "../../api/consul/filter/parser.ts";
 import { httpStatusOf } from "../../api/http/error-status.ts";
 import { filterDepthMax } from "../../api/index.ts";
@@ -34,7 +34,7 @@ async function expectRoomFor(room: number, create: Create, statusOf = httpStatus
   expect(errors.map(statusOf)).toEqual(Array.from({ length: surplus }, () => 429));
 }
 
-it("history rules; an existing rule can still be changed", async () => {
+test("history rules; an existing rule can still be changed", async () => {
   const { writer } = await startApi();
   const put = (at: number) => writer.putHistoryRule({ prefix: `p${at}/`, versions: 1, ageMs: 1000 });
   await expectRoomFor(registryLimits.historyRulesMax, put);
@@ -43,7 +43,7 @@ it("history rules; an existing rule can still be changed", async () => {
 
 const Coord = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 1 };
 
-it.each([
+test.each([
   ["sessionsMax", "PUT", "/v1/session/create", () => ({})],
   ["queriesMax", "POST", "/v1/query", () => ({ Service: { Service: "web" } })],
   [
@@ -66,7 +66,7 @@ it.each([
   await expectRoomFor(registryLimits[limit], create, (error) => Number((error as Error).message));
 });
 
-it("ACL policies", { timeout }, async () => {
+test("ACL policies", { timeout }, async () => {
   const { store, registry } = await startApi();
   const acl = new AclWriter({ store, registry, clock });
   await expectRoomFor(registryLimits.policiesMax - registry.acl.policies.size, (at) =>
@@ -74,7 +74,7 @@ it("ACL policies", { timeout }, async () => {
   );
 });
 
-it("network policies", { timeout }, async () => {
+test("network policies", { timeout }, async () => {
   const { store, registry } = await startApi();
   const writer = new NetworkPolicyWriter({ store, registry, clock });
   const policy = (name: string) =>
@@ -92,12 +92,12 @@ it("network policies", { timeout }, async () => {
 
 const network = (at: number) => ({ name: `n${at}`, pools: [{ cidr: `10.${at >> 8}.${at & 255}.0/24` }] });
 
-it("networks", { timeout }, async () => {
+test("networks", { timeout }, async () => {
   const pools = new PoolAuthority(new MemoryStore(), clock);
   await expectRoomFor(ipamLimits.networksMax, (at) => pools.createNetwork(network(at)));
 });
 
-it("concurrent creations of networks share transactions, and a refusal concerns only its own request", async () => {
+test("concurrent creations of networks share transactions, and a refusal concerns only its own request", async () => {
   const store = new MemoryStore();
   const txn = vi.spyOn(store, "txn");
   const pools = new PoolAuthority(store, clock);
@@ -108,27 +108,27 @@ it("concurrent creations of networks share transactions, and a refusal concerns 
   expect(txn.mock.calls.filter(([{ success }]) => success[0]?.op === "put")).toHaveLength(3);
 });
 
-it("BGP peers", { timeout }, async () => {
+test("BGP peers", { timeout }, async () => {
   const book = new PeerStore(new MemoryStore());
   await expectRoomFor(bgpLimits.peersMax, (at) =>
     book.add({ name: `p${at}`, address: `10.${at >> 8}.${at & 255}.1` }),
   );
 });
 
-it("join tokens", async () => {
+test("join tokens", async () => {
   const tokens = new JoinTokens(new MemoryStore(), clock, { ...trustLimits, tokensMax: 10 });
   await expectRoomFor(10, () => tokens.create({}, "fingerprint"));
 });
 
 const event = { name: "deploy", payload: "", nodeFilter: "", serviceFilter: "", tagFilter: "" };
 
-it("a burst of user events leaves the maximum", async () => {
+test("a burst of user events leaves the maximum", async () => {
   const { writer, registry } = await startApi();
   expect(await refusals(600, () => writer.fireEvent(event))).toEqual([]);
   expect(registry.events()).toHaveLength(registryLimits.eventsMax);
 });
 
-it("a store with far too many user events accepts new ones and returns to the maximum", async () => {
+test("a store with far too many user events accepts new ones and returns to the maximum", async () => {
   const { writer, registry, store } = await startApi();
   for (let at = 0; at < 600; at++)
     await store.txn({
@@ -139,7 +139,7 @@ it("a store with far too many user events accepts new ones and returns to the ma
   expect(registry.events()).toHaveLength(registryLimits.eventsMax);
 });
 
-it("records of Docker", async () => {
+test("records of Docker", async () => {
   const table = new RecordTable(new MemoryStore(), "pool", 3);
   expect(await refusals(4, (at) => table.put({ id: `${at}` }))).toMatchObject([{ code: "DOCKER_LIMIT" }]);
 });
@@ -149,13 +149,13 @@ function attachRequest(at: number, form: AttachRequest["form"]): AttachRequest {
   return { containerId: `c${at}`, ifname: "eth0", network: "default", origin, form, addresses: [] };
 }
 
-it("endpoints", async () => {
+test("endpoints", async () => {
   const { endpoints } = await endpointRig({ limits: { endpointsMax: 3 } });
   const errors = await refusals(4, (at) => endpoints.attach(attachRequest(at, { kind: "addresses" })));
   expect(errors).toMatchObject([{ code: "ENDPOINT_LIMIT" }]);
 });
 
-it("one container per port of the host", async () => {
+test("one container per port of the host", async () => {
   const { endpoints, kernel } = await endpointRig({ netnsExists: () => true });
   const ports = [{ protocol: "tcp", hostPort: 8080, port: 80 }] as const;
   const errors = await refusals(2, (at) => {
@@ -166,7 +166,7 @@ it("one container per port of the host", async () => {
   expect(errors).toMatchObject([{ code: "ENDPOINT_PORT_TAKEN" }]);
 });
 
-it.each([
+test.each([
   ["(", ")"],
   ["not ", ""],
 ])("levels of %j in a filter", (open, close) => {

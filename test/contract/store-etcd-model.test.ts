@@ -3,7 +3,7 @@
  * Revisions are relative to the first one of each store.
  */
 import fc from "fast-check";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Store, type Txn } from "../../store/index.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
@@ -39,7 +39,7 @@ async function outcome(store: Store, txn: Txn, by: number): Promise<unknown> {
   }
 }
 
-it("a value that was written is read again, from etcd as from memory", async () => {
+test("a value that was written is read again, from etcd as from memory", async () => {
   const stores = [new MemoryStore(), await cluster.open("example/", {})];
   for (const store of stores) {
     await store.txn({ success: [{ op: "put", key: "color", value: Buffer.from("blue") }] });
@@ -49,7 +49,7 @@ it("a value that was written is read again, from etcd as from memory", async () 
   }
 });
 
-it("etcd and memory return the same results for any history", async () => {
+test("etcd and memory return the same results for any history", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(shape, { minLength: 1, maxLength: 12 }), async (shapes) => {
       const memory = new MemoryStore({ limits });

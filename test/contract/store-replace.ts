@@ -1,5 +1,5 @@
 /** The store contract for replacing many items: one revision, whatever the limits of a transaction are. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { bytes, keys, type MakeStore, put, storesOf, take, text, words, write } from "./store-subject.ts";
 
 export function replaceContract(name: string, make: MakeStore): void {
@@ -7,7 +7,7 @@ export function replaceContract(name: string, make: MakeStore): void {
   const item = (at: number) => ({ key: `new/${String(at).padStart(6, "0")}`, value: bytes(`${at}`) });
 
   describe(`${name} replacement`, () => {
-    it("larger than any transaction takes one revision, and leaves equal items unchanged", async () => {
+    test("larger than any transaction takes one revision, and leaves equal items unchanged", async () => {
       const { store } = await open();
       await write(store, put("old/a", "1"));
       await write(store, put("keep/a", "1"));
@@ -27,7 +27,7 @@ export function replaceContract(name: string, make: MakeStore): void {
       expect(batch?.events.map(words)).toContain("create new/000000=0");
     });
 
-    it("removes the leases of the items it writes, and later writes continue from it", async () => {
+    test("removes the leases of the items it writes, and later writes continue from it", async () => {
       const { store } = await open();
       const { id } = await store.grantLease(60_000);
       await write(store, put("new/000001", "1", id));
@@ -41,13 +41,13 @@ export function replaceContract(name: string, make: MakeStore): void {
       ]);
     });
 
-    it("without changes keeps the revision", async () => {
+    test("without changes keeps the revision", async () => {
       const { store } = await open();
       const { revision } = await write(store, put("new/000001", "1"));
       expect(await store.replace({ items: [item(1)], replaces: () => true })).toBe(revision);
     });
 
-    it("accepts any bytes, and values of the maximum size", async () => {
+    test("accepts any bytes, and values of the maximum size", async () => {
       const { store } = await open();
       const large = Uint8Array.from({ length: 200_000 }, (_, at) => at);
       const items = ["a", "b", "c", "d", "e"].map((key) => ({ key, value: large }));
@@ -58,7 +58,7 @@ export function replaceContract(name: string, make: MakeStore): void {
       expect(text(held[5])).toBe("");
     });
 
-    it("with an item above the limit changes nothing", async () => {
+    test("with an item above the limit changes nothing", async () => {
       const { store } = await open({ valueBytesMax: 10 });
       await write(store, put("a", "1"));
       const items = [item(1), { key: "big", value: bytes("12345678901") }];

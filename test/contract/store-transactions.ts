@@ -1,12 +1,12 @@
 /** The store contract for reads and transactions. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { bytes, keys, type MakeStore, put, storesOf, text, write } from "./store-subject.ts";
 
 export function transactionContract(name: string, make: MakeStore): void {
   const { open } = storesOf(make);
 
   describe(`${name} range`, () => {
-    it("returns only the keys of the prefix, in order", async () => {
+    test("returns only the keys of the prefix, in order", async () => {
       const { store } = await open();
       await write(
         store,
@@ -22,7 +22,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect(await keys(store, "nothing")).toEqual([]);
     });
 
-    it("returns pages by `limit` and `from`, and reports if there are more items", async () => {
+    test("returns pages by `limit` and `from`, and reports if there are more items", async () => {
       const { store } = await open();
       await write(store, ...["1", "2", "3", "4", "5"].map((digit) => put(`p/${digit}`, digit)));
       const first = await store.range("p/", { limit: 2 });
@@ -33,14 +33,14 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect((await store.range("p/", { from: "q" })).items).toEqual([]);
     });
 
-    it("omits values if only keys are requested", async () => {
+    test("omits values if only keys are requested", async () => {
       const { store } = await open();
       await write(store, put("k", "value"));
       const { items } = await store.range("k", { keysOnly: true });
       expect(items.map((item) => [item.key, item.value.length, item.version])).toEqual([["k", 0, 1]]);
     });
 
-    it("stores any key in well-formed Unicode, and any bytes", async () => {
+    test("stores any key in well-formed Unicode, and any bytes", async () => {
       const { store } = await open();
       const odd = ["\u0000", "a\u0000b", "ç", "日本", "😀", "a b/%2F\n", "\uFFFD"];
       const value = Uint8Array.from({ length: 256 }, (_, index) => index);
@@ -49,13 +49,13 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect((await store.range("ç")).items[0]?.value).toEqual(value);
     });
 
-    it("returns the revision of the store", async () => {
+    test("returns the revision of the store", async () => {
       const { store } = await open();
       const { revision } = await write(store, put("k", "1"));
       expect((await store.range("nothing")).revision).toBe(revision);
     });
 
-    it("returns a write as soon as that is acknowledged", async () => {
+    test("returns a write as soon as that is acknowledged", async () => {
       const { store } = await open();
       for (let round = 0; round < 20; round++) {
         await write(store, put("k", `${round}`));
@@ -65,7 +65,7 @@ export function transactionContract(name: string, make: MakeStore): void {
   });
 
   describe(`${name} txn`, () => {
-    it("increments the revision by one if it writes, otherwise not", async () => {
+    test("increments the revision by one if it writes, otherwise not", async () => {
       const { store } = await open();
       const start = (await store.range("")).revision;
       const written = await write(store, put("a", "1"), put("b", "1"));
@@ -82,7 +82,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect((await write(store, put("a", "1"))).revision).toBe(start + 2);
     });
 
-    it("keeps createRevision and counts versions until the key is deleted", async () => {
+    test("keeps createRevision and counts versions until the key is deleted", async () => {
       const { store } = await open();
       const first = (await write(store, put("k", "1"))).revision;
       const second = (await write(store, put("k", "2"))).revision;
@@ -93,7 +93,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect((await store.range("k")).items[0]).toMatchObject({ createRevision: again, version: 1 });
     });
 
-    it("reports the net change: a key that it deletes and puts counts as put", async () => {
+    test("reports the net change: a key that it deletes and puts counts as put", async () => {
       const { store } = await open();
       const first = (await write(store, put("k/1", "1"), put("k/2", "1"))).revision;
       const { revision } = await write(
@@ -107,7 +107,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect(items.map(text)).toEqual(["3"]);
     });
 
-    it("returns a result per operation of the branch that ran", async () => {
+    test("returns a result per operation of the branch that ran", async () => {
       const { store } = await open();
       await write(store, put("a/1", "old"), put("a/2", "old"));
       const { results } = await write(
@@ -129,7 +129,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       ).toEqual(["old", "new", undefined, ["new"], 2, [], 0]);
     });
 
-    it("runs `success` if all comparisons hold, otherwise `failure`", async () => {
+    test("runs `success` if all comparisons hold, otherwise `failure`", async () => {
       const { store } = await open();
       const { revision } = await write(store, put("k", "1"));
       const held = [
@@ -166,7 +166,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       }
     });
 
-    it("lets exactly one of many clients create a key", async () => {
+    test("lets exactly one of many clients create a key", async () => {
       const { store } = await open();
       const claims = Array.from({ length: 50 }, (_, claimer) =>
         store.txn({
@@ -184,7 +184,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect(new Set(seen)).toEqual(new Set(winners));
     });
 
-    it("loses no increment with many concurrent compare-and-swap writes", async () => {
+    test("loses no increment with many concurrent compare-and-swap writes", async () => {
       const { store } = await open();
       await write(store, put("n", "0"));
       const increment = async (): Promise<void> => {
@@ -201,7 +201,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect(text((await store.range("n")).items[0])).toBe("20");
     });
 
-    it("gives concurrent transactions consecutive revisions", async () => {
+    test("gives concurrent transactions consecutive revisions", async () => {
       const { store } = await open();
       const start = (await store.range("")).revision;
       const answers = await Promise.all(
@@ -211,7 +211,7 @@ export function transactionContract(name: string, make: MakeStore): void {
       expect(revisions).toEqual(Array.from({ length: 200 }, (_, index) => start + 1 + index));
     });
 
-    it("copies the values it receives", async () => {
+    test("copies the values it receives", async () => {
       const { store } = await open();
       const value = Buffer.from("before");
       const written = write(store, { op: "put", key: "k", value });

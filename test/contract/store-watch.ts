@@ -1,5 +1,5 @@
 /** The store contract for watches and for leases, whose expiry watches report. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   keys,
   type MakeStore,
@@ -30,7 +30,7 @@ export function watchContract(name: string, make: MakeStore): void {
   const { open, signal } = storesOf(make);
 
   describe(`${name} watch`, () => {
-    it("reports each change of the prefix once and in order, with whole transactions", async () => {
+    test("reports each change of the prefix once and in order, with whole transactions", async () => {
       const { store } = await open();
       const start = (await store.range("")).revision;
       const seen = take(store.watch("a/", start + 1, signal()), 4);
@@ -49,7 +49,7 @@ export function watchContract(name: string, make: MakeStore): void {
       ]);
     });
 
-    it("reports the net change of a transaction: one event per key", async () => {
+    test("reports the net change of a transaction: one event per key", async () => {
       const { store } = await open();
       const { revision } = await write(store, put("old", "1"), put("gone", "1"));
       await write(
@@ -65,7 +65,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(batch?.events.map(words).toSorted()).toEqual(["put gone=2", "put old=3"]);
     });
 
-    it("resumes from any revision without a gap during writes", async () => {
+    test("resumes from any revision without a gap during writes", async () => {
       const { store } = await open();
       const start = (await store.range("")).revision;
       const writing = (async () => {
@@ -81,7 +81,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(revisions).toEqual(Array.from({ length: 300 }, (_, index) => start + 1 + index));
     });
 
-    it("can start at a future revision", async () => {
+    test("can start at a future revision", async () => {
       const { store } = await open();
       const start = (await store.range("")).revision;
       const seen = take(store.watch("", start + 3, signal()), 1);
@@ -89,7 +89,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect((await seen).map((batch) => batch.revision)).toEqual([start + 3]);
     });
 
-    it("ends without an error when its signal aborts, before or during the wait", async () => {
+    test("ends without an error when its signal aborts, before or during the wait", async () => {
       const { store } = await open();
       const controller = new AbortController();
       const seen = take(store.watch("", 0, controller.signal), 1);
@@ -98,7 +98,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(await take(store.watch("", 0, AbortSignal.abort()), 1)).toEqual([]);
     });
 
-    it("fails if the history before its revision was deleted", async () => {
+    test("fails if the history before its revision was deleted", async () => {
       const { store } = await open({ historyEventsMax: 10 });
       const { revision } = await write(store, put("k", "0"));
       for (let index = 1; index <= 10; index++) await write(store, put("k", `${index}`));
@@ -109,7 +109,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(await take(store.watch("", revision + 1, signal()), 10)).toHaveLength(10);
     });
 
-    it("ends with an error for a reader that is too slow, instead of using more memory", async () => {
+    test("ends with an error for a reader that is too slow, instead of using more memory", async () => {
       const { store } = await open({ historyEventsMax: 10 });
       const { revision } = await write(store, put("k", "0"));
       const watch = store.watch("", revision, signal())[Symbol.asyncIterator]();
@@ -119,7 +119,7 @@ export function watchContract(name: string, make: MakeStore): void {
       await expect(watch.next()).rejects.toMatchObject({ code: "STORE_COMPACTED" });
     });
 
-    it("does not treat a reader as slow while only other keys change", async () => {
+    test("does not treat a reader as slow while only other keys change", async () => {
       const { store } = await open({ historyEventsMax: 10 });
       const { revision } = await write(store, put("mine", "0"));
       const seen = take(store.watch("mine", revision, signal()), 2);
@@ -131,7 +131,7 @@ export function watchContract(name: string, make: MakeStore): void {
       ]);
     });
 
-    it("serves many watches at once", async () => {
+    test("serves many watches at once", async () => {
       const { store } = await open();
       const next = (await store.range("")).revision + 1;
       const watches = Array.from({ length: 100 }, (_, index) =>
@@ -146,7 +146,7 @@ export function watchContract(name: string, make: MakeStore): void {
   });
 
   describe(`${name} lease`, () => {
-    it("deletes its keys in one revision when it expires", async () => {
+    test("deletes its keys in one revision when it expires", async () => {
       const subject = await open();
       const { store } = subject;
       const grantedAtMs = subject.nowMs();
@@ -164,7 +164,7 @@ export function watchContract(name: string, make: MakeStore): void {
       await expect(store.keepAlive(id)).rejects.toMatchObject({ code: "STORE_LEASE_NOT_FOUND" });
     });
 
-    it("does not expire while it is renewed", async () => {
+    test("does not expire while it is renewed", async () => {
       const subject = await open();
       const { store, elapse, nowMs } = subject;
       const { id, ttlMs } = await store.grantLease(2000);
@@ -182,7 +182,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(await keys(store)).toEqual([]);
     });
 
-    it("deletes its keys when it is revoked; revoking it again has no effect", async () => {
+    test("deletes its keys when it is revoked; revoking it again has no effect", async () => {
       const { store } = await open();
       const { id } = await store.grantLease(600_000);
       const { revision } = await write(store, put("k", "1", id));
@@ -195,7 +195,7 @@ export function watchContract(name: string, make: MakeStore): void {
       await expect(store.keepAlive(id)).rejects.toMatchObject({ code: "STORE_LEASE_NOT_FOUND" });
     });
 
-    it("releases a key that is deleted, or written without it or with another lease", async () => {
+    test("releases a key that is deleted, or written without it or with another lease", async () => {
       const { store } = await open();
       const [first, second] = [await store.grantLease(600_000), await store.grantLease(600_000)];
       await write(
@@ -212,7 +212,7 @@ export function watchContract(name: string, make: MakeStore): void {
       expect(await keys(store)).toEqual(["freed", "made"]);
     });
 
-    it("cannot be used after its end, and such a transaction changes nothing", async () => {
+    test("cannot be used after its end, and such a transaction changes nothing", async () => {
       const { store } = await open();
       const { id } = await store.grantLease(600_000);
       await store.revokeLease(id);

@@ -2,7 +2,7 @@
  * The contract that every store engine satisfies. `make` opens an empty store whose clock the test controls. Source:
  * the header of store/store.ts, and etcd's v3 API for everything else.
  */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { replaceContract } from "./store-replace.ts";
 import { keys, type MakeStore, put, storesOf, take, write } from "./store-subject.ts";
 import { transactionContract } from "./store-transactions.ts";
@@ -26,7 +26,7 @@ export function storeContract(
   describe(`${name} limits`, () => {
     const tiny = { keyBytesMax: 8, valueBytesMax: 8, txnBytesMax: 32, operationsMax: 4, totalBytesMax: 48 };
 
-    it.each([
+    test.each([
       ["a key of 9 bytes", [put("123456789", "")]],
       ["a key of 3 characters and 9 bytes", [put("日本語", "")]],
       ["a value of 9 bytes", [put("k", "123456789")]],
@@ -42,7 +42,7 @@ export function storeContract(
       expect(await store.range("")).toEqual(before);
     });
 
-    it("allow writing and reading 64 keys in one transaction, as `/v1/txn` does", async () => {
+    test("allow writing and reading 64 keys in one transaction, as `/v1/txn` does", async () => {
       const { store } = await open();
       const names = Array.from({ length: 64 }, (_, index) => `k/${index}`);
       const { results } = await store.txn({
@@ -55,7 +55,7 @@ export function storeContract(
     });
 
     if (boundsTotal)
-      it("refuse writes above the maximum size, until something is deleted", async () => {
+      test("refuse writes above the maximum size, until something is deleted", async () => {
         const { store } = await open(tiny);
         for (const key of ["a", "b", "c", "d", "e"]) await write(store, put(key, "12345678"));
         await expect(write(store, put("f", "12345678"))).rejects.toMatchObject({ code: "STORE_LIMIT" });
@@ -65,12 +65,12 @@ export function storeContract(
         expect(await keys(store)).toEqual(["b", "c", "d", "e", "f"]);
       });
 
-    it.each(["", "\ud800", "a\udc00"])("refuse the key %j", async (key) => {
+    test.each(["", "\ud800", "a\udc00"])("refuse the key %j", async (key) => {
       const { store } = await open();
       await expect(write(store, put(key, ""))).rejects.toMatchObject({ code: "STORE_INVALID_KEY" });
     });
 
-    it("apply to the number of leases and their duration", async () => {
+    test("apply to the number of leases and their duration", async () => {
       const { store } = await open({ leasesMax: 2, leaseTtlMaxMs: 600_000 });
       await store.revokeLease((await store.grantLease(1)).id);
       await store.grantLease(600_000);
@@ -80,7 +80,7 @@ export function storeContract(
       }
     });
 
-    it("apply to the number of open watches", async () => {
+    test("apply to the number of open watches", async () => {
       const { store } = await open({ watchersMax: 1 });
       const first = take(store.watch("", 0, signal()), 1);
       await expect(take(store.watch("", 0, signal()), 1)).rejects.toMatchObject({ code: "STORE_LIMIT" });
@@ -91,7 +91,7 @@ export function storeContract(
   });
 
   describe(`${name} close`, () => {
-    it("ends calls and watches with STORE_CLOSED, and can be repeated", async () => {
+    test("ends calls and watches with STORE_CLOSED, and can be repeated", async () => {
       const { store } = await open();
       const watching = take(store.watch("", 0, signal()), 1);
       const refused = expect(watching).rejects.toMatchObject({ code: "STORE_CLOSED" });
@@ -106,14 +106,14 @@ export function storeContract(
       await expect(take(store.watch("", 0, signal()), 1)).rejects.toMatchObject(closed);
     });
 
-    it("completes calls that were submitted before", async () => {
+    test("completes calls that were submitted before", async () => {
       const { store } = await open();
       const writes = Array.from({ length: 10 }, (_, index) => write(store, put(`${index}`, "")));
       await store.close();
       await expect(Promise.all(writes)).resolves.toHaveLength(10);
     });
 
-    it("has a unique id", async () => {
+    test("has a unique id", async () => {
       const [one, other] = [await open(), await open()];
       expect(one.store.id).not.toBe(other.store.id);
       expect(one.store.id).toMatch(/^[0-9a-f-]{36}$/);

@@ -1,8 +1,8 @@
 /** The contract on this machine: the kernel's WireGuard if it has one, else wireguard-go. */
-import { it } from "vitest";
+import { test } from "vitest";
 import { requireSandbox } from "../world.ts";
 import { wireguardContract } from "./wireguard.ts";
 
 requireSandbox();
 
-it.each(Object.entries(wireguardContract))("%s", (_title, test) => test());
+test.each(Object.entries(wireguardContract))("%s", (_title, test) => test());

@@ -1,6 +1,6 @@
 /** Links between datacenters in one process, with real TLS and gRPC on loopback. */
 import { create } from "@bufbuild/protobuf";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { controlService } from "../../control/control-service.ts";
@@ -72,7 +72,7 @@ function becomes(server: DatacenterServer, state: string) {
 }
 
 describe("reads over a link", () => {
-  it("return exported services under the link's name, by dc and by peer", async () => {
+  test("return exported services under the link's name, by dc and by peer", async () => {
     const { here } = await linked();
     expect((await here.http("GET", web)).json()).toMatchObject([
       { Node: { Datacenter: "dc2" }, Checks: [{ Name: "disk" }] },
@@ -83,7 +83,7 @@ describe("reads over a link", () => {
     expect(await addresses(here, "/v1/health/service/web?dc=dc1")).toEqual([]);
   });
 
-  it("show nothing but exports, and refuse writes", async () => {
+  test("show nothing but exports, and refuse writes", async () => {
     const { here } = await linked();
     for (const path of ["catalog/nodes", "catalog/service/secret", "health/state/any", "catalog/node/n"])
       expect(await here.http("GET", `/v1/${path}?dc=dc2`)).toMatchObject({
@@ -101,7 +101,7 @@ describe("reads over a link", () => {
       });
   });
 
-  it("follow changes of the exports", async () => {
+  test("follow changes of the exports", async () => {
     const { here, there } = await linked();
     const list = async (what: string) =>
       (await here.http("GET", `/v1/catalog/${what}?dc=dc2&consistent`)).json();
@@ -111,7 +111,7 @@ describe("reads over a link", () => {
     expect([await list("services"), await list("nodes")]).toEqual([{}, []]);
   });
 
-  it("apply the caller's rights in this datacenter", async () => {
+  test("apply the caller's rights in this datacenter", async () => {
     const { here } = await linked({ acl: "deny" });
     const { SecretID } = (await here.http("PUT", "/v1/acl/bootstrap")).json();
     await here.http("POST", `/v1/query?token=${SecretID}`, {
@@ -125,7 +125,7 @@ describe("reads over a link", () => {
     expect((await here.http("POST", "/v1/heddle/exports", { services: ["*"] })).status).toBe(403);
   });
 
-  it("block until a change, with an index that is valid at another server", async () => {
+  test("block until a change, with an index that is valid at another server", async () => {
     const { dc1, here, there } = await linked();
     const waiting = addresses(here, await blocking(here));
     await there.register("web", "10.2.0.2");
@@ -139,7 +139,7 @@ describe("reads over a link", () => {
     expect(await addresses(second, target)).toEqual([]);
   });
 
-  it("leave an instance out while a local pool contains its address", async () => {
+  test("leave an instance out while a local pool contains its address", async () => {
     const { dc1, here } = await linked();
     const waiting = addresses(here, await blocking(here));
     dc1.pools.push(parseCidr("10.2.0.0/16"));
@@ -154,7 +154,7 @@ describe("reads over a link", () => {
 });
 
 describe("a broken link", () => {
-  it("ends waits, answers with its age for a limited time, and recovers", async () => {
+  test("ends waits, answers with its age for a limited time, and recovers", async () => {
     const { dc1, dc2, here, there } = await linked();
     const waiting = here.http("GET", await blocking(here));
     await there.close();
@@ -173,7 +173,7 @@ describe("a broken link", () => {
     expect(await addresses(here)).toEqual(["10.2.0.1", "10.2.0.2"]);
   });
 
-  it("moves to another server without ending a wait", async () => {
+  test("moves to another server without ending a wait", async () => {
     const { dc2, here, there } = await unlinked();
     const second = await dc2.server();
     await link(here, there, "dc2", second.address);
@@ -183,7 +183,7 @@ describe("a broken link", () => {
     expect(await waiting).toHaveLength(2);
   });
 
-  it("reports exports above the size limit, and recovers when they shrink", async () => {
+  test("reports exports above the size limit, and recovers when they shrink", async () => {
     const { here, there } = await unlinked({ limits: { linkCopyBytesMax: 300 } });
     expect(await link(here, there)).toMatchObject({
       state: "unreachable",
@@ -195,7 +195,7 @@ describe("a broken link", () => {
 });
 
 describe("a link's certificate", () => {
-  it("reaches no service of nodes, and tokens of nodes and links are not interchangeable", async () => {
+  test("reaches no service of nodes, and tokens of nodes and links are not interchangeable", async () => {
     const { there } = await unlinked();
     const { address } = there;
     const record = await enrollLink([address], await there.token());
@@ -214,7 +214,7 @@ describe("a link's certificate", () => {
     await expect(enrollLink([address], text)).rejects.toMatchObject({ code: "CONTROL_LINK_REFUSED" });
   });
 
-  it("can be revoked, which ends all answers until a new token is used", async () => {
+  test("can be revoked, which ends all answers until a new token is used", async () => {
     const { here, there } = await linked();
     await there.book.revoke("reader");
     await becomes(here, "refused");
@@ -224,7 +224,7 @@ describe("a link's certificate", () => {
     expect(await link(here, there)).toMatchObject({ state: "connected" });
   });
 
-  it.each([
+  test.each([
     ["old", 20],
     ["expired", 72],
   ])("is renewed and stored when it is %s, by two servers at once", async (_, hours) => {
@@ -244,7 +244,7 @@ describe("a link's certificate", () => {
     );
   });
 
-  it("follows a rotation of the other authority", async () => {
+  test("follows a rotation of the other authority", async () => {
     const { dc1, there } = await linked();
     const { authorities } = there.issuer;
     await authorities.rotate();
@@ -256,7 +256,7 @@ describe("a link's certificate", () => {
   });
 });
 
-it("addLink() refuses bad input without using the token", async () => {
+test("addLink() refuses bad input without using the token", async () => {
   const { here, there } = await unlinked();
   const spec = { name: "dc2", servers: [there.address], token: await there.token() };
   const refusal = async (change: object) =>
@@ -273,7 +273,7 @@ it("addLink() refuses bad input without using the token", async () => {
 });
 
 describe("failover", () => {
-  it.each([
+  test.each([
     [{ NearestN: 1 }, "dc2", 1, ["10.2.0.1"]],
     [{ Datacenters: ["dc9", "dc2"] }, "dc2", 1, ["10.2.0.1"]],
     [
@@ -296,7 +296,7 @@ describe("failover", () => {
     });
   });
 
-  it("of a prepared query ends after the delay", async () => {
+  test("of a prepared query ends after the delay", async () => {
     const { dc1, here } = await linked();
     await here.http("POST", "/v1/query", {
       Name: "q",
@@ -310,7 +310,7 @@ describe("failover", () => {
     expect(await place()).toBe("dc1");
   });
 
-  it("policies outlive their instances for a limited time", async () => {
+  test("policies outlive their instances for a limited time", async () => {
     const { dc1, here } = await linked();
     const stored = async () =>
       (await dc1.store.range("federation/failover/")).items.map((item) => decode(item));

@@ -1,5 +1,5 @@
 /** Tokens on two hosts that deny by default: at agents, at the server behind them, and in DNS. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
@@ -56,7 +56,7 @@ async function token(name: string): Promise<{ readonly SecretID: string; readonl
 }
 
 describe("two hosts that deny by default", () => {
-  it("hide existing data, over HTTP and in DNS", async () => {
+  test("hide existing data, over HTTP and in DNS", async () => {
     for (const host of [h1, h2]) {
       await waitFor(`${host.name} to refuse`, async () => {
         return (await statusOf(host, "GET", "/v1/agent/self", "")) === 403 || undefined;
@@ -69,7 +69,7 @@ describe("two hosts that deny by default", () => {
     await cluster.resolves("h2.node.consul", []);
   });
 
-  it("honour a token at an agent, with and without a server, until it is revoked", async () => {
+  test("honour a token at an agent, with and without a server, until it is revoked", async () => {
     await policy("web", 'service "web" { policy = "write" } key_prefix "web/" { policy = "write" }');
     const { SecretID: secret, AccessorID: accessor } = await token("web");
     const register = (name: string, using: string) =>
@@ -91,7 +91,7 @@ describe("two hosts that deny by default", () => {
     await waitFor("h2 to refuse it", async () => (await register("web", secret)) === 403 || undefined);
   });
 
-  it("apply a changed role and an expiry at an agent", async () => {
+  test("apply a changed role and an expiry at an agent", async () => {
     const put = async (path: string, body: object) =>
       JSON.parse((await cluster.http(h1, "PUT", bearing(`/v1/acl/${path}`, root), body)).body);
     const status = ({ SecretID }: { SecretID: string }) =>
@@ -105,7 +105,7 @@ describe("two hosts that deny by default", () => {
     await waitFor("h2 to apply the role", async () => (await status(lasting)) === 403 || undefined);
   });
 
-  it("keep the DNS token, the default token and the recovery token of an agent apart", async () => {
+  test("keep the DNS token, the default token and the recovery token of an agent apart", async () => {
     const set = async (kind: string, Token: string) => {
       for (const host of [h1, h2])
         expect(await statusOf(host, "PUT", `/v1/agent/token/${kind}`, root, { Token })).toBe(200);
@@ -125,7 +125,7 @@ describe("two hosts that deny by default", () => {
     for (const secret of ["", "rescue"]) expect(await statuses(secret)).toEqual([403, 403]);
   });
 
-  it("immediately serve in DNS the names that the anonymous token may read", async () => {
+  test("immediately serve in DNS the names that the anonymous token may read", async () => {
     await policy("names", 'service "web" { policy = "read" } node_prefix "" { policy = "read" }');
     const path = bearing(`/v1/acl/token/${anonymous}`, root);
     expect((await cluster.http(h1, "PUT", path, { Policies: [{ Name: "names" }] })).status).toBe(200);

@@ -1,7 +1,7 @@
 /** A machine may change while containers run: its address, its uplink, its name. A clone of it is another node. */
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -36,7 +36,7 @@ function renumber(host: Host, from: string, to: string, gateway: string): void {
 describe("a host whose address changes", () => {
   const next = "10.77.2.99";
 
-  it("is reached at the new one within seconds, with its containers", async () => {
+  test("is reached at the new one within seconds, with its containers", async () => {
     await reaches(near, far);
     renumber(h2, h2.address, next, "10.77.2.1");
     const startMs = performance.now();
@@ -51,7 +51,7 @@ describe("a host whose address changes", () => {
     expect(partOf(h2, "underlay")).toMatchObject({ state: "ok", summary: expect.stringContaining(next) });
   });
 
-  it("reports that it has no address, and recovers with the old one", async () => {
+  test("reports that it has no address, and recovers with the old one", async () => {
     h2.run(["ip", "address", "del", `${next}/24`, "dev", "eth0"]);
     await waitFor("the loss to be reported", () => partOf(h2, "underlay")?.state === "degraded" || undefined);
     h2.run(["ip", "address", "add", `${h2.address}/24`, "dev", "eth0"]);
@@ -81,7 +81,7 @@ function newToken(): string {
 describe("a host with two uplinks", () => {
   const [second, gateway] = ["10.77.3.99", "10.77.3.1"];
 
-  it("is reached by the other one when its default route moves there", async () => {
+  test("is reached by the other one when its default route moves there", async () => {
     // Makes the segment.
     cluster.lab.addHost("neighbour", 3);
     const inCore = ["nsenter", `--net=${cluster.lab.path("core")}`, "ip", "link"];
@@ -106,7 +106,7 @@ describe("a host with two uplinks", () => {
 });
 
 describe("heddle up under another name", () => {
-  it("is refused while a container is attached, and continues under the old name without one", async () => {
+  test("is refused while a container is attached, and continues under the old name without one", async () => {
     const solo = cluster.lab.addHost("solo", 1);
     const up = (...options: readonly string[]) =>
       solo.start(solo.heddle("up", "--data-dir", solo.dataDir, "--json", ...options));
@@ -132,7 +132,7 @@ describe("heddle up under another name", () => {
 });
 
 describe("a host that has no address yet", () => {
-  it("starts, reports it, and joins when the DHCP lease arrives", async () => {
+  test("starts, reports it, and joins when the DHCP lease arrives", async () => {
     const late = cluster.lab.addHost("late", 2);
     late.run(["ip", "address", "flush", "dev", "eth0"]);
     await ready(startAgent(late, ["--node", "late", "--join-token", newToken()]));
@@ -154,7 +154,7 @@ describe("a host that has no address yet", () => {
 describe("a renamed host", () => {
   const start = (...options: readonly string[]) => startAgent(h2, options);
 
-  it("is refused while its containers run, which keep their network", async () => {
+  test("is refused while its containers run, which keep their network", async () => {
     await cluster.fabric.agent(h2).stop();
     const refused = start("--node", "other");
     expect([await refused.ended, refused.stderr]).toEqual([
@@ -164,7 +164,7 @@ describe("a renamed host", () => {
     await reaches(near, far);
   });
 
-  it("keeps the name of its node where none is given", async () => {
+  test("keeps the name of its node where none is given", async () => {
     const agent = start();
     await ready(agent);
     await joined(h2);
@@ -181,7 +181,7 @@ describe("a machine that was cloned", () => {
       string
     >;
 
-  it("is a new node beside the original, which keeps its containers", async () => {
+  test("is a new node beside the original, which keeps its containers", async () => {
     const clone = cluster.lab.addHost("clone", 1);
     cpSync(h2.dataDir, clone.dataDir, { recursive: true });
     const machineId = join(clone.dataDir, "../machine-id");
@@ -198,7 +198,7 @@ describe("a machine that was cloned", () => {
     expect(partOf(h2, "server")?.state).toBe("ok");
   });
 
-  it("is refused if it cannot be told apart from the original", async () => {
+  test("is refused if it cannot be told apart from the original", async () => {
     const twin = cluster.lab.addHost("twin", 1);
     cpSync(h2.dataDir, twin.dataDir, { recursive: true });
     await ready(startAgent(twin));

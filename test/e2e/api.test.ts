@@ -1,6 +1,6 @@
 /** The HTTP API through agents of two hosts that both forward to the server: one store, seen from anywhere. */
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Seen } from "../lab/consul-client.ts";
 import type { Host } from "../lab/host.ts";
@@ -46,7 +46,7 @@ async function writeUnrelated(): Promise<void> {
 }
 
 describe("a blocking query on one host", () => {
-  it.each([
+  test.each([
     ["a key", "/v1/kv/app/mode", () => cluster.http(h1, "PUT", "/v1/kv/app/mode", "fast")],
     [
       "a service's health",
@@ -67,7 +67,7 @@ describe("a blocking query on one host", () => {
     expect(Number(headers["x-consul-index"])).toBeGreaterThan(Number(before));
   });
 
-  it("times out after its wait time when nothing changes", async () => {
+  test("times out after its wait time when nothing changes", async () => {
     const before = await indexOf("/v1/kv/app/mode");
     const { status, headers } = await cluster.http(h2, "GET", `/v1/kv/app/mode?index=${before}&wait=100ms`);
     expect({ status, index: headers["x-consul-index"] }).toEqual({ status: 200, index: before });
@@ -75,14 +75,14 @@ describe("a blocking query on one host", () => {
 });
 
 describe("keys", () => {
-  it("written on one host are read on the other at once, bytes and all", async () => {
+  test("written on one host are read on the other at once, bytes and all", async () => {
     for (let i = 0; i < 10; i++) {
       await cluster.http(h1, "PUT", "/v1/kv/order", `${i}`);
       expect((await cluster.http(h2, "GET", "/v1/kv/order?raw")).body).toBe(`${i}`);
     }
   });
 
-  it("change only at the expected index, from any host", async () => {
+  test("change only at the expected index, from any host", async () => {
     await cluster.http(h1, "PUT", "/v1/kv/cas", "one");
     const [{ ModifyIndex = 0 } = {}] = JSON.parse((await cluster.http(h2, "GET", "/v1/kv/cas")).body) as {
       ModifyIndex?: number;
@@ -92,7 +92,7 @@ describe("keys", () => {
     expect((await cluster.http(h1, "GET", "/v1/kv/cas?raw")).body).toBe("two");
   });
 
-  it("that do not exist return 404 with an index, and a bad request returns 400 with a message", async () => {
+  test("that do not exist return 404 with an index, and a bad request returns 400 with a message", async () => {
     const { status, headers, body } = await cluster.http(h2, "GET", "/v1/kv/nothing");
     expect({ status, body }).toEqual({ status: 404, body: "" });
     expect(Number(headers["x-consul-index"])).toBeGreaterThan(0);
@@ -104,7 +104,7 @@ describe("keys", () => {
 });
 
 describe("the catalog", () => {
-  it("is the same from every host, and /v1/agent is the host's own", async () => {
+  test("is the same from every host, and /v1/agent is the host's own", async () => {
     await cluster.registered(h1, { ID: "own-1", Name: "own", Port: 1 });
     await cluster.registered(h2, { ID: "own-2", Name: "own", Port: 2 });
     await waitFor("both instances on both hosts", async () => {
@@ -130,7 +130,7 @@ describe("sessions", () => {
   const acquire = async (host: Host, id: string) =>
     (await cluster.http(host, "PUT", `/v1/kv/leader?acquire=${id}`, id)).body;
 
-  it("belong to the host that created them; one holds a key, and its end wakes the other host", async () => {
+  test("belong to the host that created them; one holds a key, and its end wakes the other host", async () => {
     const first = await session(h1, { LockDelay: "0s", Behavior: "delete" });
     const second = await session(h2, { TTL: "1h" });
     const { body } = await cluster.http(h1, "GET", "/v1/session/node/h2");
@@ -148,7 +148,7 @@ describe("sessions", () => {
 });
 
 describe("Consul's client from npm", () => {
-  it("finds everything as it expects it, on an agent", () => {
+  test("finds everything as it expects it, on an agent", () => {
     const program = join(import.meta.dirname, "../lab/consul-client.ts");
     expect(JSON.parse(h2.run([process.execPath, program])) as Seen).toEqual({
       missing: "nothing",

@@ -5,7 +5,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
@@ -46,7 +46,7 @@ function saved(text: string): string {
   return path;
 }
 
-it(
+test(
   "is rotated while agents are connected; HTTPS clients that trust the previous one still verify the chain",
   async () => {
     const before = statusOf();
@@ -76,7 +76,7 @@ it(
   timeoutMs,
 );
 
-it(
+test(
   "is reset after it was lost: nodes rejoin with one token, with their containers and addresses",
   async () => {
     const [near, far] = [await cluster.attach(h1), await cluster.attach(h2)];
@@ -97,7 +97,7 @@ it(
   timeoutMs,
 );
 
-it(
+test(
   "is reported missing from the store, and a starting server says what to do",
   async () => {
     await cluster.fabric.server.stop();

@@ -1,7 +1,7 @@
 /** The routes that a node takes from its BGP peers: a real BIRD on both sides, and the node's BGP without an agent. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { type BgpSession, birdPid, definePeer, type IgnoredRoute } from "../../bgp/index.ts";
@@ -104,7 +104,7 @@ async function installs(...routes: readonly string[]): Promise<void> {
   });
 }
 
-it.each([
+test.each([
   ["a router on the link", 1, 65_000],
   ["a reflector on the link", 1, nodeAs],
   ["a router behind the gateway", 2, 65_000],
@@ -136,7 +136,7 @@ it.each([
   );
 });
 
-it("takes nothing from rejecting routes, from tables after main, or from the node's own block", async () => {
+test("takes nothing from rejecting routes, from tables after main, or from the node's own block", async () => {
   ip("route add blackhole 10.65.0.0/16");
   ip("route add unreachable 10.64.0.1 metric 9000");
   ip("route add prohibit fd65::/48");
@@ -156,7 +156,7 @@ it("takes nothing from rejecting routes, from tables after main, or from the nod
   await installs("10.30.7.9", "10.50.0.0/24");
 });
 
-it("follows the host's routes as they come and go", async () => {
+test("follows the host's routes as they come and go", async () => {
   await peerWith(lab.addHost("peer", 1), {
     as: 65_000,
     routes: ["0.0.0.0/0", "10.8.1.0/24", "10.60.0.0/16"],
@@ -167,7 +167,7 @@ it("follows the host's routes as they come and go", async () => {
   await installs("default", "10.60.0.0/16");
 });
 
-it("reports routes whose next hop is unreachable, and installs them once it is reachable", async () => {
+test("reports routes whose next hop is unreachable, and installs them once it is reachable", async () => {
   ip("route add 10.77.2.0/24 via 10.77.1.1");
   for (const family of ["-4", "-6"]) ip(`${family} route delete default`);
   const routes = ["10.50.0.0/24", "fd50::/64"];
@@ -186,7 +186,7 @@ it("reports routes whose next hop is unreachable, and installs them once it is r
   expect((await status()).state).toBe("ok");
 });
 
-it("keeps resolved routes in the kernel while a killed BIRD starts again", async () => {
+test("keeps resolved routes in the kernel while a killed BIRD starts again", async () => {
   const routes = ["10.50.0.0/24", "fd50::/64"];
   await peerWith(lab.addHost("peer", 2), { as: nodeAs, routes });
   await installs(...routes);
@@ -208,7 +208,7 @@ it("keeps resolved routes in the kernel while a killed BIRD starts again", async
   await installs(...routes);
 });
 
-it("has a session with a router in 169.254.0.0/16", async () => {
+test("has a session with a router in 169.254.0.0/16", async () => {
   const peer = lab.addHost("peer", 1);
   ip("address add 169.254.10.1/29 dev eth0");
   peer.run(["ip", "address", "add", "169.254.10.2/29", "dev", "eth0"]);
@@ -217,7 +217,7 @@ it("has a session with a router in 169.254.0.0/16", async () => {
   await installs("10.50.0.0/24");
 });
 
-it("reports that port 179 is taken, and starts the session when it is free", async () => {
+test("reports that port 179 is taken, and starts the session when it is free", async () => {
   const other = node.start([process.execPath, "-e", "require('net').createServer().listen(179, '0.0.0.0')"]);
   await waitFor("the listener", () => node.run(["ss", "-ltn"]).includes(":179"));
   await peerWith(lab.addHost("peer", 1), { as: 65_000, routes: ["10.50.0.0/24"] });

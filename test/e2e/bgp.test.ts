@@ -7,7 +7,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { BgpPeerShape } from "../../api/index.ts";
 import type { BgpSession } from "../../bgp/index.ts";
 import { BgpRouter } from "../lab/bgp-router.ts";
@@ -129,7 +129,7 @@ async function lostDuring(ip: string, work: () => Promise<void>): Promise<readon
 }
 
 describe("a top-of-rack router", () => {
-  it("learns the blocks of an advertised network, so a client behind it reaches the containers", async () => {
+  test("learns the blocks of an advertised network, so a client behind it reaches the containers", async () => {
     expect(client.tryRun(["ping", "-c1", "-W1", ipOf(first)]).status).not.toBe(0);
     const intruder = h2.start([
       process.execPath,
@@ -157,13 +157,13 @@ describe("a top-of-rack router", () => {
     for (const ip of [...first.ips, ...second.ips]) await reaches(client, ip);
   });
 
-  it("does not learn networks that are not advertised", async () => {
+  test("does not learn networks that are not advertised", async () => {
     await cluster.attach(h1);
     expect(routesTo(h1)).toContain("10.95.");
     expect(routesTo(h1)).not.toContain("10.90.");
   });
 
-  it("is in `heddle status` and `heddle bgp status` with its counts", () => {
+  test("is in `heddle status` and `heddle bgp status` with its counts", () => {
     const [session] = sessions(h1);
     expect(session).toMatchObject({ peer: "tor1", address: routerAddress, as: 65_000, state: "Established" });
     expect(session?.families.map(({ family, announced }) => [family, announced > 0])).toEqual([
@@ -175,12 +175,12 @@ describe("a top-of-rack router", () => {
   });
 });
 
-it("`heddle doctor` does not take the node's own BIRD for another program on port 179", () => {
+test("`heddle doctor` does not take the node's own BIRD for another program on port 179", () => {
   expect(h1.tryRun(h1.heddle("doctor", "--data-dir", h1.dataDir)).stdout).not.toContain("port 179");
 });
 
 describe("no packet is lost", () => {
-  it("while the agent is killed and started again", async () => {
+  test("while the agent is killed and started again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
       await cluster.fabric.agent(h1).killHard();
@@ -191,7 +191,7 @@ describe("no packet is lost", () => {
     expect(pidOfBird(h1)).toBe(pid);
   });
 
-  it("while BIRD is killed, which the agent starts again", async () => {
+  test("while BIRD is killed, which the agent starts again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
       process.kill(pid, "SIGKILL");
@@ -210,7 +210,7 @@ async function crosses(): Promise<void> {
 }
 
 describe("a network with backend `bgp`", () => {
-  it("crosses between nodes by the routes of BGP, without encapsulation", async () => {
+  test("crosses between nodes by the routes of BGP, without encapsulation", async () => {
     await crosses();
     expect(learned(h1)).toContain("metric 5000");
     const sniffer = await Sniffer.start(h2.netns, "eth0", plainOrTunnelledIcmp);
@@ -222,7 +222,7 @@ describe("a network with backend `bgp`", () => {
 });
 
 describe("the blocks of a node are withdrawn", () => {
-  it("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
+  test("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
     for (const host of [h1, h2]) cluster.lab.cable(host, false);
     await waitFor("the router to miss h2", () => routesTo(h2) === "" || undefined);
     expect(routesTo(h1)).toContain("10.95.");
@@ -231,7 +231,7 @@ describe("the blocks of a node are withdrawn", () => {
     for (const member of [first, second]) await reaches(client, ipOf(member));
   });
 
-  it("when it is in maintenance and their last container has gone", async () => {
+  test("when it is in maintenance and their last container has gone", async () => {
     const maintenance = (isOn: boolean) => cluster.http(h2, "PUT", `/v1/agent/maintenance?enable=${isOn}`);
     expect(await maintenance(true)).toMatchObject({ status: 200 });
     await reaches(client, ipOf(second));
@@ -242,7 +242,7 @@ describe("the blocks of a node are withdrawn", () => {
     await waitFor("the router to learn it again", () => routesTo(h2).includes("10.95.") || undefined);
   });
 
-  it("when its last peer is removed, which ends BIRD", async () => {
+  test("when its last peer is removed, which ends BIRD", async () => {
     for (const name of ["tor1", "tor2"]) cluster.fabric.ask(h1, "bgp", "peer", "rm", name);
     for (const host of [h1, h2]) {
       await waitFor("BIRD to end", () => !existsSync(join(host.runDir, "bird.pid")) || undefined);
@@ -255,13 +255,13 @@ describe("the blocks of a node are withdrawn", () => {
 });
 
 describe("a mesh", () => {
-  it("makes each node a peer of the others, without a router", async () => {
+  test("makes each node a peer of the others, without a router", async () => {
     cluster.fabric.ask(h1, "bgp", "peer", "add", "mesh", "--mesh");
     await crosses();
     expect(sessions(h2)).toMatchObject([{ peer: "mesh h1", as: 64_512, isEstablished: true }]);
   });
 
-  it("leaves no trace on a node from which Heddle is removed", async () => {
+  test("leaves no trace on a node from which Heddle is removed", async () => {
     for (const { container } of [second, far]) await container.dispose();
     await purge(h2);
     expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);

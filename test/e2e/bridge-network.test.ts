@@ -1,5 +1,5 @@
 /** A network with backend `bridge`: containers of Docker and of CNI on two hosts share one layer-2 segment. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
@@ -106,7 +106,7 @@ const sender = `
   });`;
 
 describe("one segment", () => {
-  it("containers of both runtimes reach each other on both hosts, without a router between them", async () => {
+  test("containers of both runtimes reach each other on both hosts, without a router between them", async () => {
     const all = [cni1, docker1, cni2, docker2];
     for (const from of all) for (const to of all) if (from !== to) await reaches(from, to.ipv4);
     for (const [from, to] of [
@@ -118,7 +118,7 @@ describe("one segment", () => {
     }
   });
 
-  it("ARP requests for a container arrive on the other host, those for the gateway stay on their own", async () => {
+  test("ARP requests for a container arrive on the other host, those for the gateway stay on their own", async () => {
     const sniffer = await Sniffer.start(cni2.netns, "eth0", "arp");
     run(inside(docker1, "ip", "neigh", "flush", "dev", "eth0"));
     await reaches(docker1, h1.address);
@@ -128,7 +128,7 @@ describe("one segment", () => {
     await sniffer.stop();
   });
 
-  it.each([
+  test.each([
     ["a multicast group", "239.1.2.3"],
     ["the broadcast address", "10.70.0.255"],
   ])(`each packet to %s arrives once in every container of both hosts`, async (_, group) => {
@@ -149,7 +149,7 @@ describe("one segment", () => {
     }
   });
 
-  it("hosts and external addresses are reached through the container's own node", async () => {
+  test("hosts and external addresses are reached through the container's own node", async () => {
     for (const member of [cni1, docker1, cni2, docker2]) await reaches(member, "10.77.1.1");
     for (const host of [h1, h2])
       for (const { ipv4 } of [cni1, docker1, cni2, docker2])
@@ -159,7 +159,7 @@ describe("one segment", () => {
   });
 });
 
-it("a restart of the agent loses no packet and changes no link", async () => {
+test("a restart of the agent loses no packet and changes no link", async () => {
   const links = () => h1.run(["ip", "-br", "link"]);
   const earlier = links();
   const ping = new Background(inside(docker1, "ping", "-i0.1", "-W1", cni2.ipv4));
@@ -173,7 +173,7 @@ it("a restart of the agent loses no packet and changes no link", async () => {
   expect(links()).toBe(earlier);
 });
 
-it("down --purge leaves the host as it was", async () => {
+test("down --purge leaves the host as it was", async () => {
   for (const host of lab.hosts) {
     for (const container of host.containers) await runtimes.get(host)?.del(container.attachment);
     for (const container of host.containers) await container.dispose();

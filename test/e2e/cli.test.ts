@@ -2,7 +2,7 @@
  * The command line as an operator uses it: help, mistakes, repeated commands, missing privileges and kills.
  */
 import { readdirSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -102,7 +102,7 @@ async function up(env: Readonly<Record<string, string>> = {}): Promise<Backgroun
 }
 
 describe("each command", () => {
-  it("has help, refuses an unknown option with a message and status 2", async () => {
+  test("has help, refuses an unknown option with a message and status 2", async () => {
     // One command at a time: all at once would starve the test file that runs beside this one.
     for (const command of commands) {
       const [help, wrong] = await Promise.all([
@@ -122,7 +122,7 @@ describe("each command", () => {
     }
   });
 
-  it.each([
+  test.each([
     [["nonsense"], "unknown command"],
     [["kv", "get"], "missing required argument 'key'"],
     [["up", "--log-level", "loud"], "Allowed choices"],
@@ -144,7 +144,7 @@ describe("each command", () => {
 });
 
 describe("without a process", () => {
-  it.each([
+  test.each([
     [["status"]],
     [["network", "ls"]],
     [["ipam", "show"]],
@@ -158,14 +158,14 @@ describe("without a process", () => {
     });
   });
 
-  it("dns reports that no server listens: status 3", () => {
+  test("dns reports that no server listens: status 3", () => {
     expect(heddle("dns", "web.service.consul")).toMatchObject({
       status: 3,
       stderr: expect.stringContaining("127.0.0.1 port 8600"),
     });
   });
 
-  it("down has nothing to do, with purge and without", () => {
+  test("down has nothing to do, with purge and without", () => {
     expect(running("down")).toMatchObject({ status: 0, stdout: expect.stringContaining("nothing to do") });
     expect(running("down", "--purge", "--dry-run")).toMatchObject({
       status: 0,
@@ -175,7 +175,7 @@ describe("without a process", () => {
 });
 
 describe("a port that is taken", () => {
-  it("is named, and nothing is left behind", async () => {
+  test("is named, and nothing is left behind", async () => {
     const squatter = host.start(["busybox", "httpd", "-f", "-p", "127.0.0.1:8500", "-h", host.dataDir]);
     await waitFor(
       "the port to be taken",
@@ -189,7 +189,7 @@ describe("a port that is taken", () => {
 });
 
 describe("without privileges", () => {
-  it.each([
+  test.each([
     [["up"]],
     [["server"]],
     [["cni", "install", "--bin-dir", "/opt/heddle-test", "--conf-dir", "/etc/heddle-test"]],
@@ -205,7 +205,7 @@ describe("without privileges", () => {
 });
 
 describe("heddle up", () => {
-  it("prints JSON, exits with 4 for a missing object, and refuses a second process", async () => {
+  test("prints JSON, exits with 4 for a missing object, and refuses a second process", async () => {
     const process = await up();
     await joined(host);
     expect(JSON.parse(process.stdout)).toMatchObject({
@@ -248,7 +248,7 @@ describe("heddle up", () => {
     expect(process.running).toBe(true);
   });
 
-  it("killed with -9 starts again with everything it acknowledged, and stops without waiting for a timeout", async () => {
+  test("killed with -9 starts again with everything it acknowledged, and stops without waiting for a timeout", async () => {
     await current?.killHard();
     const process = await up(endlessTimers);
     expect(heddle("kv", "get", "greeting").stdout).toBe("hello");
@@ -256,7 +256,7 @@ describe("heddle up", () => {
     expect(readdirSync(host.runDir)).toEqual([]);
   });
 
-  it("down --dry-run changes nothing; --purge leaves the host as it was, and can be repeated", async () => {
+  test("down --dry-run changes nothing; --purge leaves the host as it was, and can be repeated", async () => {
     const process = await up();
     await joined(host);
     const held = host.snapshot();
@@ -274,7 +274,7 @@ describe("heddle up", () => {
     });
   });
 
-  it("is not kept alive by the timeouts of a first start and of a status request", async () => {
+  test("is not kept alive by the timeouts of a first start and of a status request", async () => {
     const process = await up(endlessTimers);
     await joined(host);
     expect(await process.stop(60_000)).toBe(0);

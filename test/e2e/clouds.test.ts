@@ -1,7 +1,7 @@
 /** One fabric over three clouds with NAT between them (test/lab/cloud-fabric.ts). The tests build on each other. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { apiSockets, type NodePath } from "../../daemon/index.ts";
 import {
   allPairsTalk,
@@ -69,7 +69,7 @@ async function connect(from: Workload, to: Workload): Promise<() => Promise<unkn
 }
 
 describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
-  it("connects all pairs of containers, and each node to them", async () => {
+  test("connects all pairs of containers, and each node to them", async () => {
     await allPairsTalk(workloads);
     for (const { ipv4 } of workloads)
       await waitFor(`a2 to reach ${ipv4}`, () => a2.tryRun(["ping", "-c1", "-W1", ipv4]).status === 0);
@@ -77,7 +77,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     expect(fabric.component(c2, "overlay")?.details?.["problems"]).toEqual([]);
   });
 
-  it("chooses the best path for each pair, and shows why", async () => {
+  test("chooses the best path for each pair, and shows why", async () => {
     await pathBecomes(a1, a2, { way: "direct", wireguard: { endpoint: `${a2.address}:51873` } });
     await pathBecomes(a2, b1, { way: "wireguard" });
     await pathBecomes(a2, b2, {
@@ -93,7 +93,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     expect(a2.run(a2.heddle("trace", on(a2, "secret").ipv4, on(a1).ipv4))).toContain("WireGuard tunnel");
   });
 
-  it("leaves out instances at the private address of a node in another cloud, and publishes public addresses", async () => {
+  test("leaves out instances at the private address of a node in another cloud, and publishes public addresses", async () => {
     const api = (host: Host, path: string, ...options: readonly string[]) =>
       host.run([
         "curl",
@@ -134,7 +134,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     for (const [host] of instances) api(host, "agent/service/deregister/web", "-XPUT");
   });
 
-  it("finds the MTU of a path that drops large packets, and lowers the MSS", async () => {
+  test("finds the MTU of a path that drops large packets, and lowers the MSS", async () => {
     await pathBecomes(a2, b1, { wireguard: { mtu: 1420 } });
     await waitFor("the MTU", () => a2.run(["ip", "route", "get", on(c1).ipv4]).includes("mtu 1380"));
     const sniffer = await Sniffer.start(on(c1).container.netns, "eth0", "tcp");
@@ -143,7 +143,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
-  it("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
+  test("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
     const ends = `{ ${fabric.a.publicAddress}, ${fabric.b.publicAddress} }`;
     const large = `ip saddr ${ends} ip daddr ${ends} ip protocol udp ip length gt 1300`;
     const input = `table ip narrow { chain forward { type filter hook forward priority 0; ${large} drop; }; }`;
@@ -165,7 +165,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
   });
 
-  it("keeps a TCP connection from the direct path to a relay and back", async () => {
+  test("keeps a TCP connection from the direct path to a relay and back", async () => {
     const flows = await connect(on(a2), on(b2));
     const direct = "udp sport 51873 udp dport 51873";
     const input = `table ip direct { chain forward { type filter hook forward priority 0; ${direct} drop; }; }`;
@@ -177,7 +177,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await flows();
   });
 
-  it("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
+  test("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [dead, spare] = relay === "b1" ? [fabric.b, fabric.c] : [fabric.c, fabric.b];
@@ -198,7 +198,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk(workloads);
   });
 
-  it("moves a TCP connection off a relay that the operator no longer allows", async () => {
+  test("moves a TCP connection off a relay that the operator no longer allows", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [refused, allowed] = relay === "b1" ? [b1, c1] : [c1, b1];
@@ -211,7 +211,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     expect(a1.run(a1.heddle("node", "relays", "--any"))).toContain("relays:  b1 c1");
   });
 
-  it("gives a new key to a node that starts with the key of another", async () => {
+  test("gives a new key to a node that starts with the key of another", async () => {
     const file = (host: Host) => join(host.dataDir, "wireguard.json");
     const read = (host: Host) => JSON.parse(readFileSync(file(host), "utf8"));
     const taken = read(c2).current;
@@ -226,7 +226,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk([on(a2), on(b2), on(c2)]);
   });
 
-  it("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
+  test("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
     const flows = await connect(on(a2), on(c2));
     const first = wg(c2, "public-key");
     expect(wg(b1, "peers")).toContain(first);
@@ -238,7 +238,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await flows();
   });
 
-  it("never sends an encrypted network in plain text, even without its device and with a plain route", async () => {
+  test("never sends an encrypted network in plain text, even without its device and with a plain route", async () => {
     const [from, to] = [on(a2, "secret"), on(a1, "secret")];
     const sniffer = await Sniffer.start(a2.netns, "eth0", "icmp or udp port 4789");
     await allPairsTalk([from, to, on(a1)]);
@@ -258,7 +258,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
-  it("doctor names the closed port, and down --purge leaves nothing", async () => {
+  test("doctor names the closed port, and down --purge leaves nothing", async () => {
     c2.run([
       "nft",
       "table inet closed { chain input { type filter hook input priority 0; udp dport 51873 drop; }; }",

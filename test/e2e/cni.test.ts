@@ -2,7 +2,7 @@
  * Calls the plugin on a real agent as container runtimes may: twice, too late, out of order and with invalid
  * input.
  */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CniCallError, CniRuntime, NetworkList, PluginConf } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
@@ -55,7 +55,7 @@ async function raw(command: string, { containerId, netns }: Container["attachmen
 }
 
 describe("ADD and DEL", () => {
-  it("a repeated ADD returns the same result", async () => {
+  test("a repeated ADD returns the same result", async () => {
     const { attachment } = cluster.container(h1);
     const first = await cni.add(attachment);
     expect(await cni.add(attachment)).toEqual(first);
@@ -63,7 +63,7 @@ describe("ADD and DEL", () => {
     expect(await cluster.leases(h1)).toEqual([]);
   });
 
-  it("DEL works without a namespace, twice, and for a container that never existed", async () => {
+  test("DEL works without a namespace, twice, and for a container that never existed", async () => {
     const container = cluster.container(h1);
     await cni.add(container.attachment);
     await container.dispose();
@@ -73,13 +73,13 @@ describe("ADD and DEL", () => {
     expect(await cluster.leases(h1)).toEqual([]);
   });
 
-  it("ADD into a missing namespace is refused, names it and keeps no address", async () => {
+  test("ADD into a missing namespace is refused, names it and keeps no address", async () => {
     const error = await refused(cni.add({ containerId: "ghost", netns: "/run/netns/ghost" }));
     expect(error).toMatchObject({ code: 3, message: expect.stringContaining("/run/netns/ghost") });
     expect(await cluster.leases(h1)).toEqual([]);
   });
 
-  it.each([
+  test.each([
     ["garbage", "{nonsense", 6, "not JSON"],
     ["nothing", "", 6, "empty"],
     ["another version", '{"cniVersion":"9.0.0","name":"demo","type":"heddle"}', 1, "9.0.0"],
@@ -107,7 +107,7 @@ describe("ADD and DEL", () => {
 });
 
 describe("a pool of four addresses", () => {
-  it("allocates its two usable addresses, then reports exhaustion to ADD and to STATUS", async () => {
+  test("allocates its two usable addresses, then reports exhaustion to ADD and to STATUS", async () => {
     const tiny = only({ network: "tiny" });
     await tiny.status();
     const containers = [cluster.container(h1), cluster.container(h1)];
@@ -132,7 +132,7 @@ describe("a pool of four addresses", () => {
 });
 
 describe("CHECK", () => {
-  it("fails for a container that lost its route, and passes when ADD has repaired it", async () => {
+  test("fails for a container that lost its route, and passes when ADD has repaired it", async () => {
     const container = cluster.container(h1);
     const result = await cni.add(container.attachment);
     await cni.check(container.attachment);
@@ -144,13 +144,13 @@ describe("CHECK", () => {
     await cni.del(container.attachment);
   });
 
-  it("fails for a container that is not attached", async () => {
+  test("fails for a container that is not attached", async () => {
     expect(await refused(cni.check(cluster.container(h1).attachment))).toMatchObject({ code: 3 });
   });
 });
 
 describe("GC", () => {
-  it("removes unlisted attachments and keeps listed ones", async () => {
+  test("removes unlisted attachments and keeps listed ones", async () => {
     const [kept, stale] = [cluster.container(h1), cluster.container(h1)];
     await cni.add(kept.attachment);
     await cni.add(stale.attachment);
@@ -167,7 +167,7 @@ describe("GC", () => {
 });
 
 describe("an agent that does not run", () => {
-  it("is named by every call, and DEL succeeds when it is back", async () => {
+  test("is named by every call, and DEL succeeds when it is back", async () => {
     const { attachment } = cluster.container(h1);
     const result = await cni.add(attachment);
     await cluster.fabric.agent(h1).killHard();
@@ -186,7 +186,7 @@ describe("an agent that does not run", () => {
   });
 });
 
-it("once all containers are gone, nothing is left on the host and no address is in use", async () => {
+test("once all containers are gone, nothing is left on the host and no address is in use", async () => {
   expect(await cluster.leases(h1)).toEqual([]);
   // A link that was withdrawn when the agent was killed remains for 30 s unless its namespace ends.
   await Promise.all(h1.containers.map((container) => container.dispose()));
@@ -206,7 +206,7 @@ describe("as the IPAM plugin of another plugin", () => {
     plugins: [{ ...conf, ipam: { type: "heddle", network: "plain", routes: [{ dst: "0.0.0.0/0" }] } }],
   });
 
-  it.each<PluginConf>([{ type: "bridge", bridge: "br-plain", isGateway: true }, { type: "ptp" }])(
+  test.each<PluginConf>([{ type: "bridge", bridge: "br-plain", isGateway: true }, { type: "ptp" }])(
     "$type gets its addresses from the fabric, and releases them",
     async (conf) => {
       const held = (await cluster.leases(h1)).length;

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
@@ -48,7 +48,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it("keys move between stores as JSON, in Consul's form", () => {
+test("keys move between stores as JSON, in Consul's form", () => {
   const exported = `[
 	{
 		"key": "config/color",
@@ -76,7 +76,7 @@ it("keys move between stores as JSON, in Consul's form", () => {
   expect(heddle("kv", "import", '[{"key": "a", "value": "blue!"}]')).toMatchObject({ status: 2 });
 });
 
-it("standard input has the limit and the encodings of a file", () => {
+test("standard input has the limit and the encodings of a file", () => {
   const piped = (source: string, ...args: readonly string[]) =>
     host.tryRun(["sh", "-c", `"$@" <${source}`, "sh", ...host.heddle(...args)]);
   expect(piped("/dev/zero", "kv", "put", "endless", "-")).toMatchObject({
@@ -87,7 +87,7 @@ it("standard input has the limit and the encodings of a file", () => {
   expect(piped(inDirectory("utf16.txt"), "kv", "import").stdout).toBe("imported 1 keys\n");
 });
 
-it("JSON of keys has escapes for what a terminal would execute", () => {
+test("JSON of keys has escapes for what a terminal would execute", () => {
   heddle("kv", "put", "odd/\u009b2J\u202e", "1");
   for (const args of [
     ["kv", "export", "odd/"],
@@ -96,7 +96,7 @@ it("JSON of keys has escapes for what a terminal would execute", () => {
     expect(heddle(...args).stdout).toContain(String.raw`"odd/\u009b2J\u202e"`);
 });
 
-it("a registration prints the agent's warnings", () => {
+test("a registration prints the agent's warnings", () => {
   expect(heddle("service", "register", "--name", "my.db")).toMatchObject({
     status: 0,
     stderr: expect.stringContaining('service "my.db" has no DNS name'),
@@ -104,14 +104,14 @@ it("a registration prints the agent's warnings", () => {
   heddle("service", "deregister", "my.db");
 });
 
-it("nodes have their metadata", () => {
+test("nodes have their metadata", () => {
   const nodes = (filter: string) =>
     host.run(["curl", "-s", `http://127.0.0.1:8500/v1/catalog/nodes?node-meta=${filter}`]);
   expect(JSON.parse(nodes("rack:7"))).toMatchObject([{ Node: "h1", Meta: { rack: "7" } }]);
   expect(JSON.parse(nodes("rack:8"))).toEqual([]);
 });
 
-it("a watch prints a value once, or runs a command for each change", async () => {
+test("a watch prints a value once, or runs a command for each change", async () => {
   expect(heddle("watch", "--type", "key", "--key", "config/color").stdout).toMatch(
     /^\{.*"Flags":18446744073709551615.*"Value":"Ymx1ZQ=="/,
   );
@@ -124,7 +124,7 @@ it("a watch prints a value once, or runs a command for each change", async () =>
   await watch.ended;
 });
 
-it("events reach their watchers once", async () => {
+test("events reach their watchers once", async () => {
   heddle("event", "fire", "deploy", "1.0");
   const watch = host.start(host.heddle("watch", "--type", "event", "--name", "deploy", "--follow"));
   await waitFor("the event before the watch", () => watch.stdout.includes("\n") || undefined);
@@ -143,7 +143,7 @@ it("events reach their watchers once", async () => {
   expect(heddle("event", "ls", "--name", "deploy").stdout).toMatch(/deploy +1\.0[\s\S]*deploy +2\.0/);
 });
 
-it("a lock lets one command run at a time, and passes on its status", async () => {
+test("a lock lets one command run at a time, and passes on its status", async () => {
   const first = host.start(
     wrapper("lock", "locks/job", "sh", "-c", `echo held > ${inDirectory("lock")}; exec sleep 60`),
   );
@@ -161,7 +161,7 @@ it("a lock lets one command run at a time, and passes on its status", async () =
   expect(heddle("kv", "ls", "locks/").stdout).toBe("");
 });
 
-it("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
+test("two commands share a semaphore, and their children end with a signal or the loss of the slot", async () => {
   const hold = (name: string) => {
     const file = inDirectory(name);
     const line = `(trap 'echo ended > ${file}; exit' TERM; (echo held > ${file}; exec sleep 600) & wait); true`;
@@ -176,7 +176,7 @@ it("two commands share a semaphore, and their children end with a signal or the 
   expect(second.stderr).toContain("the lock was lost");
 });
 
-it("a file is registered with its check before its service, and with settings of Consul", () => {
+test("a file is registered with its check before its service, and with settings of Consul", () => {
   const file = inDirectory("once.txt");
   writeFileSync(
     file,
@@ -188,7 +188,7 @@ it("a file is registered with its check before its service, and with settings of
   });
 });
 
-it("ACL tokens get their rights from policies", () => {
+test("ACL tokens get their rights from policies", () => {
   const root = json<{ SecretID: string }>("acl", "bootstrap");
   expect(heddle("acl", "bootstrap")).toMatchObject({
     status: 1,

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
@@ -52,21 +52,21 @@ describe("a data directory of format 2", () => {
   openNode(format2, copyFormat2);
   hasCommonContent(format2);
 
-  it("still has its role, its network policy and its service address", async () => {
+  test("still has its role, its network policy and its service address", async () => {
     expect(await get("/v1/acl/roles")).toMatchObject([{ Name: "shopkeeper" }]);
     expect(await get("/v1/heddle/policies")).toMatchObject([{ metadata: { name: "closed" } }]);
     const dig = ["dig", "+short", `@${dns.host}`, "-p", `${dns.port}`, "web.virtual.consul"];
     await expect.poll(() => run(dig).trim()).toBe(format2.serviceAddress);
   });
 
-  it("restores the snapshot of its user data", async () => {
+  test("restores the snapshot of its user data", async () => {
     await api.send("DELETE", "/v1/kv/shop/colour");
     await api.send("PUT", "/v1/snapshot", readFileSync(format2.userSnapshot));
     expect(String(await api.kvGet("shop/colour"))).toBe("green");
   });
 });
 
-it("a complete snapshot of format 2 restores into an empty store", async () => {
+test("a complete snapshot of format 2 restores into an empty store", async () => {
   const directory = mkdtempSync(join(tmpdir(), "heddle-format-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const url = `sqlite:${join(directory, "store.sqlite")}`;
@@ -80,7 +80,7 @@ it("a complete snapshot of format 2 restores into an empty store", async () => {
 });
 
 function hasCommonContent(format: Format): void {
-  it("still has its keys with their flags, and its empty values", async () => {
+  test("still has its keys with their flags, and its empty values", async () => {
     const keys = await get<{ Key: string; Value: string | null; Flags: number }[]>("/v1/kv/shop/?recurse");
     const values = keys.map(({ Key, Value, Flags }) => [Key, Value && atob(Value), Flags]);
     expect(values).toEqual([
@@ -90,14 +90,14 @@ function hasCommonContent(format: Format): void {
     ]);
   });
 
-  it("still has its session, which holds the lock", async () => {
+  test("still has its session, which holds the lock", async () => {
     const [session] = await get<{ Name: string; TTL: string }[]>(`/v1/session/info/${format.session}`);
     expect(session).toMatchObject({ Name: "migration", TTL: "86400s" });
     const [lock] = await get<{ Session?: string }[]>("/v1/kv/shop/lock");
     expect(lock?.Session).toBe(format.session);
   });
 
-  it("still has its services, of this node and of others", async () => {
+  test("still has its services, of this node and of others", async () => {
     const [ipv4] = format.addresses;
     const [web] = await get<{ Service: object }[]>("/v1/health/service/web?passing");
     expect(web?.Service).toMatchObject({ ID: "web-1", Address: ipv4, Tags: ["v1"], Meta: { team: "shop" } });
@@ -107,14 +107,14 @@ function hasCommonContent(format: Format): void {
     expect(Nodes).toHaveLength(1);
   });
 
-  it("still has its networks and the addresses of its container", async () => {
+  test("still has its networks and the addresses of its container", async () => {
     expect((await api.networks()).map(({ name }) => name)).toEqual(["default", "shop"]);
     const leases = await api.leases();
     expect(leases.map(({ ip }) => ip).toSorted()).toEqual([...format.addresses].toSorted());
     expect(leases[0]).toMatchObject({ network: "shop", owner: { containerId: format.containerId } });
   });
 
-  it("still knows its tokens and what they may do", async () => {
+  test("still knows its tokens and what they may do", async () => {
     const shop = new ApiClient({ kind: "tcp", ...http }, { token: format.shopToken });
     await shop.send("PUT", "/v1/kv/shop/written-later", "1");
     const self = await shop.json<{ Policies: { Name: string }[] }>("GET", "/v1/acl/token/self");

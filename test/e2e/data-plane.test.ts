@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { BgpRouter } from "../lab/bgp-router.ts";
 import { waitFor } from "../lab/command.ts";
@@ -140,7 +140,7 @@ function traced(from: Member, to: string, verdict = /^works$/): Promise<string> 
 describe.each(backends)("a %s network", (name) => {
   const virtual = `${name}.virtual.consul`;
 
-  it("admits the containers that a policy names, on both hosts, and leaves unselected ones open", async () => {
+  test("admits the containers that a policy names, on both hosts, and leaves unselected ones open", async () => {
     const { db, web, nearWeb, guest, nearGuest } = members[name];
     for (const family of ["ipv4", "ipv6"] as const) {
       for (const from of [web, nearWeb]) await reaches(from, db[family]);
@@ -151,7 +151,7 @@ describe.each(backends)("a %s network", (name) => {
     expect(await Promise.all(refused)).not.toContain(true);
   });
 
-  it("applies the policy to the clients of a service address, and lets an instance reach itself", async () => {
+  test("applies the policy to the clients of a service address, and lets an instance reach itself", async () => {
     const { db, web, nearWeb, guest, nearGuest } = members[name];
     const address = await waitFor("the service address", () => cluster.dig(h1, virtual)[0]);
     const answerTo = (from: Member) =>
@@ -161,7 +161,7 @@ describe.each(backends)("a %s network", (name) => {
     expect(await Promise.all([connect(guest, address), connect(nearGuest, address)])).toEqual(["", ""]);
   });
 
-  it("is traced from a service address to the instance, on both nodes", async () => {
+  test("is traced from a service address to the instance, on both nodes", async () => {
     const { db, web, guest } = members[name];
     const hops = await traced(web, virtual);
     expect(hops).toContain(`leads to service ${name}; following ${db.ipv4} port ${port}`);
@@ -174,7 +174,7 @@ describe.each(backends)("a %s network", (name) => {
     await Promise.all([traced(web, db.ipv6), traced(guest, virtual, /^h2 policy: no ingress rule/)]);
   });
 
-  it("reaches a static address outside of all blocks", async () => {
+  test("reaches a static address outside of all blocks", async () => {
     const { db, web } = members[name];
     const ranges = [1, 2, 3].map((third) => web.ipv4.replace(/\d+\.\d+$/, `${third}.`));
     const free = ranges.find((range) => ![db, web].some((member) => member.ipv4.startsWith(range)));
@@ -184,7 +184,7 @@ describe.each(backends)("a %s network", (name) => {
 });
 
 describe("a policy in a layer-2 network", () => {
-  it("applies to broadcast, multicast and link-local packets, and ignores borrowed source addresses", async () => {
+  test("applies to broadcast, multicast and link-local packets, and ignores borrowed source addresses", async () => {
     const { db, web, guest, nearGuest } = members.bridge;
     const sniffer = await Sniffer.start(
       db.container.netns,
@@ -202,7 +202,7 @@ describe("a policy in a layer-2 network", () => {
     await sniffer.stop();
   });
 
-  it("restricts egress, also from a link-local address", async () => {
+  test("restricts egress, also from a link-local address", async () => {
     const { web, guest, nearWeb, nearGuest } = members.bridge;
     await reaches(guest, linkLocalOf(nearGuest));
     applyPolicy("bridge", "guest", { policyTypes: ["Egress"], egress: [{ to: [app("web")] }] });
@@ -216,7 +216,7 @@ describe("a policy in a layer-2 network", () => {
     await reaches(guest, nearGuest.ipv4);
   });
 
-  it("closes its containers without br_netfilter, which status and trace name", async () => {
+  test("closes its containers without br_netfilter, which status and trace name", async () => {
     const { db, web, guest, nearGuest } = members.bridge;
     h2.run(["sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=0"]);
     expect(await Promise.all([guest, nearGuest].map((from) => pings(from, db.ipv4)))).toEqual([false, false]);
@@ -227,7 +227,7 @@ describe("a policy in a layer-2 network", () => {
     await reaches(web, db.ipv4);
   });
 
-  it("gets its bridge table back when another program deletes it, and leaves none behind", async () => {
+  test("gets its bridge table back when another program deletes it, and leaves none behind", async () => {
     const hasTable = () => h2.run(["nft", "list", "tables"]).includes("bridge heddle_policy");
     h2.run(["nft", "delete table bridge heddle_policy"]);
     await waitFor("the table to return", hasTable);
@@ -240,7 +240,7 @@ describe("a policy in a layer-2 network", () => {
 });
 
 describe("trace names", () => {
-  it("a port that a service lacks, and a service without a healthy instance", async () => {
+  test("a port that a service lacks, and a service without a healthy instance", async () => {
     const { web } = members.bgp;
     await traced(web, "bgp.virtual.consul:81", /^h1 service: service bgp has no port 81/);
     await cluster.http(h2, "PUT", "/v1/agent/check/fail/bgp");
@@ -248,7 +248,7 @@ describe("trace names", () => {
     await cluster.http(h2, "PUT", "/v1/agent/check/pass/bgp");
   });
 
-  it("a lost BGP session on its node, and the missing route on the other", async () => {
+  test("a lost BGP session on its node, and the missing route on the other", async () => {
     const { db, web } = members.bgp;
     router.ask("disable h2");
     await Promise.all([
@@ -260,7 +260,7 @@ describe("trace names", () => {
   });
 });
 
-it("containers lose no packet over learned routes while BIRD is killed and recovers", async () => {
+test("containers lose no packet over learned routes while BIRD is killed and recovers", async () => {
   const { db, web } = members.bgp;
   const ping = web.container.start(["ping", "-i", "0.01", db.ipv4]);
   const answered = () => [...ping.stdout.matchAll(/icmp_seq=(\d+) ttl/g)].map(([, number]) => Number(number));
@@ -282,7 +282,7 @@ it("containers lose no packet over learned routes while BIRD is killed and recov
   expect(new Set(answered()).size).toBe(Math.max(...answered()));
 });
 
-it("down --purge leaves a host as it was with all of it in use, with a running and with a killed agent", async () => {
+test("down --purge leaves a host as it was with all of it in use, with a running and with a killed agent", async () => {
   await cluster.fabric.agent(h1).killHard();
   for (const host of [h2, h1]) {
     expect(await purge(host)).toMatchObject({ status: 0 });

@@ -1,7 +1,7 @@
 /** Three datacenters behind NAT, seen by dig, curl and npm's `consul` on an agent of dc1 that runs no server. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Clouds } from "../lab/clouds.ts";
 import { Datacenter, type DigAnswer, dig } from "../lab/datacenters.ts";
 import type { Host } from "../lab/host.ts";
@@ -35,7 +35,7 @@ function answers(name: string, expected: Partial<DigAnswer>, type = "A") {
 const fresh = (...data: readonly string[]) => ({ data, asOfMs: undefined });
 const curl = (path: string) => agent.run(["curl", "-si", `http://127.0.0.1:8500${path}`]);
 
-it("resolves the exported services of another datacenter, and nothing else", async () => {
+test("resolves the exported services of another datacenter, and nothing else", async () => {
   for (const place of ["dc2", "dc2.dc", "dc2.peer"]) await answers(`web.service.${place}`, fresh("10.2.0.1"));
   await answers("web.service.dc2", fresh("1 1 80 0a020001.addr.dc2.consul."), "SRV");
   await answers("0a020001.addr.dc2", fresh("10.2.0.1"));
@@ -54,7 +54,7 @@ it("resolves the exported services of another datacenter, and nothing else", asy
   );
 });
 
-it("leaves out a colliding address and names it in the status, until the instance has a wan address", async () => {
+test("leaves out a colliding address and names it in the status, until the instance has a wan address", async () => {
   await dc2.register("db", "10.72.0.5");
   for (const host of [dc1.edge, agent])
     await vi.waitFor(() =>
@@ -67,7 +67,7 @@ it("leaves out a colliding address and names it in the status, until the instanc
   await answers("db.service.dc2", fresh(dc2.cloud.publicAddress));
 });
 
-it("renders the services of all datacenters, and follows them", async () => {
+test("renders the services of all datacenters, and follows them", async () => {
   const [module, file] = [join(agent.dataDir, "all.ts"), join(agent.dataDir, "all.txt")];
   writeFileSync(
     module,
@@ -86,7 +86,7 @@ it("renders the services of all datacenters, and follows them", async () => {
   expect(dc1.heddle("render", "nginx", "--service", "web@dc2", "--dry-run")).toContain("server 10.2.0.1:80");
 });
 
-it("fails over, states the age during a partition, and returns", async () => {
+test("fails over, states the age during a partition, and returns", async () => {
   const local = { Meta: { "heddle-failover": "dc2, v2.standby@dc3" } };
   const Targets = [{ Datacenter: "dc2" }, { Peer: "dc3", Service: "standby", Tags: ["v2"] }];
   const both = (expected: Partial<DigAnswer>, type?: string) =>
@@ -124,7 +124,7 @@ it("fails over, states the age during a partition, and returns", async () => {
   await client.stop();
 });
 
-it("starts after kill -9 while a linked datacenter is unreachable", async () => {
+test("starts after kill -9 while a linked datacenter is unreachable", async () => {
   clouds.cut(dc2.cloud);
   await dc1.restart();
   await answers("web.service.dc2", { status: "SERVFAIL" });
@@ -133,7 +133,7 @@ it("starts after kill -9 while a linked datacenter is unreachable", async () => 
   await answers("web.service.dc2", fresh("10.2.0.1"));
 });
 
-it("stops answering after `export rm`, `link revoke` and `link rm`", async () => {
+test("stops answering after `export rm`, `link revoke` and `link rm`", async () => {
   dc2.heddle("export", "rm", "web");
   await answers("web.service.dc2", { status: "NXDOMAIN" });
   dc2.heddle("link", "revoke", "dc1");

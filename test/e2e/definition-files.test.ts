@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -56,7 +56,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it("a file in a new folder brings a service to DNS", async () => {
+test("a file in a new folder brings a service to DNS", async () => {
   mkdirSync(folder);
   // As an editor on Windows saves it.
   writeFileSync(join(folder, "web.json"), '\uFEFF{\r\n "service": {"name": "web", "port": 80}\r\n}');
@@ -64,7 +64,7 @@ it("a file in a new folder brings a service to DNS", async () => {
   expect(heddle("dns", "web.service.consul").status).toBe(0);
 });
 
-it("an edited file changes it, a broken one does not, and neither touches other files", async () => {
+test("an edited file changes it, a broken one does not, and neither touches other files", async () => {
   writeFileSync(join(folder, "db.hcl"), 'service {\n  name = "db"\n  port = 5432\n}\n');
   writeFileSync(join(folder, "web.json"), '{"service": {"name": "web", "port": 81}}');
   await become("db:5432", "web:81");
@@ -77,7 +77,7 @@ it("an edited file changes it, a broken one does not, and neither touches other 
   expect(heddle("status").stdout).toMatch(/definitions +degraded .*web\.json, line 3/);
 });
 
-it("a client cannot replace a service of a file, and sees why", () => {
+test("a client cannot replace a service of a file, and sees why", () => {
   expect(heddle("service", "register", "--name", "db", "--port", "1")).toMatchObject({
     status: 1,
     stderr: expect.stringContaining("db.hcl defines it"),
@@ -85,7 +85,7 @@ it("a client cannot replace a service of a file, and sees why", () => {
   expect(services()).toEqual(["db:5432", "web:81"]);
 });
 
-it("a deleted file deregisters its service, also while Heddle is stopped", async () => {
+test("a deleted file deregisters its service, also while Heddle is stopped", async () => {
   rmSync(join(folder, "web.json"));
   await become("db:5432");
   up.kill("SIGTERM");
@@ -96,7 +96,7 @@ it("a deleted file deregisters its service, also while Heddle is stopped", async
   await become("cache:0");
 });
 
-it("SIGHUP and Consul's reload read the folder", async () => {
+test("SIGHUP and Consul's reload read the folder", async () => {
   writeFileSync(join(folder, "cache.hcl"), "service {");
   const reload = ["curl", "-s", "-X", "PUT", "http://127.0.0.1:8500/v1/agent/reload"];
   expect(host.run(reload)).toContain("cache.hcl, line 1: the { of this line has no }");
@@ -106,7 +106,7 @@ it("SIGHUP and Consul's reload read the folder", async () => {
   expect(host.run(reload)).toBe("");
 });
 
-it("the command line registers by files and flags, and takes instances out of service", async () => {
+test("the command line registers by files and flags, and takes instances out of service", async () => {
   const file = join(directory, "app.json");
   writeFileSync(
     file,
@@ -129,7 +129,7 @@ it("the command line registers by files and flags, and takes instances out of se
   await become("cache:1");
 });
 
-it("mistakes on the command line are reported before anything is registered", () => {
+test("mistakes on the command line are reported before anything is registered", () => {
   const file = join(directory, "bad.json");
   writeFileSync(file, '{"services": [{"name": "good"},\n{"name": "bad", "prot": 1}]}');
   expect(heddle("service", "register", file)).toMatchObject({

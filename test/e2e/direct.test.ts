@@ -2,7 +2,7 @@
  * Tests packet paths: plain routes within a segment once a probe has confirmed them, VXLAN to other hosts,
  * and masquerading to external addresses.
  */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
@@ -51,14 +51,14 @@ async function goes(host: Host, address: string, by: string): Promise<void> {
 }
 
 describe("paths", () => {
-  it("containers reach each other wherever they are, in both families", async () => {
+  test("containers reach each other wherever they are, in both families", async () => {
     const all = [own, sibling, near, remote];
     for (const from of all)
       for (const to of all)
         if (from !== to) await Promise.all([reaches(from, to.ipv4), reaches(from, ipv6Of(to))]);
   });
 
-  it("hosts of one segment use each other's address, hosts of another the tunnel", async () => {
+  test("hosts of one segment use each other's address, hosts of another the tunnel", async () => {
     await goes(h1, near.ipv4, `via ${h2.address} dev eth0`);
     await goes(h2, own.ipv4, `via ${h1.address} dev eth0`);
     await goes(h1, ipv6Of(near), "dev eth0");
@@ -66,7 +66,7 @@ describe("paths", () => {
     expect(way(far, own.ipv4)).toContain("dev heddle0");
   });
 
-  it("packets between hosts of one segment are not encapsulated, and keep their source", async () => {
+  test("packets between hosts of one segment are not encapsulated, and keep their source", async () => {
     const sniffer = await Sniffer.start(h2.netns, "eth0", plainOrTunnelledIcmp);
     await reaches(own, near.ipv4);
     expect(await sniffer.seen("echo request")).toContain(`${own.ipv4} > ${near.ipv4}`);
@@ -76,7 +76,7 @@ describe("paths", () => {
     await sniffer.stop();
   });
 
-  it(`every container has the MTU that the longest way takes, ${mtu}, and packets of that size arrive`, async () => {
+  test(`every container has the MTU that the longest way takes, ${mtu}, and packets of that size arrive`, async () => {
     for (const { container } of [own, near, remote])
       expect(container.run(["ip", "-o", "link", "show", "eth0"])).toContain(`mtu ${mtu}`);
     const payload = mtu - 28;
@@ -88,7 +88,7 @@ describe("paths", () => {
 });
 
 describe("the external network", () => {
-  it("sees the host's address, not the container's", async () => {
+  test("sees the host's address, not the container's", async () => {
     const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp");
     await reaches(own, router);
     expect(await sniffer.seen("echo request")).toContain(`${h1.address} > ${router}`);
@@ -96,7 +96,7 @@ describe("the external network", () => {
     await sniffer.stop();
   });
 
-  it("receives no packets for unallocated addresses of the pool", async () => {
+  test("receives no packets for unallocated addresses of the pool", async () => {
     const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp");
     expect(own.container.tryRun(["ping", "-c1", "-W1", "10.90.255.254"]).status).not.toBe(0);
     await reaches(own, router);
@@ -105,7 +105,7 @@ describe("the external network", () => {
     await sniffer.stop();
   });
 
-  it("may have addresses of the pool: the host reaches them as without Heddle", () => {
+  test("may have addresses of the pool: the host reaches them as without Heddle", () => {
     expect(way(h1, "10.90.255.254")).toContain(`via ${router} dev eth0`);
   });
 });
@@ -114,7 +114,7 @@ describe("the host itself", () => {
   /** The node's own addresses, from the fabric's oldest network. */
   const ownAddresses = () => h1.run(["ip", "-o", "addr", "show", "dev", "heddle0", "scope", "global"]);
 
-  it.each([
+  test.each([
     ["IPv4", () => remote.ipv4],
     ["IPv6", () => ipv6Of(remote)],
   ])("reaches containers behind the tunnel over %s, and their answers come back in it", async (_, ip) => {
@@ -134,7 +134,7 @@ describe("the host itself", () => {
     await sniffer.stop();
   });
 
-  it("keeps its addresses over a restart of the agent", async () => {
+  test("keeps its addresses over a restart of the agent", async () => {
     const before = ownAddresses();
     expect(before).toMatch(/inet .*inet6 /s);
     await cluster.fabric.agent(h1).killHard();
@@ -147,7 +147,7 @@ describe("a cloud that drops packets whose source is not the port's own address"
   const nft = (...rule: readonly string[]) =>
     run(["nsenter", `--net=${cluster.lab.path("core")}`, "nft", ...rule]);
 
-  it("is crossed by VXLAN, and `heddle status` says why", async () => {
+  test("is crossed by VXLAN, and `heddle status` says why", async () => {
     nft("add table bridge cloud");
     nft("add chain bridge cloud ports { type filter hook forward priority 0 ; }");
     for (const host of [h1, h2]) {
@@ -181,7 +181,7 @@ describe("a cloud that drops packets whose source is not the port's own address"
 });
 
 describe("a container that spoofs its address", () => {
-  it.each([
+  test.each([
     ["of another container", () => near.ipv4],
     ["of the pool", () => "10.90.250.250"],
     ["of an external host", () => "192.0.2.9"],
@@ -207,7 +207,7 @@ describe("a container that spoofs its address", () => {
 });
 
 describe("kernel state that another program removes", () => {
-  it.each([
+  test.each([
     [
       "a route to a host of the segment",
       () => ["ip", "route", "del", /^\S+/.exec(blockRoute(h2.address))?.[0] ?? ""],
@@ -232,7 +232,7 @@ describe("kernel state that another program removes", () => {
 });
 
 describe("an uplink", () => {
-  it.each([
+  test.each([
     ["of the same segment", () => h2, () => near],
     ["of another segment", () => far, () => remote],
   ])("of a host %s interrupts traffic only while it is down", async (_, host, member) => {

@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -77,7 +77,7 @@ async function leases(host: Host): Promise<readonly string[]> {
 }
 
 describe("an agent on a full disk", () => {
-  it("refuses ADD with a clear error, keeps containers connected, and recovers when space is freed", {
+  test("refuses ADD with a clear error, keeps containers connected, and recovers when space is freed", {
     timeout: timeoutMs,
   }, async () => {
     const [left, right]: [Member, Member] = [await cluster.attach(h1), await cluster.attach(h2)];
@@ -118,7 +118,7 @@ describe("an agent on a full disk", () => {
 });
 
 describe("a server on a full disk", () => {
-  it("refuses writes, answers reads, and has everything that it acknowledged", {
+  test("refuses writes, answers reads, and has everything that it acknowledged", {
     timeout: timeoutMs,
   }, async () => {
     expect((await cluster.http(h1, "PUT", "/v1/kv/before", "1")).status).toBe(200);
@@ -148,7 +148,7 @@ describe("a server on a full disk", () => {
     expect(keys).toEqual([...acknowledged, "later"].toSorted());
   });
 
-  it("does not start where it cannot write, says so, and starts when it can", {
+  test("does not start where it cannot write, says so, and starts when it can", {
     timeout: timeoutMs,
   }, async () => {
     await cluster.fabric.server.killHard();

@@ -4,7 +4,7 @@
  * bridge's name, and no DOCKER-USER. Packets of the fabric match none of them, and Heddle adds nothing to
  * Docker's tables, which Docker would undo.
  */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 
@@ -48,7 +48,7 @@ function dockersRules(host: Host): string {
   return host.run(["nft", "--stateless", "list", "table", "ip", "docker-bridges"]);
 }
 
-it("containers of the fabric reach each other and the outside beside Docker's nftables rules", async () => {
+test("containers of the fabric reach each other and the outside beside Docker's nftables rules", async () => {
   const [first] = members;
   const others = members.slice(1).map(({ ipv4 }) => ipv4);
   const outside = cluster.host("h2").address;

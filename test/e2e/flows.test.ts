@@ -1,7 +1,7 @@
 /** Tracked flows on two nodes, judged by clients that never pause. The host `outside` is no node. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Flow, openKernel } from "../../kernel/index.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, waitFor } from "../lab/command.ts";
@@ -148,7 +148,7 @@ describe("a published UDP port", () => {
   let clients: readonly Background[];
   let holder: Workload;
 
-  it("reaches its container from clients that began before it, in both families", async () => {
+  test("reaches its container from clients that began before it, in both families", async () => {
     const server = await serve(h2, [...who, "serve", "host", "5140"]);
     clients = [h2.address, ipv6Of(h2)].map((to) => sendFrom(outside, to, 5140));
     for (const client of clients) await answered(client, "host");
@@ -158,14 +158,14 @@ describe("a published UDP port", () => {
     for (const client of clients) await answered(client, "first");
   });
 
-  it("moves its clients to the next container", async () => {
+  test("moves its clients to the next container", async () => {
     await remove(holder);
     holder = await attach(h2, "", published);
     await serveName(holder, "second");
     for (const client of clients) await answered(client, "second");
   });
 
-  it("releases its clients if the container ended while the agent was down, and keeps foreign flows", async () => {
+  test("releases its clients if the container ended while the agent was down, and keeps foreign flows", async () => {
     const other = await attach(h2);
     await serveName(other, "other");
     const redirect = `udp dport 5141 dnat to ${other.ipv4}:${whoPort}`;
@@ -216,7 +216,7 @@ describe("a TCP segment outside of the window", () => {
     await continues(connection);
   }
 
-  it.each([
+  test.each([
     ["a service address", () => [client.container, service[0], echoPort, server.container] as const],
     ["a service address of IPv6", () => [client.container, service[1], echoPort, server.container] as const],
     ["a host outside", () => [client.container, outside.address, echoPort, outside] as const],
@@ -228,7 +228,7 @@ describe("a TCP segment outside of the window", () => {
     await connection.killHard();
   });
 
-  it("does not end the connections of a layer-2 network either", async () => {
+  test("does not end the connections of a layer-2 network either", async () => {
     const from = await attachToLan(h1);
     const instance = await attachToLan(h2);
     await serve(instance.container, [...echo, "serve", `${echoPort}`]);
@@ -245,7 +245,7 @@ describe("a TCP segment outside of the window", () => {
     }
   });
 
-  it("is not mistaken for the segments of a connection whose replies take another route", async () => {
+  test("is not mistaken for the segments of a connection whose replies take another route", async () => {
     // h1 forwards to the link on which the packets arrived, and would redirect the client.
     outside.run([
       "sysctl",
@@ -268,7 +268,7 @@ describe("a host that uses a node as its gateway", () => {
   const ask = async (address: string, count: number) =>
     (await outside.runAsync([...who, "tcp", address, `${whoPort}`, `${count}`])).stdout.trim().split("\n");
 
-  it("reaches the instances of all nodes, and keeps its address on that node", async () => {
+  test("reaches the instances of all nodes, and keeps its address on that node", async () => {
     const instances = [await attach(h1, "app=web"), await attach(h2, "app=web")];
     for (const instance of instances) await serveName(instance, instance.host.name);
     service = await register("web", whoPort, instances);
@@ -281,7 +281,7 @@ describe("a host that uses a node as its gateway", () => {
     }
   });
 
-  it("does not pass a policy for the whole network under the node's address", async () => {
+  test("does not pass a policy for the whole network under the node's address", async () => {
     applyPolicy("web", {
       podSelector: { matchLabels: { app: "web" } },
       ingress: [{ from: [{ podSelector: {} }] }],
@@ -317,7 +317,7 @@ describe("a container that inherits an address", () => {
     return sendFrom(container, database.ipv4);
   }
 
-  it.each([
+  test.each([
     ["on the node of its peer", () => h2, false],
     ["on another node", () => h1, false],
     ["on another node, while the peer's agent was down", () => h1, true],
@@ -350,7 +350,7 @@ describe("a container that inherits an address", () => {
 });
 
 describe("a purge", () => {
-  it("deletes the flows of containers and service addresses, and no other", async () => {
+  test("deletes the flows of containers and service addresses, and no other", async () => {
     const holder = await attach(h2, "", [{ hostPort: 5142, containerPort: whoPort, protocol: "udp" }]);
     await serveName(holder, "last");
     await serve(h2, [...who, "serve", "host", "5143"]);

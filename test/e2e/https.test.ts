@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { testAuthority } from "../fixtures/certificates.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -43,7 +43,7 @@ async function asks(
   return status === 0 ? stdout : stderr;
 }
 
-it("an agent and a server are reached from other hosts by address and by the names that clients expect", async () => {
+test("an agent and a server are reached from other hosts by address and by the names that clients expect", async () => {
   await cluster.http(h1, "PUT", "/v1/kv/x", "1");
   const answers = [
     () => asks(h1, h2.address, h2, agentPort),
@@ -56,7 +56,7 @@ it("an agent and a server are reached from other hosts by address and by the nam
   expect(await asks(h1, "other.example", h2, agentPort)).toMatch(/no alternative certificate subject name/);
 });
 
-it("openssl sees TLS 1.2 and HTTP/1.1, verified", () => {
+test("openssl sees TLS 1.2 and HTTP/1.1, verified", () => {
   const { status, stdout } = h1.tryRun(
     [
       ...["openssl", "s_client", "-connect", `${h2.address}:${agentPort}`, "-CAfile", bundle],
@@ -70,7 +70,7 @@ it("openssl sees TLS 1.2 and HTTP/1.1, verified", () => {
   expect(stdout).toMatch(/Verify return code: 0/);
 });
 
-it("the command line talks to it as Consul's does", () => {
+test("the command line talks to it as Consul's does", () => {
   const url = `https://${h2.address}:${agentPort}`;
   expect(h1.run([...h1.heddle("kv", "get", "x"), "--http", url, "--ca-file", bundle])).toBe("1");
   const env = { CONSUL_HTTP_ADDR: `${h2.address}:${agentPort}`, CONSUL_HTTP_SSL: "true" };
@@ -83,7 +83,7 @@ it("the command line talks to it as Consul's does", () => {
   expect([missing.status, missing.stderr]).toEqual([2, expect.stringMatching(/such\.pem: no such file/)]);
 });
 
-it("the authority is shown in Consul's shape, by agents too", async () => {
+test("the authority is shown in Consul's shape, by agents too", async () => {
   for (const path of ["/v1/connect/ca/roots", "/v1/agent/connect/ca/roots"]) {
     const { body } = await cluster.http(h2, "GET", path);
     const { ActiveRootID, Roots } = JSON.parse(body) as { ActiveRootID: string; Roots: { ID: string }[] };
@@ -92,7 +92,7 @@ it("the authority is shown in Consul's shape, by agents too", async () => {
   }
 });
 
-it("an agent that finds no server presents its previous certificate", async () => {
+test("an agent that finds no server presents its previous certificate", async () => {
   await cluster.fabric.agent(h2).stop();
   await cluster.fabric.server.killHard();
   await cluster.startAgent(h2);
@@ -108,7 +108,7 @@ describe("a certificate of the operator's own", () => {
   ) as [string, string, string];
   const files = ["--https-cert", cert, "--https-key", key];
 
-  it("is used and reloaded on SIGHUP; client certificates are verified", async () => {
+  test("is used and reloaded on SIGHUP; client certificates are verified", async () => {
     const [authority, people] = await Promise.all([testAuthority(), testAuthority()]);
     const write = async () => {
       const own = await authority.serve("own.example");
@@ -152,7 +152,7 @@ describe("a certificate of the operator's own", () => {
       ...["--data-dir", directory, "--run-dir", directory, ...options],
     ]);
 
-  it.each([
+  test.each([
     ["--https-cert without --https-key", ["--https", ":8597", "--https-cert", cert], /give both or none/],
     ["files without --https", files, /the listen address is missing/],
     ["no address", ["--https", "nowhere"], /--https "nowhere"/],
@@ -171,7 +171,7 @@ describe("a certificate of the operator's own", () => {
     expect([status, stderr]).toEqual([2, expect.stringMatching(why)]);
   });
 
-  it("is refused where the process may not read it", () => {
+  test("is refused where the process may not read it", () => {
     const { status, stderr } = h1.tryRun([
       ...["setpriv", "--reuid", "65534", "--clear-groups"],
       ...h1.heddle("server", "--store", "memory", "--http", "127.0.0.1:8599", "--grpc", "127.0.0.1:8598"),
@@ -180,7 +180,7 @@ describe("a certificate of the operator's own", () => {
     expect([status, stderr]).toEqual([expect.any(Number), expect.stringMatching(/permission denied/)]);
   });
 
-  it("is needed where there is no authority", () => {
+  test("is needed where there is no authority", () => {
     const { status, stderr } = h2.tryRun([
       ...h2.heddle(
         "agent",

@@ -1,5 +1,5 @@
 /** Queries DNS with dig: on both hosts, inside a container and from outside the fabric. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -59,14 +59,14 @@ afterAll(async () => {
 });
 
 describe("on both hosts", () => {
-  it.each([["+notcp"], ["+tcp"]])("web.service.consul has both instances (%s)", (transport) => {
+  test.each([["+notcp"], ["+tcp"]])("web.service.consul has both instances (%s)", (transport) => {
     for (const host of both)
       expect(cluster.dig(host, "web.service.consul", transport)).toEqual(
         [first.ipv4, second.ipv4].toSorted(),
       );
   });
 
-  it.each([["blue.web.service.consul"], ["web.service.dc1.consul"], ["_web._blue.service.consul"]])(
+  test.each([["blue.web.service.consul"], ["web.service.dc1.consul"], ["_web._blue.service.consul"]])(
     "%s",
     (name) => {
       const type = name.startsWith("_") ? "SRV" : "A";
@@ -78,7 +78,7 @@ describe("on both hosts", () => {
     },
   );
 
-  it("SRV names port and target, and the target's address is in the additional section", () => {
+  test("SRV names port and target, and the target's address is in the additional section", () => {
     for (const host of both) {
       const { stdout } = cluster.digWhole(host, "SRV", "_web._tcp.service.consul");
       const targets = [...stdout.matchAll(/IN\s+SRV\s+\d+ \d+ 8080 (\S+)/g)].map((match) => match[1] ?? "");
@@ -92,7 +92,7 @@ describe("on both hosts", () => {
     }
   });
 
-  it("nodes have names and reverse records", () => {
+  test("nodes have names and reverse records", () => {
     for (const host of both) {
       expect(cluster.dig(host, "h2.node.consul")).toEqual([h2.address]);
       expect(cluster.dig(host, "-x", h1.address)).toEqual(["h1.node.dc1.consul."]);
@@ -100,7 +100,7 @@ describe("on both hosts", () => {
     }
   });
 
-  it("a missing name is NXDOMAIN with SOA; a missing type is an empty answer with SOA", () => {
+  test("a missing name is NXDOMAIN with SOA; a missing type is an empty answer with SOA", () => {
     for (const host of both) {
       const missing = cluster.digWhole(host, "nothing.service.consul").stdout;
       expect(missing).toContain("status: NXDOMAIN");
@@ -111,7 +111,7 @@ describe("on both hosts", () => {
     }
   });
 
-  it("the case of the question is kept", () => {
+  test("the case of the question is kept", () => {
     const { stdout } = cluster.digWhole(h2, "WeB.sErViCe.CoNsUl");
     expect(stdout.match(/^WeB\.sErViCe\.CoNsUl\.\s/gm)).toHaveLength(2);
   });
@@ -120,7 +120,7 @@ describe("on both hosts", () => {
 describe("many instances", () => {
   const count = 60;
 
-  it("fill 512 bytes and set TC without EDNS, more with EDNS, and are complete over TCP", async () => {
+  test("fill 512 bytes and set TC without EDNS, more with EDNS, and are complete over TCP", async () => {
     for (let i = 0; i < count; i++)
       await cluster.registered(h1, { ID: `many-${i}`, Name: "many", Address: `10.99.0.${i + 1}`, Port: 80 });
     const answered = (...options: readonly string[]) =>
@@ -140,7 +140,7 @@ describe("many instances", () => {
 });
 
 describe("other names", () => {
-  it("are forwarded for this host and for containers, and refused to external clients", () => {
+  test("are forwarded for this host and for containers, and refused to external clients", () => {
     expect(cluster.dig(h1, "www.example.test")).toEqual(["198.51.100.7"]);
     const inside = first.container.run(["dig", "+short", "@169.254.1.1", "www.example.test"]);
     expect(inside.trim()).toBe("198.51.100.7");
@@ -153,7 +153,7 @@ describe("other names", () => {
 });
 
 describe("inside of a container", () => {
-  it.each([["+notcp"], ["+tcp"]])("169.254.1.1 answers (%s)", (transport) => {
+  test.each([["+notcp"], ["+tcp"]])("169.254.1.1 answers (%s)", (transport) => {
     for (const { container } of [first, second]) {
       const ask = ["dig", "+short", "+tries=1", "+time=2", transport, "@169.254.1.1", "web.service.consul"];
       expect(container.run(ask).trim().split("\n").toSorted()).toEqual([first.ipv4, second.ipv4].toSorted());
@@ -162,7 +162,7 @@ describe("inside of a container", () => {
 });
 
 describe("a TTL check", () => {
-  it("decides by pass and fail whether the instance is in DNS, and expires by itself", async () => {
+  test("decides by pass and fail whether the instance is in DNS, and expires by itself", async () => {
     const register = (Check: object) =>
       cluster.registered(h1, { ID: "beat", Name: "beat", Address: "10.99.1.1", Port: 80, Check });
     await register({ TTL: "1h" });
@@ -184,7 +184,7 @@ describe("a TTL check", () => {
 describe("a registration", () => {
   const rounds = 20;
 
-  it("on one host is pushed to the other, where it replaces a negative answer", async () => {
+  test("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {
       const [name, address] = [`fresh-${i}.service.consul`, `10.99.2.${i + 1}`];
       expect(cluster.digWhole(h2, name).stdout).toContain("status: NXDOMAIN");
@@ -196,7 +196,7 @@ describe("a registration", () => {
 });
 
 describe("a node that dies", () => {
-  it("is in no answer of another host when its lease has expired", async () => {
+  test("is in no answer of another host when its lease has expired", async () => {
     await cluster.fabric.agent(h2).killHard();
     // The deadline is a key in the same store, so a pause of the machine delays it as much as the lease.
     const deadline = await cluster.http(

@@ -1,7 +1,7 @@
 /**
  * Naming schemes other than Consul's, on two hosts: written over HTTP on one, queried with dig on the other.
  */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
@@ -25,7 +25,7 @@ const put = async (path: string, record: object) => {
 };
 
 describe("SkyDNS", () => {
-  it("answers on every host what was written on one, and follows each write", async () => {
+  test("answers on every host what was written on one, and follows each write", async () => {
     await put("local/skydns/prod/web/1", { host: "10.1.0.1", port: 8080 });
     await put("local/skydns/prod/web/2", { host: "10.1.0.2", port: 8080, priority: 20 });
     await cluster.resolves("web.prod.skydns.local", ["10.1.0.1", "10.1.0.2"], [h1, h2]);
@@ -40,12 +40,12 @@ describe("SkyDNS", () => {
     expect(cluster.digWhole(h2, "web.prod.skydns.local").stdout).toContain("status: NXDOMAIN");
   });
 
-  it("answers stored reverse names", async () => {
+  test("answers stored reverse names", async () => {
     await put("arpa/in-addr/10/1/0/9", { host: "nine.example.com" });
     expect(cluster.dig(h2, "-x", "10.1.0.9")).toEqual(["nine.example.com."]);
   });
 
-  it("is off unless it was switched on", async () => {
+  test("is off unless it was switched on", async () => {
     await put("local/skydns/solo", { host: "10.1.0.4" });
     await cluster.resolves("solo.skydns.local", ["10.1.0.4"], [h1]);
     expect(cluster.dig(cluster.host("plain"), "solo.skydns.local")).toEqual([]);
@@ -53,7 +53,7 @@ describe("SkyDNS", () => {
 });
 
 describe("Mesos-DNS", () => {
-  it("names instances as tasks, nodes as slaves and the server as leader, on every host", async () => {
+  test("names instances as tasks, nodes as slaves and the server as leader, on every host", async () => {
     const task = { ID: "web-1", Name: "web", Port: 8080, Meta: { framework: "prod" } };
     await cluster.registered(h1, task);
     await cluster.resolves("web.prod.mesos", [h1.address], [h1, h2]);
@@ -66,7 +66,7 @@ describe("Mesos-DNS", () => {
     expect(cluster.digWhole(h2, "web.marathon.mesos").stdout).toContain("status: NXDOMAIN");
   });
 
-  it("answers its HTTP interface by the server, through any agent", async () => {
+  test("answers its HTTP interface by the server, through any agent", async () => {
     const get = async (path: string) => JSON.parse((await cluster.http(h2, "GET", path)).body) as unknown;
     expect(await get("/v1/hosts/web.prod.mesos")).toContainEqual({ host: "web.prod.mesos.", ip: h1.address });
     expect(await get("/v1/services/_web._tcp.prod.mesos.")).toMatchObject([
@@ -81,7 +81,7 @@ describe("Mesos-DNS", () => {
 });
 
 describe("heddle explain", () => {
-  it("shows on any host how a name was parsed, what was found and what is answered", async () => {
+  test("shows on any host how a name was parsed, what was found and what is answered", async () => {
     await cluster.registered(h1, {
       ID: "api-1",
       Name: "api",

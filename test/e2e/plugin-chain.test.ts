@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CniRuntime, PluginConf } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
@@ -36,7 +36,7 @@ function talks(container: Container, ip: string): readonly boolean[] {
 }
 
 describe("behind Heddle", () => {
-  it.each<[string, PluginConf, (container: Container) => string, string]>([
+  test.each<[string, PluginConf, (container: Container) => string, string]>([
     [
       "tuning with a MAC",
       { type: "tuning", mac: "02:aa:bb:cc:dd:01" },
@@ -67,7 +67,7 @@ describe("behind Heddle", () => {
     await runtime.del(container.attachment);
   });
 
-  it("portmap publishes a port that Heddle publishes as well", async () => {
+  test("portmap publishes a port that Heddle publishes as well", async () => {
     const capabilities = { portMappings: true };
     const runtime = chain({ ...heddle, capabilities }, { type: "portmap", capabilities });
     const container = cluster.container(h1);
@@ -85,7 +85,7 @@ describe("behind Heddle", () => {
 });
 
 describe("with Heddle as IPAM", () => {
-  it("the source rules accept the pool when ADD returns, before the other plugin has a route", async () => {
+  test("the source rules accept the pool when ADD returns, before the other plugin has a route", async () => {
     const ipam = { type: "heddle", network: "blue" };
     const config = JSON.stringify({ cniVersion: "1.0.0", name: "demo", type: "bridge", ipam });
     const variables = { CNI_CONTAINERID: "c1", CNI_NETNS: cluster.container(h1).netns, CNI_IFNAME: "eth0" };
@@ -99,7 +99,7 @@ describe("with Heddle as IPAM", () => {
     }
   });
 
-  it.each<PluginConf>([
+  test.each<PluginConf>([
     { type: "bridge", bridge: "br-chain", isDefaultGateway: true, ipMasq: true },
     { type: "ptp", ipMasq: true },
   ])("$type reaches the outside, and the node reports no problem", async (plugin) => {
@@ -116,7 +116,7 @@ describe("with Heddle as IPAM", () => {
   });
 });
 
-it("another plugin can use the interface's name as soon as DEL has returned", async () => {
+test("another plugin can use the interface's name as soon as DEL has returned", async () => {
   const container = cluster.container(h1);
   const [first, second] = [chain(heddle), chain({ type: "ptp", ipam: { type: "heddle", network: "blue" } })];
   for (let round = 0; round < 3; round++) {
@@ -130,7 +130,7 @@ it("another plugin can use the interface's name as soon as DEL has returned", as
 
 const cnitool = process.env["HEDDLE_TEST_CNITOOL"];
 if (cnitool !== undefined) {
-  it("cnitool adds, checks and deletes a container", () => {
+  test("cnitool adds, checks and deletes a container", () => {
     const container = cluster.container(h1);
     const list = { cniVersion: "1.1.0", name: "tool", plugins: [heddle] };
     writeFileSync(join(h1.confDir, "90-tool.conflist"), JSON.stringify(list));

@@ -2,7 +2,7 @@
  * podman 4 of Debian on a node: published ports, several networks, fixed addresses, and an agent that is
  * down.
  */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
@@ -51,7 +51,7 @@ function pings(host: Host, ip: string): boolean {
   return host.tryRun(["ping", "-c1", "-W3", ip]).status === 0;
 }
 
-it("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", async () => {
+test("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", async () => {
   podman.serve("web", "-p", "8080:80", "-p", "127.0.0.1:8081:80");
   await listens("web");
   const [ipv6] = /fd77[0-9a-f:]+/.exec(h1.run(["ip", "-6", "addr", "show", "dev", "eth0"])) ?? [];
@@ -66,7 +66,7 @@ it("podman run -p: the port answers on localhost, to other hosts and to containe
   expect(get(h1, "http://127.0.0.1:8080/")).toContain("connect");
 });
 
-it("a container in two networks is reached at both addresses, and talks to the outside while it has one of them", async () => {
+test("a container in two networks is reached at both addresses, and talks to the outside while it has one of them", async () => {
   podman.serve("both", "--network", "demo", "--network", "blue");
   const addresses = ["eth0", "eth1"].flatMap((ifname) => podman.addressesOf("both", ifname));
   expect(addresses).toHaveLength(3);
@@ -84,7 +84,7 @@ it("a container in two networks is reached at both addresses, and talks to the o
   podman.podman("rm", "-f", "-t", "0", "both");
 });
 
-it("--ip assigns the address, which is reusable as soon as the container is gone", () => {
+test("--ip assigns the address, which is reusable as soon as the container is gone", () => {
   for (const name of ["first", "second"]) {
     podman.serve(name, "--network", "blue", "--ip", "10.93.0.77", "--mac-address", "02:00:00:00:00:77");
     expect(podman.addressesOf(name, "eth0")).toEqual(["10.93.0.77"]);
@@ -94,7 +94,7 @@ it("--ip assigns the address, which is reusable as soon as the container is gone
   }
 });
 
-it("a container that joins another one's network has its addresses and its published port", async () => {
+test("a container that joins another one's network has its addresses and its published port", async () => {
   podman.podman(
     "run",
     "-d",
@@ -114,7 +114,7 @@ it("a container that joins another one's network has its addresses and its publi
   for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
 });
 
-it("containers keep running and can stop without an agent, and start again when it is back", async () => {
+test("containers keep running and can stop without an agent, and start again when it is back", async () => {
   podman.serve("stays", "-p", "8080:80");
   podman.serve("goes");
   await listens("stays");

@@ -1,7 +1,7 @@
 /** Containers of Docker and podman under network policies: each probe is a new connection that a web server answers. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
@@ -71,7 +71,7 @@ function selects(labels: Readonly<Record<string, string>>) {
   return { podSelector: { matchLabels: labels } };
 }
 
-it("a policy selects Docker containers by their labels, and podman containers by their names", async () => {
+test("a policy selects Docker containers by their labels, and podman containers by their names", async () => {
   const db = serve("db", "--label", "app=db");
   serve("web", "--label", "app=web");
   serve("other");
@@ -101,7 +101,7 @@ it("a policy selects Docker containers by their labels, and podman containers by
   });
 });
 
-it("a restricted container reaches itself by its published port, and others do not", async () => {
+test("a restricted container reaches itself by its published port, and others do not", async () => {
   serve("published", "--label", "app=alone", "-p", "8080:80");
   await waitFor("the open port", () => fromDocker("other", h1.address, 8080));
   apply("alone", { ...selects({ app: "alone" }), policyTypes: ["Ingress", "Egress"] });

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
@@ -77,7 +77,7 @@ function apply(...rules: readonly string[]): void {
 
 const fromWeb = "from: [{podSelector: {matchLabels: {app: web}}}]";
 
-it("a policy admits the containers that it names, on every host, and nobody else", async () => {
+test("a policy admits the containers that it names, on every host, and nobody else", async () => {
   const [near, far] = [await attach(h1, "app=web"), await attach(h2, "app=web")];
   const [stranger, guest] = [await attach(h1, "app=other"), await attach(h2, "")];
   for (const [name, { container }] of Object.entries({ near, far, stranger, guest })) send(container, name);
@@ -107,7 +107,7 @@ async function nothingChanges(meanwhile: () => Promise<void>): Promise<void> {
   }
 }
 
-it("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
+test("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
   nothingChanges(async () => {
     for (const host of [h1, h2])
       for (const end of ["killHard", "stop"] as const) {
@@ -118,7 +118,7 @@ it("nothing leaks and nothing is lost while agents are killed, stopped and start
       }
   }));
 
-it("nor while agents start without a server, and it comes back", () =>
+test("nor while agents start without a server, and it comes back", () =>
   nothingChanges(async () => {
     await cluster.fabric.server.killHard();
     for (const host of [h1, h2]) {
@@ -131,7 +131,7 @@ it("nor while agents start without a server, and it comes back", () =>
     expect(cluster.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
   }));
 
-it("nor while the policy is replaced", () =>
+test("nor while the policy is replaced", () =>
   nothingChanges(async () => {
     const rules = () =>
       h1.run(["nft", "list", "table", "inet", "heddle_policy"]).match(/comment/g)?.length ?? 0;
@@ -142,7 +142,7 @@ it("nor while the policy is replaced", () =>
     await waitFor("the first policy", () => rules() === before || undefined);
   }));
 
-it("a new container is closed, or admitted, from its first packet on", async () => {
+test("a new container is closed, or admitted, from its first packet on", async () => {
   const late = await attach(h2, "app=late");
   send(late.container, "late");
   const web = await attach(h2, "app=web");
@@ -151,7 +151,7 @@ it("a new container is closed, or admitted, from its first packet on", async () 
   expect(arrived("late")).toEqual([]);
 });
 
-it.each([
+test.each([
   ["whole networks", ""],
   ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
 ])("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
@@ -169,7 +169,7 @@ it.each([
   apply(fromWeb);
 });
 
-it("a changed policy applies at once, and without it everybody gets through again", async () => {
+test("a changed policy applies at once, and without it everybody gets through again", async () => {
   apply(fromWeb, "from: [{podSelector: {matchLabels: {app: late}}}]");
   await arrives("late");
   expect(cluster.fabric.ask(h2, "policy", "ls")).toMatchObject([
@@ -187,7 +187,7 @@ it("a changed policy applies at once, and without it everybody gets through agai
   await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 
-it("a manifest in UTF-16 on standard input is applied, and the status counts each container once", async () => {
+test("a manifest in UTF-16 on standard input is applied, and the status counts each container once", async () => {
   const manifest = [
     "{apiVersion: v1, kind: Service}",
     "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
@@ -203,7 +203,7 @@ it("a manifest in UTF-16 on standard input is applied, and the status counts eac
   cluster.fabric.ask(h1, "policy", "rm", "demo/db");
 });
 
-it("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
+test("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
   const file = join(h1.dataDir, "wrong.yaml");
   const policy = (namespace: string, field: string) =>
     `apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: a, namespace: ${namespace}}\nspec:\n  ${field}: {}\n`;
@@ -222,7 +222,7 @@ it("a policy for a network that does not exist is refused, and so is a misspelt 
   expect(h1.tryRun(h1.heddle("policy", "rm", "demo/none")).status).toBe(4);
 });
 
-it("a purge leaves the host as it was", async () => {
+test("a purge leaves the host as it was", async () => {
   apply(fromWeb);
   const tables = () => h2.run(["nft", "list", "tables"]);
   await waitFor("the table on the other host", () => tables().includes("heddle_policy") || undefined);

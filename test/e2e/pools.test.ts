@@ -1,5 +1,5 @@
 /** Heddle does not claim an address range that is already in use. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -31,7 +31,7 @@ async function started(host: Host, ...args: readonly string[]): Promise<Readonly
 const pings = (host: Host) => host.tryRun(["ping", "-c1", "-W2", client]).status === 0;
 
 describe("heddle up", () => {
-  it("avoids a VPN's range, also where a policy table has its route, and reports the range that it chose", async () => {
+  test("avoids a VPN's range, also where a policy table has its route, and reports the range that it chose", async () => {
     h1.run(["ip", "route", "add", "10.0.0.0/8", "via", "10.77.1.1", "table", "100"]);
     h1.run(["ip", "rule", "add", "to", "10.0.0.0/8", "lookup", "100", "priority", "100"]);
     const { "container addresses": pools = "" } = await started(h1, "up", "--grpc", `${h1.address}:8502`);
@@ -41,7 +41,7 @@ describe("heddle up", () => {
     expect(pings(h1)).toBe(true);
   });
 
-  it("refuses a pool that the host's own address is in", async () => {
+  test("refuses a pool that the host's own address is in", async () => {
     const options = ["--data-dir", `${h2.dataDir}-other`, "--run-dir", `${h2.runDir}-other`];
     const refused = h2.tryRun([...h2.heddle("up", "--default-pool", "10.77.0.0/16"), ...options]);
     expect([refused.status, refused.stderr]).toEqual([
@@ -52,7 +52,7 @@ describe("heddle up", () => {
 });
 
 describe("a host that joins a fabric whose pool it uses a part of", () => {
-  it("keeps its own connections, and says which range and what to do", async () => {
+  test("keeps its own connections, and says which range and what to do", async () => {
     h2.run(["ip", "route", "add", "10.143.70.0/24", "via", "10.77.2.1"]);
     h1.run(h1.heddle("network", "create", "shop", "--pool", pool));
     const { token } = JSON.parse(h1.run(h1.heddle("token", "create", "--json"))) as { token: string };
@@ -73,7 +73,7 @@ describe("a host that joins a fabric whose pool it uses a part of", () => {
     expect(pings(h2)).toBe(true);
   });
 
-  it("warns an operator who gives such a pool to a network", () => {
+  test("warns an operator who gives such a pool to a network", () => {
     const { stderr } = h2.tryRun(h2.heddle("network", "create", "late", "--pool", "10.143.0.0/18"));
     expect(stderr).toBe("");
     const warned = h2.tryRun(h2.heddle("network", "create", "later", "--pool", "10.77.2.0/24"));

@@ -2,7 +2,7 @@
  * Prepared queries, proximity and aliases between two hosts: created over HTTP on one, queried over HTTP and
  * DNS on the other.
  */
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
@@ -27,7 +27,7 @@ async function json(host: Host, method: string, path: string, body?: object) {
 const asked = (host: Host, name: string) =>
   cluster.digWhole(host, name).stdout.match(/(?<=\sIN\sA\s)\S+/g) ?? [];
 
-it("a template made on one host answers names on the other, until it is gone", async () => {
+test("a template made on one host answers names on the other, until it is gone", async () => {
   const { ID } = await json(h1, "POST", "/v1/query", {
     Name: "of-",
     Template: { Type: "name_prefix_match" },
@@ -45,7 +45,7 @@ it("a template made on one host answers names on the other, until it is gone", a
   );
 });
 
-it("_agent is the host where the question was asked, in HTTP and in DNS", async () => {
+test("_agent is the host where the question was asked, in HTTP and in DNS", async () => {
   const put = (Node: string, x: number) =>
     json(h1, "PUT", "/v1/coordinate/update", {
       Node,
@@ -68,7 +68,7 @@ it("_agent is the host where the question was asked, in HTTP and in DNS", async 
   }
 });
 
-it("an alias follows a service of another host", async () => {
+test("an alias follows a service of another host", async () => {
   const Check = { CheckID: "beat", TTL: "10m", Status: "passing" };
   await cluster.registered(h1, { ID: "db", Name: "db", Port: 1, Check });
   const alias = { AliasNode: "h1", AliasService: "db" };

@@ -6,7 +6,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -192,7 +192,7 @@ describe("a store that is lost without a backup", () => {
   });
   afterAll(() => lab?.dispose());
 
-  it("is rebuilt from the nodes' inventories while containers stay connected", {
+  test("is rebuilt from the nodes' inventories while containers stay connected", {
     timeout: timeoutMs,
   }, async () => {
     const [left, right] = members as [Member, Member];
@@ -219,7 +219,7 @@ describe("a store that is lost without a backup", () => {
     expect(report(lab, h1).phase).toBe("done");
   });
 
-  it("does not finish recovery while a node is missing, even on a different store engine", {
+  test("does not finish recovery while a node is missing, even on a different store engine", {
     timeout: timeoutMs,
   }, async () => {
     await lab.fabric.server.killHard();
@@ -263,7 +263,7 @@ describe("a store that is lost with a backup", () => {
 
   const archive = () => join(h1.dataDir, "backup.heddle");
 
-  it("is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup", {
+  test("is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup", {
     timeout: timeoutMs,
   }, async () => {
     const [left, right] = members as [Member, Member];
@@ -308,7 +308,7 @@ describe("a store that is lost with a backup", () => {
     expect(networks.map(({ name }) => name)).toEqual(["default", "demo", "other"]);
   });
 
-  it("can also be saved and restored offline, and only into an empty store", {
+  test("can also be saved and restored offline, and only into an empty store", {
     timeout: timeoutMs,
   }, async () => {
     await joinAgain(lab, h1, [h1, h2]);
@@ -360,7 +360,7 @@ describe("an etcd that is restored in place under a running server", () => {
   });
   afterAll(() => lab?.dispose());
 
-  it("is not trusted as the current address plan: nodes report their inventories, and containers are unaffected", {
+  test("is not trusted as the current address plan: nodes report their inventories, and containers are unaffected", {
     timeout: timeoutMs,
   }, async () => {
     const backup = join(h1.dataDir, "backup.db");

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, get } from "node:http";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Fabric } from "../../render/author.ts";
 import { nginx, parseFrontends } from "../../render/index.ts";
 import { Backend } from "../conformance/backend.ts";
@@ -126,7 +126,7 @@ function reloadOf({ pid }: Background): string {
   return `while grep -q '^SigCgt:.*[0-7]..$' /proc/${pid}/status; do sleep 0.02; done; kill -USR2 ${pid}`;
 }
 
-it("HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all", async () => {
+test("HAProxy: 1 → 20 → 3 instances without one failed request, from no configuration at all", async () => {
   const file = node.path("haproxy.cfg");
   const module = ["haproxy", "--service", "web=127.0.0.1:8080", "--output", file];
   const balancer = { keepAlive: true, file, check: "haproxy -c -f {}" };
@@ -157,7 +157,7 @@ http {
   return ["nginx", "-e", "stderr", "-c", node.path(`${folder}.nginx`, configuration)];
 }
 
-it("nginx: 1 → 20 → 3 instances without one failed request", async () => {
+test("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   const command = nginxCommand();
   const check = `${command.join(" ")} -t`;
   const file = node.path("conf.d/heddle.conf");
@@ -174,7 +174,7 @@ it("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   expect(readFileSync(file, "utf8").match(/^ {2}server 127/gm)).toHaveLength(3);
 });
 
-it("nginx: names another default server of the port, and shares a port that the previous file shared", async () => {
+test("nginx: names another default server of the port, and shares a port that the previous file shared", async () => {
   const check = `${nginxCommand("shared").join(" ")} -t`;
   const site = node.path("shared/stock.conf", "server { listen 8082 default_server; }\n");
   const file = node.path("shared/port.conf");
@@ -193,7 +193,7 @@ it("nginx: names another default server of the port, and shares a port that the 
   expect(readFileSync(file, "utf8")).toContain("listen 8082 default_server;");
 });
 
-it("nginx: accepts the file for 5,000 instances", async () => {
+test("nginx: accepts the file for 5,000 instances", async () => {
   const instances = Array.from({ length: 5000 }, (_, at) => ({ hostPort: `[fd00::${at}]:80`, weight: 1 }));
   const fabric = { service: () => instances } as unknown as Fabric;
   const command = nginxCommand("many");
@@ -201,7 +201,7 @@ it("nginx: accepts the file for 5,000 instances", async () => {
   expect(tryRun([...command, "-t"]).stderr).toContain("test is successful");
 });
 
-it("wrong registrations are left out and logged by the ready modules and the examples", async () => {
+test("wrong registrations are left out and logged by the ready modules and the examples", async () => {
   const wrong = {
     portless: { Port: 0 },
     nameless: { Address: "nowhere.invalid" },
@@ -233,7 +233,7 @@ it("wrong registrations are left out and logged by the ready modules and the exa
   }
 });
 
-it("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
+test("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
   const latin1 = Buffer.from("# caf\xe9\r\n", "latin1");
   const [value, copy] = [node.path("value"), node.path("copy")];
   writeFileSync(value, latin1);
@@ -263,7 +263,7 @@ listen a
 export default render;
 `;
 
-  it("with a wrong result never replaces a good file, and recovers by itself", async () => {
+  test("with a wrong result never replaces a good file, and recovers by itself", async () => {
     const file = node.path("own.cfg");
     const log = node.path("reloads", "");
     const module = node.path("own.ts", source.replace("FILE", file));
@@ -308,7 +308,7 @@ export default render;
     expect(await renderer.stop()).toBe(0);
   });
 
-  it("has several files checked in their final places, and replaced together", () => {
+  test("has several files checked in their final places, and replaced together", () => {
     const command = nginxCommand().join(" ");
     const [site, types] = [`${node.path("conf.d/")}site.conf`, node.path("types")];
     writeFileSync(types, "map $host $kind { default good; }\n");
@@ -333,7 +333,7 @@ export default render;
   });
 });
 
-it("completes a rendering after kill -9 during its check and before its reload", async () => {
+test("completes a rendering after kill -9 during its check and before its reload", async () => {
   const folder = node.path("killed/");
   const [file, reloaded] = [node.path("killed/a", "old"), node.path("reloaded")];
   const module = node.path("new.ts", 'export default () => "new";');

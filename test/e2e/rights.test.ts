@@ -1,7 +1,7 @@
 /** Rights in real processes: `heddle up --acl deny` on one host, and an agent on a second one. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -36,7 +36,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab.dispose());
 
-it("alias checks see only the nodes that the agent's token may read", async () => {
+test("alias checks see only the nodes that the agent's token may read", async () => {
   http(h1, "/v1/acl/policy", { Name: "shown", Rules: 'node "shown" { policy = "read" }' });
   http(h1, "/v1/acl/token/00000000-0000-0000-0000-000000000002", { Policies: [{ Name: "shown" }] });
   for (const Node of ["shown", "hidden"]) {
@@ -56,12 +56,12 @@ it("alias checks see only the nodes that the agent's token may read", async () =
       });
 });
 
-it("a key with control characters is listed as one printable line", () => {
+test("a key with control characters is listed as one printable line", () => {
   http(h1, "/v1/kv/a%0Ab%1B%5B2J", "");
   expect(h1.run(h1.heddle("kv", "ls")).trim()).toBe("a\\nb\\x1b[2J");
 });
 
-it("an agent without a server writes no token to its response or its log", async () => {
+test("an agent without a server writes no token to its response or its log", async () => {
   await up.killHard();
   const answer = http(h2, "/v1/kv/lost");
   expect(answer).toContain("No cluster leader");

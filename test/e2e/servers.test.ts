@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
@@ -109,7 +109,7 @@ afterAll(async () => {
 });
 
 describe("two servers over one etcd", () => {
-  it("serve each other's registrations, immediately for consistent reads", async () => {
+  test("serve each other's registrations, immediately for consistent reads", async () => {
     const service = { Node: "far", Address: "192.0.2.7", Service: { Service: "db", Port: 5432 } };
     await put(`${first.http}/v1/catalog/register`, service);
     expect(await passing(second, "db")).toBe(1);
@@ -118,7 +118,7 @@ describe("two servers over one etcd", () => {
     expect(await read.text()).toBe("two");
   });
 
-  it("are both in the service consul, also in DNS, but are no nodes", async () => {
+  test("are both in the service consul, also in DNS, but are no nodes", async () => {
     expect([await passing(first, "consul"), await passing(second, "consul")]).toEqual([2, 2]);
     const dig = (...question: string[]) =>
       run(["dig", "+short", "@127.0.0.1", "-p", "8600", ...question]).trim();
@@ -131,7 +131,7 @@ describe("two servers over one etcd", () => {
     expect(await nodes.json()).toMatchObject([{ Node: "far" }, { Node: "n1" }]);
   });
 
-  it("have one of them reclaim and end sessions", async () => {
+  test("have one of them reclaim and end sessions", async () => {
     const status = async () => [await storeStatus(first), await storeStatus(second)];
     await waitFor("one to be elected", async () =>
       (await status()).some(({ details }) => details.reclaims) ? true : undefined,
@@ -139,7 +139,7 @@ describe("two servers over one etcd", () => {
     expect((await status()).filter(({ details }) => details.reclaims)).toHaveLength(1);
   });
 
-  it("lose no registration when one dies: the agent moves, what is registered meanwhile arrives", async () => {
+  test("lose no registration when one dies: the agent moves, what is registered meanwhile arrives", async () => {
     await put(`${agentHttp}/v1/agent/service/register`, { Name: "web", Port: 80 });
     await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
     await first.process.killHard();
@@ -158,7 +158,7 @@ describe("two servers over one etcd", () => {
     );
   });
 
-  it("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {
+  test("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {
     const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";
     const poll = `/v1/kv/parked?index=${index}&wait=5m`;
     const parked = [fetch(`${second.http}${poll}`), fetch(`${agentHttp}${poll}`)];
@@ -203,7 +203,7 @@ describe("two servers over one etcd", () => {
     second = await startServer("s2", 7401);
   });
 
-  it("are abandoned when they hang: a frozen server closes nothing, and the agent fails over", async () => {
+  test("are abandoned when they hang: a frozen server closes nothing, and the agent fails over", async () => {
     await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
     first.process.kill("SIGSTOP");
     const startMs = performance.now();
@@ -218,7 +218,7 @@ describe("two servers over one etcd", () => {
     );
   });
 
-  it("report stale data when etcd is down, and refuse other reads", async () => {
+  test("report stale data when etcd is down, and refuse other reads", async () => {
     for (const index of [0, 1, 2]) await etcd.kill(index);
     const url = `${second.http}/v1/health/service/web?passing`;
     const old = await waitFor("the server to notice", async () => {
@@ -241,7 +241,7 @@ describe("two servers over one etcd", () => {
 });
 
 describe("heddle server over a store that it cannot use", () => {
-  it("exits with the cause", async () => {
+  test("exits with the cause", async () => {
     etcd.ctl(["put", "strange/key", "somebody's"]);
     etcd.ctl(["put", "broken/store", "{"]);
     const cases = [

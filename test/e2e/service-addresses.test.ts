@@ -1,5 +1,5 @@
 /** One address for all instances of a service, by packets: from containers and nodes, directly and through the tunnel. */
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -75,7 +75,7 @@ function linesOf(client: Background): { readonly atMs: number; readonly answer: 
 }
 
 describe("the address of a service", () => {
-  it("has a name on every node, and is in the catalog and in `heddle service ls`", async () => {
+  test("has a name on every node, and is in the catalog and in `heddle service ls`", async () => {
     await cluster.resolves("web.virtual.consul", [address]);
     expect(cluster.dig(far, "web.virtual.consul", "AAAA")).toHaveLength(1);
     const [entry] = JSON.parse((await cluster.http(h2, "GET", "/v1/catalog/service/web")).body);
@@ -85,16 +85,16 @@ describe("the address of a service", () => {
     );
   });
 
-  it("leads to all instances, over IPv6 too", async () => {
+  test("leads to all instances, over IPv6 too", async () => {
     const [ipv6 = ""] = cluster.dig(h1, "web.virtual.consul", "AAAA");
     await balances(ipv6, ["one", "three", "two"]);
   });
 
-  it("is refused at a port that no instance has", async () => {
+  test("is refused at a port that no instance has", async () => {
     for (const from of everywhere()) expect(await answers(from, address, 1, 81)).toEqual(["ECONNREFUSED"]);
   });
 
-  it("leads an instance to itself, too", async () => {
+  test("leads an instance to itself, too", async () => {
     const reached: string[] = [];
     await waitFor("an instance to reach itself", async () => {
       reached.push(...(await answers(one, address)));
@@ -105,7 +105,7 @@ describe("the address of a service", () => {
 });
 
 describe("an instance that turns critical", () => {
-  it("gets no new connection, and clients that send UDP from the same port move on", async () => {
+  test("gets no new connection, and clients that send UDP from the same port move on", async () => {
     const streams = [near, remote].map(({ container }) =>
       container.start([...program, "stream", address, "80"]),
     );
@@ -141,7 +141,7 @@ describe("an instance that turns critical", () => {
 });
 
 describe("a service without healthy instances", () => {
-  it("refuses connections at once, keeps its address, and serves UDP clients as soon as it has an instance", async () => {
+  test("refuses connections at once, keeps its address, and serves UDP clients as soon as it has an instance", async () => {
     await register("lone", "one", one);
     const [lone = ""] = await waitFor("the address", () => {
       const found = cluster.dig(h1, "lone.virtual.consul");
@@ -163,7 +163,7 @@ describe("a service without healthy instances", () => {
 });
 
 describe("a sticky service", () => {
-  it("sends each client to the same instance from now on, and only those of a lost instance elsewhere", async () => {
+  test("sends each client to the same instance from now on, and only those of a lost instance elsewhere", async () => {
     for (const [name, member] of Object.entries({ one, two, three }))
       await register("cart", name, member, { "heddle-virtual-sticky": "true" });
     const cart = await waitFor("the address", () => cluster.dig(h1, "cart.virtual.consul")[0]);
@@ -191,7 +191,7 @@ describe("a sticky service", () => {
 });
 
 describe("processes that are killed", () => {
-  it("leave connections balanced, and the address stays the same", async () => {
+  test("leave connections balanced, and the address stays the same", async () => {
     const stream = near.container.start([...program, "stream", address, "80"]);
     const isServed = (count: number) =>
       waitFor("more answers", () => linesOf(stream).length > count + 20 || undefined);
@@ -209,7 +209,7 @@ describe("processes that are killed", () => {
     await stream.killHard();
   });
 
-  it("leave nothing on the host after a purge", async () => {
+  test("leave nothing on the host after a purge", async () => {
     await cluster.cni(far).del(remote.container.attachment);
     await cluster.cni(far).del(three.container.attachment);
     await cluster.fabric.agent(far).killHard();

@@ -2,7 +2,7 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { testAuthority } from "../fixtures/certificates.ts";
 import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
@@ -54,12 +54,12 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it("a process takes them from its file", () => {
+test("a process takes them from its file", () => {
   expect(up.stdout).toContain("https://127.0.0.1:8501");
   expect(heddle("status").stdout).toContain("heddle up");
 });
 
-it("SIGHUP reads them again, and names what needs a restart", async () => {
+test("SIGHUP reads them again, and names what needs a restart", async () => {
   settings(
     "https: 127.0.0.1:8501",
     `https-cert: ${cert}`,
@@ -73,7 +73,7 @@ it("SIGHUP reads them again, and names what needs a restart", async () => {
   expect(up.running).toBe(true);
 });
 
-it("an emptied certificate leaves the previous one in use, and is refused at a start", async () => {
+test("an emptied certificate leaves the previous one in use, and is refused at a start", async () => {
   const read = () => host.tryRun(["curl", "-sk", "https://127.0.0.1:8501/v1/status/leader"]);
   expect(read().status).toBe(0);
   copyFileSync(cert, `${cert}.kept`);
@@ -93,7 +93,7 @@ it("an emptied certificate leaves the previous one in use, and is refused at a s
   copyFileSync(`${cert}.kept`, cert);
 });
 
-it("values come from a file or standard input, and a missing key is reported", () => {
+test("values come from a file or standard input, and a missing key is reported", () => {
   const file = join(directory, "value");
   writeFileSync(file, "from a file");
   expect(heddle("kv", "put", "redis", `@${file}`).status).toBe(0);
@@ -107,7 +107,7 @@ it("values come from a file or standard input, and a missing key is reported", (
   });
 });
 
-it("a name that DNS cannot carry does not resolve, and services are listed once", async () => {
+test("a name that DNS cannot carry does not resolve, and services are listed once", async () => {
   expect(heddle("dns", "my shop.service.consul")).toMatchObject({
     status: 4,
     stdout: expect.stringContaining("NXDOMAIN"),
@@ -131,7 +131,7 @@ it("a name that DNS cannot carry does not resolve, and services are listed once"
     ]);
 });
 
-it("down ends what the file started, without a warning in its log", async () => {
+test("down ends what the file started, without a warning in its log", async () => {
   const before = up.stderr.length;
   expect(heddle("down", "--config", config).status).toBe(0);
   expect(await up.ended).toBe(0);

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
 import { SqliteStore } from "../../store/index.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
@@ -55,7 +55,7 @@ async function whileFull(disk: string, action: () => Promise<void>): Promise<voi
   await action().finally(() => rmSync(`${disk}/ballast`));
 }
 
-it("a journal entry that cannot be sent is reported, and blocks no other service", async () => {
+test("a journal entry that cannot be sent is reported, and blocks no other service", async () => {
   await cluster.registered(host, { Name: "web", Address: "192.0.2.1" });
   await cluster.resolves("web.service.consul", ["192.0.2.1"]);
   expect(problem("registrations")).toContain('service "deep"');
@@ -64,7 +64,7 @@ it("a journal entry that cannot be sent is reported, and blocks no other service
   expect(problem("registrations")).toBeUndefined();
 });
 
-it("a server's full disk is reported by the server, and by the agent whose registration waits", async () => {
+test("a server's full disk is reported by the server, and by the agent whose registration waits", async () => {
   await whileFull(disks.server, async () => {
     await cluster.registered(host, { Name: "db", Address: "192.0.2.2" });
     expect(await waitFor("the agent's report", () => problem("catalog-sync"))).toMatch(/disk.*full/);
@@ -76,7 +76,7 @@ it("a server's full disk is reported by the server, and by the agent whose regis
   await cluster.resolves("db.service.consul", ["192.0.2.2"]);
 });
 
-it("an agent's full disk is reported", async () => {
+test("an agent's full disk is reported", async () => {
   await whileFull(disks.agent, async () => {
     await expect(cluster.attach(host)).rejects.toThrow("full");
     expect(problem("journal")).toMatch(/disk.*full/);
@@ -85,7 +85,7 @@ it("an agent's full disk is reported", async () => {
   await waitFor("the journal to recover", () => !problem("journal"));
 });
 
-it.each(["agent", "server"])("a lack of file descriptors in the %s is reported", async (role) => {
+test.each(["agent", "server"])("a lack of file descriptors in the %s is reported", async (role) => {
   const program = role === "agent" ? cluster.fabric.agent(host) : cluster.fabric.server;
   run(["prlimit", `--pid=${program.pid}`, "--nofile=100:"]);
   const port = role === "agent" ? 8500 : 8510;

@@ -1,7 +1,7 @@
 /** The ways into a node with real agents: one walk over the source table, and the node's tables as others see them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { port, SourceLab } from "../lab/source-lab.ts";
 import { bySegment, byVxlan, sourceWalk } from "../lab/source-walk.ts";
@@ -13,12 +13,12 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.dispose());
 
-it.each(sourceWalk("short"))("row $row holds for backend $backend and IPv$family", ({ run }) => run(lab));
+test.each(sourceWalk("short"))("row $row holds for backend $backend and IPv$family", ({ run }) => run(lab));
 
 describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
   const ipv = `ipv${family}`;
 
-  it("carries the announcement of a floating address to the clients on other nodes", async () => {
+  test("carries the announcement of a floating address to the clients on other nodes", async () => {
     const { far, near, target, unclaimed } = await lab.network("bridge");
     const floating = unclaimed[family].replace(/\d$/, "7");
     const address = [`${floating}/${family === 4 ? 17 : 64}`, "dev", "eth0"];
@@ -41,7 +41,7 @@ describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
     far.container.run(["ip", "address", "del", ...address]);
   });
 
-  it("publishes ports on loopback", async () => {
+  test("publishes ports on loopback", async () => {
     const { publishedPort } = await lab.network("bridge");
     // With br_netfilter, Linux translates the reply before it checks for ::1, and then drops it.
     const setFilter = (value: number) =>
@@ -51,7 +51,7 @@ describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
     await lab.isAnswered({ from: lab.h2, to: family === 4 ? "127.0.0.1" : "::1", port: publishedPort });
   });
 
-  it("gets no redirect for a service address", async () => {
+  test("gets no redirect for a service address", async () => {
     const { near } = await lab.network("bridge");
     const { target } = await lab.network("vxlan");
     near.container.run(["sysctl", "-qw", `net.${ipv}.conf.eth0.accept_redirects=1`]);
@@ -62,7 +62,7 @@ describe.each([4, 6] as const)("a layer-2 network, with IPv%d,", (family) => {
   });
 });
 
-it("only a container's own node answers ARP for the gateway", async () => {
+test("only a container's own node answers ARP for the gateway", async () => {
   const { near } = await lab.network("bridge");
   const answers = near.container.run(["busybox", "arping", "-b", "-c2", "-I", "eth0", "169.254.1.1"]);
   const macs = [...answers.matchAll(/\[(\S+)\]/g)].map(([, mac]) => mac);
@@ -70,18 +70,21 @@ it("only a container's own node answers ARP for the gateway", async () => {
   expect(lab.h2.run(["ip", "link", "show", "type", "bridge"])).toContain(macs[0]);
 });
 
-it.each([4789, 51_873, 7272, 7274])("a container cannot publish the node's UDP port %d", async (hostPort) => {
-  await expect(lab.attach(lab.h2, "open-auto", hostPort)).rejects.toThrow(/in use by the node's tunnels/);
-});
+test.each([4789, 51_873, 7272, 7274])(
+  "a container cannot publish the node's UDP port %d",
+  async (hostPort) => {
+    await expect(lab.attach(lab.h2, "open-auto", hostPort)).rejects.toThrow(/in use by the node's tunnels/);
+  },
+);
 
-it("a container that publishes port 53 does not get the DNS queries of the others", async () => {
+test("a container that publishes port 53 does not get the DNS queries of the others", async () => {
   await lab.attach(lab.h2, "open-vxlan", 53);
   await lab.isAnswered({ from: lab.beside, to: lab.h2.address, port: 53 });
   const { near } = await lab.network("auto");
   expect(near.container.run(["dig", "+short", "@169.254.1.1", "h2.node.consul"])).toContain(lab.h2.address);
 });
 
-it("no tunnel carries the address of a node's own layer-2 container once its network has a policy", async () => {
+test("no tunnel carries the address of a node's own layer-2 container once its network has a policy", async () => {
   const { target } = await lab.network("bridge");
   applyPolicy("open-bridge", "web");
   onTestFinished(() => void lab.cluster.fabric.ask(lab.h1, "policy", "rm", "open-bridge/closed"));
@@ -107,7 +110,7 @@ describe("a ruleset that an administrator saved", () => {
       .sort()
       .join(" ");
 
-  it("loads on a host without Heddle, with all of Heddle's tables", async () => {
+  test("loads on a host without Heddle, with all of Heddle's tables", async () => {
     for (const name of ["open-bridge", "open-auto"]) applyPolicy(name, "web");
     await lab.service((await lab.network("auto")).target[4], port);
     const hasAll = (listed: string) => tables.every((table) => listed.includes(`table ${table} {`));
@@ -120,7 +123,7 @@ describe("a ruleset that an administrator saved", () => {
     expect(hasAll(lab.beside.run(["nft", "list", "ruleset"]))).toBe(true);
   });
 
-  it("is replaced by the agent when it is outdated, also at a boot", async () => {
+  test("is replaced by the agent when it is outdated, also at a boot", async () => {
     for (const name of ["open-bridge", "open-auto"])
       lab.cluster.fabric.ask(lab.h1, "policy", "rm", `${name}/closed`);
     const { far, target } = await lab.network("direct", "bare");

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -79,7 +79,7 @@ async function expectUntouched(): Promise<void> {
 }
 
 describe("an agent that is killed", () => {
-  it("restores its state; its containers lose no packet", async () => {
+  test("restores its state; its containers lose no packet", async () => {
     let added = { ip: "", tookMs: 0 };
     const lost = await lostDuring(async () => {
       await cluster.fabric.agent(h1).killHard();
@@ -95,7 +95,7 @@ describe("an agent that is killed", () => {
 });
 
 describe("a server that is killed", () => {
-  it("does not interrupt packets, ADD, DNS or registrations", async () => {
+  test("does not interrupt packets, ADD, DNS or registrations", async () => {
     await cluster.registered(h1, { ID: "web-1", Name: "web", Address: left.ipv4, Port: 80 });
     await cluster.resolves("web.service.consul", [left.ipv4]);
     const lost = await lostDuring(async () => {
@@ -123,7 +123,7 @@ describe("a server that is killed", () => {
     ).toEqual(["web-1", "web-2"]);
   });
 
-  it("is not needed for an agent to start: journal and last views serve ADD, CHECK, names and the node's services", async () => {
+  test("is not needed for an agent to start: journal and last views serve ADD, CHECK, names and the node's services", async () => {
     const answers = cluster.dig(h2, "web.service.consul");
     expect(answers).toHaveLength(2);
     await waitFor("the last change of the name to be on disk", () => {

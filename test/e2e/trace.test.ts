@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
@@ -99,7 +99,7 @@ function restrictIngress(rule: object): void {
 }
 
 describe("a connection that works", () => {
-  it("shows each hop on both nodes and exits with 0", () => {
+  test("shows each hop on both nodes and exits with 0", () => {
     const { status, stdout } = h1.tryRun(h1.heddle("trace", web.container.id, `${service}:${port}`));
     expect(stdout).toContain(
       `${web.container.id} (${web.ipv4} on h1) → ${db.container.id} (${db.ipv4} on h2)`,
@@ -113,14 +113,14 @@ describe("a connection that works", () => {
     expect(status).toBe(0);
   });
 
-  it("is the same from a node that has neither end, and between nodes", async () => {
+  test("is the same from a node that has neither end, and between nodes", async () => {
     const back = await trace(db.ipv4, web.ipv4);
     expect(back).toMatchObject({ from: { node: "h2" }, to: { container: web.container.id } });
     expect(back.broken).toBeUndefined();
     expect((await trace("h1", "h2")).broken).toBeUndefined();
   });
 
-  it("follows a published port of a node to its container", async () => {
+  test("follows a published port of a node to its container", async () => {
     const runtime = cluster.cniWith(h2, {
       ...{ type: "heddle", network: "demo", capabilities: { portMappings: true } },
     });
@@ -145,7 +145,7 @@ describe("the first broken hop is named when", () => {
   const checks = (path: string) => cluster.http(h2, "PUT", `/v1/agent/check/${path}/db-alive`);
   const mtuOf = (host: Host, bytes: number) => host.run(["ip", "link", "set", "eth0", "mtu", `${bytes}`]);
 
-  it("the container has lost its routes", async () => {
+  test("the container has lost its routes", async () => {
     const routes = own().run(["ip", "route", "show"]).trim().split("\n").toReversed();
     own().run(["ip", "route", "flush", "table", "main"]);
     await names({ hop: "interface", text: "missing container: route " });
@@ -153,10 +153,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("the name does not exist", () =>
+  test("the name does not exist", () =>
     names({ hop: "name", text: "there is no such name", to: () => "nobody.service.consul" }));
 
-  it("the only instance of the service is unhealthy", async () => {
+  test("the only instance of the service is unhealthy", async () => {
     await checks("fail");
     const { to, hops } = await names({ hop: "health", text: 'check "alive" is critical', to: () => service });
     expect(to).toMatchObject({ address: db.ipv4 });
@@ -165,7 +165,7 @@ describe("the first broken hop is named when", () => {
     await works(service);
   });
 
-  it("a policy separates the networks", async () => {
+  test("a policy separates the networks", async () => {
     cluster.fabric.ask(h2, "network", "create", "vault", "--pool", "10.91.0.0/24", "--policy", "internal");
     const container = cluster.container(h2);
     const { ips = [] } = await cluster
@@ -175,7 +175,7 @@ describe("the first broken hop is named when", () => {
     await names({ hop: "policy", text: "containers of demo do not reach those of vault", to });
   });
 
-  it("a network policy on the node of the receiver closes a container", async () => {
+  test("a network policy on the node of the receiver closes a container", async () => {
     const container = cluster.container(h2);
     const ip = ipv4Of(await cluster.cni(h2).add({ ...container.attachment, args: "app=safe" }));
     await works(ip);
@@ -194,7 +194,7 @@ describe("the first broken hop is named when", () => {
     await works(ip);
   });
 
-  it("a policy admits the address of a node, but not the source of its route", async () => {
+  test("a policy admits the address of a node, but not the source of its route", async () => {
     const from = async (peer: object) => {
       restrictIngress({ from: [peer] });
       await waitFor("the policy", () => h2.run(["nft", "list", "ruleset"]).includes("demo/db"));
@@ -221,10 +221,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("no node has the address", () =>
+  test("no node has the address", () =>
     names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }));
 
-  it("another program's rule leads elsewhere", async () => {
+  test("another program's rule leads elsewhere", async () => {
     const rule = ["to", db.ipv4, "table", "99", "priority", "1"];
     h1.run(["ip", "route", "add", "default", "via", "10.77.1.1", "table", "99"]);
     h1.run(["ip", "rule", "add", ...rule]);
@@ -233,7 +233,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("the agent leaves the block to another program's route", async () => {
+  test("the agent leaves the block to another program's route", async () => {
     const route = [`${db.ipv4}/32`, "via", "10.77.1.1", "dev", "eth0"];
     h1.run(["ip", "route", "add", ...route]);
     await names({ hop: "path", text: `of node h2 overlaps the route to ${db.ipv4}/32 by eth0` });
@@ -241,7 +241,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
+  test("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
     const { hops } = await trace(web.container.id, db.ipv4);
     const entries = { route: "ip route", neighbour: "ip neigh", fdb: "bridge fdb" };
     const monitors = { route: "ip monitor route", neighbour: "ip monitor neigh", fdb: "bridge monitor fdb" };
@@ -259,14 +259,14 @@ describe("the first broken hop is named when", () => {
       }
   });
 
-  it("the uplink carries less than the container sends", async () => {
+  test("the uplink carries less than the container sends", async () => {
     mtuOf(h1, 1400);
     await names({ hop: "mtu", text: "1450 bytes, but the path carries 1350" });
     mtuOf(h1, 1500);
     await works();
   });
 
-  it("a switch between the nodes drops large packets", async () => {
+  test("a switch between the nodes drops large packets", async () => {
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
     cluster.lab.router.run([...port1, "1300"]);
     await names({ hop: "size", text: "packets of 1450 bytes do not arrive" });
@@ -276,7 +276,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("a switch drops large packets, and a policy drops pings", async () => {
+  test("a switch drops large packets, and a policy drops pings", async () => {
     const to = () => `${db.ipv4}:${port}`;
     restrictIngress({ ports: [{ port }] });
     const { stdout } = await waitFor("pings to be dropped", async () => {
@@ -295,7 +295,7 @@ describe("the first broken hop is named when", () => {
     await works(db.ipv4);
   });
 
-  it("a firewall of the other node drops the packets", async () => {
+  test("a firewall of the other node drops the packets", async () => {
     h2.run(["nft", "add table inet office"]);
     h2.run(["nft", "add chain inet office guard { type filter hook forward priority 0 ; }"]);
     h2.run(["nft", `add rule inet office guard tcp dport ${port} drop`]);
@@ -309,7 +309,7 @@ describe("the first broken hop is named when", () => {
     h2.run(["nft", "delete table inet office"]);
   });
 
-  it("the container itself drops packets", async () => {
+  test("the container itself drops packets", async () => {
     db.container.run(["nft", "add table inet own"]);
     db.container.run([
       "nft",
@@ -320,10 +320,10 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  it("nothing listens on the port", () =>
+  test("nothing listens on the port", () =>
     names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }));
 
-  it("the container was stopped, and when it was removed", async () => {
+  test("the container was stopped, and when it was removed", async () => {
     const { container, ipv4 } = await cluster.attach(h2);
     await works(ipv4);
     await container.dispose();
@@ -332,14 +332,14 @@ describe("the first broken hop is named when", () => {
     await names({ hop: "interface", node: "h2", text: "no container of this node has", to: () => ipv4 });
   });
 
-  it("the other node is cut off", async () => {
+  test("the other node is cut off", async () => {
     cluster.lab.cable(h2, false);
     await names({ hop: "underlay", text: `node h2 does not answer at ${h2.address}` });
     cluster.lab.cable(h2, true);
     await works();
   });
 
-  it("but a stopped agent is only a warning while packets pass", async () => {
+  test("but a stopped agent is only a warning while packets pass", async () => {
     await cluster.fabric.agent(h2).killHard();
     const { broken, hops } = await trace(web.container.id, db.ipv4);
     expect(broken).toBeUndefined();
@@ -352,7 +352,7 @@ describe("the first broken hop is named when", () => {
 describe("a probe of the sender's own host or of the outside", () => {
   const probeOf = ({ hops }: Trace) => hops.find(({ hop }) => hop === "probe");
 
-  it("is not sent for another node, and the request is logged", async () => {
+  test("is not sent for another node, and the request is logged", async () => {
     const ownPoolAddress = /src (\S+)/.exec(h2.run(["ip", "route", "get", web.ipv4]))?.[1];
     for (const [from, to] of [
       ["h2", "127.0.0.1"],
@@ -370,13 +370,13 @@ describe("a probe of the sender's own host or of the outside", () => {
       .toMatch(/"to":"127.0.0.1","port":5432,"askedBy":"h1"/);
   });
 
-  it("is sent for root on that node", async () => {
+  test("is sent for root on that node", async () => {
     expect(probeOf(await trace(db.ipv4, "10.77.1.1", h2))).toMatchObject({ state: "passed" });
   });
 });
 
 describe("bad input", () => {
-  it.each([
+  test.each([
     [["nobody", "10.90.0.1"], 4, "no container of this node, no node and no DNS name is called so"],
     [["192.0.2.1", "10.90.0.1"], 4, "no node of the fabric has the address 192.0.2.1"],
     [["h1", "db:0"], 2, "expected TO or TO:PORT"],

@@ -1,7 +1,7 @@
 /** Nodes join with a token over mutual TLS, may act only for themselves, and lose access when revoked. */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
@@ -27,7 +27,7 @@ function serverOf(host: Host): Server | undefined {
   return components.find(({ name }) => name === "server");
 }
 
-it("traffic between agent and server is encrypted", async () => {
+test("traffic between agent and server is encrypted", async () => {
   const sniffer = await Sniffer.start(h2.netns, "eth0", "tcp port 8502", "-A");
   await cluster.registered(h2, { ID: "secret-1", Name: "very-secret-name", Port: 80 });
   await waitFor("packets", () => sniffer.lines.length > 4 || undefined);
@@ -35,7 +35,7 @@ it("traffic between agent and server is encrypted", async () => {
   expect(sniffer.lines.join("\n")).not.toContain("very-secret-name");
 });
 
-it("a token is created only on a server's socket, and is in no file that others can read", async () => {
+test("a token is created only on a server's socket, and is in no file that others can read", async () => {
   const refused = h2.tryRun(h2.heddle("token", "create"));
   expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
   const { status, body } = await cluster.http(h1, "POST", "/v1/heddle/tokens", "{}");
@@ -46,7 +46,7 @@ it("a token is created only on a server's socket, and is in no file that others 
   expect(key).toContain("PRIVATE KEY");
 });
 
-it("a revoked node loses access immediately, and rejoins with its own token", async () => {
+test("a revoked node loses access immediately, and rejoins with its own token", async () => {
   cluster.fabric.ask(h1, "node", "revoke", "h2");
   await waitFor("h2 to be out", () => serverOf(h2)?.state === "degraded" || undefined);
   await cluster.fabric.agent(h2).killHard();
@@ -60,7 +60,7 @@ it("a revoked node loses access immediately, and rejoins with its own token", as
   await waitFor("h2 to be in", () => serverOf(h2)?.state === "ok" || undefined);
 });
 
-it("a malformed token is refused before anything starts", () => {
+test("a malformed token is refused before anything starts", () => {
   const { status, stderr } = h2.tryRun([
     ...h2.heddle("agent", "--server", "10.77.1.10:8502", "--join-token", "hunter2"),
     ...["--data-dir", `${h2.dataDir}-other`, "--run-dir", `${h2.dataDir}-run`],

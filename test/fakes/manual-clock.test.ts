@@ -1,16 +1,16 @@
 import fc from "fast-check";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ManualClock } from "./manual-clock.ts";
 
 describe("ManualClock", () => {
-  it("stands still until advance() moves it", async () => {
+  test("stands still until advance() moves it", async () => {
     const clock = new ManualClock(5000);
     expect([clock.monotonicMs(), clock.wallMs()]).toEqual([0, 5000]);
     await clock.advance(250);
     expect([clock.monotonicMs(), clock.wallMs()]).toEqual([250, 5250]);
   });
 
-  it("jumps its wall clock without moving monotonic time or firing timers", async () => {
+  test("jumps its wall clock without moving monotonic time or firing timers", async () => {
     const clock = new ManualClock(5000);
     let fired = false;
     clock.setTimer(10, () => {
@@ -21,7 +21,7 @@ describe("ManualClock", () => {
     expect([clock.monotonicMs(), clock.wallMs(), fired]).toEqual([0, 1000, false]);
   });
 
-  it("fires timers in order of due time, ties in order of creation, each at its own time", async () => {
+  test("fires timers in order of due time, ties in order of creation, each at its own time", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(fc.nat(20), { maxLength: 20 }), fc.nat(25), async (delays, advanceMs) => {
         const clock = new ManualClock();
@@ -40,7 +40,7 @@ describe("ManualClock", () => {
     );
   });
 
-  it("fires timers that timers and promise callbacks set on the way, within the same advance", async () => {
+  test("fires timers that timers and promise callbacks set on the way, within the same advance", async () => {
     const clock = new ManualClock();
     const fired: number[] = [];
     const again = () => {
@@ -52,7 +52,7 @@ describe("ManualClock", () => {
     expect(fired).toEqual([10, 20, 30]);
   });
 
-  it("does not fire a cancelled timer; cancelling late does nothing", async () => {
+  test("does not fire a cancelled timer; cancelling late does nothing", async () => {
     const clock = new ManualClock();
     const fired: string[] = [];
     const second = clock.setTimer(2, () => fired.push("second"));
@@ -65,7 +65,7 @@ describe("ManualClock", () => {
     expect(fired).toEqual(["first"]);
   });
 
-  it("treats a negative delay as zero", async () => {
+  test("treats a negative delay as zero", async () => {
     const clock = new ManualClock();
     let firedAt = -1;
     clock.setTimer(-5, () => {
@@ -75,7 +75,7 @@ describe("ManualClock", () => {
     expect(firedAt).toBe(0);
   });
 
-  it("sleeps for the requested time", async () => {
+  test("sleeps for the requested time", async () => {
     const clock = new ManualClock();
     let awake = false;
     void clock.sleep(100).then(() => {
@@ -87,7 +87,7 @@ describe("ManualClock", () => {
     expect(awake).toBe(true);
   });
 
-  it("ends a sleep with the signal's reason, whether it aborts before or during the sleep", async () => {
+  test("ends a sleep with the signal's reason, whether it aborts before or during the sleep", async () => {
     const clock = new ManualClock();
     await expect(clock.sleep(1, AbortSignal.abort("early"))).rejects.toBe("early");
     const controller = new AbortController();
@@ -97,7 +97,7 @@ describe("ManualClock", () => {
     await ended;
   });
 
-  it("cancels the timer of an aborted sleep", async () => {
+  test("cancels the timer of an aborted sleep", async () => {
     const clock = new ManualClock();
     const cancel = vi.fn();
     vi.spyOn(clock, "setTimer").mockReturnValue({ cancel });
@@ -108,7 +108,7 @@ describe("ManualClock", () => {
     expect(cancel).toHaveBeenCalledOnce();
   });
 
-  it("lets pending promise callbacks set their timers before it moves", async () => {
+  test("lets pending promise callbacks set their timers before it moves", async () => {
     const clock = new ManualClock();
     let fired = false;
     void Promise.resolve().then(() => {

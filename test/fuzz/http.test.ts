@@ -1,8 +1,8 @@
 /** A short run of the HTTP fuzzer; `npm run fuzz -- http` is the long one. */
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { fuzzHttp } from "./http.ts";
 
-it("no broken request makes the server fail, hang, crash or leak", {
+test("no broken request makes the server fail, hang, crash or leak", {
   timeout: 120_000,
 }, async () => {
   const { failures, sent, statuses, residentMiB } = await fuzzHttp({ count: 3000, seed: 1 });

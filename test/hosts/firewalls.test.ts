@@ -1,5 +1,5 @@
 /** Hosts with a firewall: `heddle doctor` names it and cures it, and `heddle down --purge` leaves it as it was. */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
 import { difference } from "../lab/test-cluster.ts";
@@ -46,7 +46,7 @@ describe("a host with a firewall", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  it.each(kinds)(
+  test.each(kinds)(
     "$name: doctor cures it, everything works, it is left as it was",
     async ({ name, start }) => {
       trial = new Trial();
@@ -72,7 +72,7 @@ describe("a host with a firewall", () => {
     },
   );
 
-  it("firewalld: the cure lasts when its rules are loaded again", async () => {
+  test("firewalld: the cure lasts when its rules are loaded again", async () => {
     trial = new Trial();
     const { own } = trial;
     await startFirewalld(own);
@@ -81,7 +81,7 @@ describe("a host with a firewall", () => {
     expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
   });
 
-  it("nftables: the rules that doctor prints open a table of the host's own", async () => {
+  test("nftables: the rules that doctor prints open a table of the host's own", async () => {
     trial = new Trial();
     const { own } = trial;
     const accepted = "ct state established,related accept; tcp dport 22 accept; meta l4proto icmp accept";

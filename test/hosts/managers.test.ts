@@ -2,7 +2,7 @@
  * Hosts whose links are managed by another program, which adds and removes addresses and deletes foreign
  * entries. Heddle coexists with it and follows its changes.
  */
-import { afterEach, describe, it } from "vitest";
+import { afterEach, describe, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startNetworkd, startNetworkManager } from "../lab/root/services.ts";
@@ -27,7 +27,7 @@ describe("a host whose links belong to", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  it("systemd-networkd, which removes foreign routes when it reconfigures a link", async () => {
+  test("systemd-networkd, which removes foreign routes when it reconfigures a link", async () => {
     trial = new Trial();
     const { own, lab } = trial;
     await startNetworkd(own, `Address=${own.address}/24`, `Gateway=${lab.router.address}`);
@@ -41,7 +41,7 @@ describe("a host whose links belong to", () => {
     await trial.connectionWorks();
   });
 
-  it("NetworkManager", async () => {
+  test("NetworkManager", async () => {
     trial = new Trial();
     await startNetworkManager(trial.own);
     await trial.connect();
@@ -49,7 +49,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  it("a DHCP client whose lease comes after Heddle has started", async () => {
+  test("a DHCP client whose lease comes after Heddle has started", async () => {
     trial = new Trial();
     const { own, lab } = trial;
     await startNetworkd(own, "DHCP=ipv4");
@@ -60,7 +60,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  it("a DHCP client that gets another address while containers run", async () => {
+  test("a DHCP client that gets another address while containers run", async () => {
     trial = new Trial({ ownJoins: true });
     const { own, other, lab } = trial;
     const server = serveLeases(lab.router, own.address);

@@ -2,7 +2,7 @@
  * Hosts in real-world network setups: Heddle starts, works and is removed, and the host's configuration
  * survives.
  */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { difference } from "../lab/test-cluster.ts";
 import { Trial } from "./trial.ts";
@@ -75,7 +75,7 @@ describe("a host in a network with", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  it.each(kinds)("$name", async ({ client, prepare, options = [] }) => {
+  test.each(kinds)("$name", async ({ client, prepare, options = [] }) => {
     trial = new Trial(client === undefined ? {} : { client });
     const { own } = trial;
     await prepare(trial);

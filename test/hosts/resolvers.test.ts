@@ -2,7 +2,7 @@
  * Hosts that use another resolver, configured as in docs/dns.md. Heddle's names and external names resolve on
  * the host and in its containers, and a missing name fails immediately.
  */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startResolved } from "../lab/root/services.ts";
@@ -78,7 +78,7 @@ describe("a host that resolves through", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  it.each(kinds)("$name", async ({ server, start }) => {
+  test.each(kinds)("$name", async ({ server, start }) => {
     trial = new Trial();
     const { own, lab } = trial;
     const answers = [`--address=/${outside.name}/${outside.address}`, "--local=/example.com/"];
@@ -114,7 +114,7 @@ describe("a host that resolves through", () => {
     }
   });
 
-  it("dnsmasq on all addresses: doctor names it, and containers have DNS after the cure", async () => {
+  test("dnsmasq on all addresses: doctor names it, and containers have DNS after the cure", async () => {
     trial = new Trial();
     const { own } = trial;
     own.run(["mkdir", "-p", "/etc/dnsmasq.d"]);

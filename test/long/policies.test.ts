@@ -1,7 +1,7 @@
 /** Network policies beside the previous release, and nodes as their peers with every backend and both families. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, it, onTestFailed } from "vitest";
+import { afterEach, expect, onTestFailed, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
 import { labelSelector, peerGroup } from "../../policy/index.ts";
 import { peerGroupService } from "../../registry/index.ts";
@@ -60,7 +60,7 @@ async function becomes(state: "open" | "closed", from: Container | Host, address
   );
 }
 
-it.each(["s1", "h1", "h2"] as const)(
+test.each(["s1", "h1", "h2"] as const)(
   "a member that a client added under the previous release ends with the upgrade of %s",
   async (upgraded) => {
     await start(earlierReleases.previous, ["vxlan"]);
@@ -86,7 +86,7 @@ it.each(["s1", "h1", "h2"] as const)(
   },
 );
 
-it("a policy admits nodes, and trace says what it could not check, with every backend", async () => {
+test("a policy admits nodes, and trace says what it could not check, with every backend", async () => {
   const backends = ["auto", "direct", "vxlan", "bgp", "bridge", "wireguard"];
   await start(current, backends);
   const h1 = fabric.host("h1");

@@ -4,7 +4,7 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, describe, expect, it, onTestFailed } from "vitest";
+import { afterEach, describe, expect, onTestFailed, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
 import { PingStream } from "../lab/ping-stream.ts";
@@ -154,12 +154,12 @@ async function upgradeAndRollBack(release: Release, order: string, checks: reado
 }
 
 describe("an upgrade and its rollback lose no packet", () => {
-  it.each(["s1 h1 h2", "h1 h2 s1"])("from 0.1.0 without any tunnel, in the order %s", async (order) => {
+  test.each(["s1 h1 h2", "h1 h2 s1"])("from 0.1.0 without any tunnel, in the order %s", async (order) => {
     await start(first, ["auto"], { ipv4Only: true });
     await upgradeAndRollBack(first, order, []);
   });
 
-  it.each([
+  test.each([
     ["s1 h1 h2", {}],
     ["h1 h2 s1", {}],
     ["h1 s1 h2 s2", { store: "etcd" }],
@@ -168,7 +168,7 @@ describe("an upgrade and its rollback lose no packet", () => {
     await upgradeAndRollBack(first, order, []);
   });
 
-  it.each([
+  test.each([
     ["s1 h1 h2", {}],
     ["h1 h2 s1", {}],
     ["h2 s1 h1 s2", { store: "etcd" }],
@@ -189,7 +189,7 @@ describe("a feature that a host lacks", () => {
   const create = (...options: readonly string[]) =>
     refusal("network", "create", "next", "--pool", "10.80.0.0/16", ...options);
 
-  it("is refused with the host's name, and accepted after its upgrade", async () => {
+  test("is refused with the host's name, and accepted after its upgrade", async () => {
     await start(first, backendsOfFirst);
     for (const name of ["s1", "h1"] as const) await fabric.install(name, current);
     expect(versions()).toEqual({ h1: current.version, h2: "0.1.0" });
@@ -215,7 +215,7 @@ describe("a feature that a host lacks", () => {
       await reports(name, "degraded", "h2 (0.2.0) lacks network labels");
   });
 
-  it("stays in effect while the server lacks it, also when an agent restarts", async () => {
+  test("stays in effect while the server lacks it, also when an agent restarts", async () => {
     await start(current, allBackends);
     const checks = [await addPolicy(), await addService()];
     for (const [name, release] of [
@@ -235,14 +235,14 @@ describe("a feature that a host lacks", () => {
     for (const stream of closed) await stream.flows();
   });
 
-  it("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
+  test("leaves no link, route or BIRD of a backend behind in a forced rollback", async () => {
     await start(current, allBackends);
     await fabric.down("h2", "--rollback", "0.1.0", "--force");
     expect(await fabric.purge("h2", first)).toEqual([]);
     expect(existsSync(join(fabric.host("h2").runDir, "bird.pid"))).toBe(false);
   });
 
-  it("closes no container after a forced rollback, and the status names the node", async () => {
+  test("closes no container after a forced rollback, and the status names the node", async () => {
     await start(current, backendsOfFirst);
     await addPolicy();
     await addService();
@@ -255,7 +255,7 @@ describe("a feature that a host lacks", () => {
     expect(await fabric.purge("h2", first)).toEqual([]);
   });
 
-  it("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {
+  test("gives an earlier node that joins later no address in a network that it cannot encrypt", async () => {
     fabric = new MixedFabric(current);
     await fabric.startServers();
     fabric.heddle("s1", "network", "create", "secret", "--encrypt", "--pool", "10.80.0.0/16");

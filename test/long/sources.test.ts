@@ -1,5 +1,5 @@
 /** Walks the source table over every backend and both families, with a running agent and without one. */
-import { afterAll, beforeAll, describe, it } from "vitest";
+import { afterAll, beforeAll, describe, test } from "vitest";
 import { SourceLab } from "../lab/source-lab.ts";
 import { sourceWalk } from "../lab/source-walk.ts";
 
@@ -11,13 +11,13 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.dispose());
 
-it.each(sourceWalk("whole"))(title, ({ run }) => run(lab));
+test.each(sourceWalk("whole"))(title, ({ run }) => run(lab));
 
 describe("after the agent was killed", () => {
   beforeAll(() => lab.cluster.fabric.agent(lab.h2).killHard());
 
   // The other nodes leave a direct path of `auto` when their probes get no answer.
-  it.each(sourceWalk("whole").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
+  test.each(sourceWalk("whole").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
     title,
     ({ run }) => run(lab),
   );

@@ -1,5 +1,5 @@
 /** Routes reach the registry only through the views of api/access, which apply the rights of the request's token. */
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { productFiles } from "./source-files.ts";
 
 const routes = productFiles().filter(({ path }) => /^api\/(routes|heddle)\//.test(path));
@@ -8,7 +8,7 @@ function using(pattern: RegExp): string[] {
   return routes.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
 }
 
-it("no route names the unguarded registry, the store or unlimited rights", () => {
+test("no route names the unguarded registry, the store or unlimited rights", () => {
   const unguarded =
     /^import [^;]*\b(Registry(Reads|Writes|Writer)?|Store|ServerBackends|ApiOptions|AgentState|openAgent|allRights|everybody)\b/m;
   expect(using(unguarded), "use context.reads(call), context.writes(call) or context.agentOf(call)").toEqual(
@@ -16,6 +16,6 @@ it("no route names the unguarded registry, the store or unlimited rights", () =>
   );
 });
 
-it("only event streams read the log of changes, which they filter by rights", () => {
+test("only event streams read the log of changes, which they filter by rights", () => {
   expect(using(/\.changesAfter\(/)).toEqual(["api/heddle/event-stream.ts"]);
 });

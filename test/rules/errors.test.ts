@@ -1,7 +1,7 @@
 /** Compares the error codes in the registry, in the code that throws them and in docs/errors.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { errorCodes } from "../../base/errors/index.ts";
 import { productFiles, projectRoot } from "./source-files.ts";
 
@@ -13,11 +13,11 @@ const documented = [
   .toSorted();
 
 describe("error codes", () => {
-  it("have one section each in docs/errors.md, which has no other sections", () => {
+  test("have one section each in docs/errors.md, which has no other sections", () => {
     expect(documented).toEqual(codes);
   });
 
-  it("are all used in the product", () => {
+  test("are all used in the product", () => {
     const source = productFiles()
       .filter(({ path }) => !path.startsWith("base/errors/"))
       .map(({ text }) => text)
@@ -25,7 +25,7 @@ describe("error codes", () => {
     expect(codes.filter((code) => !source.includes(`"${code}"`))).toEqual([]);
   });
 
-  it("start with the name of their module", () => {
+  test("start with the name of their module", () => {
     expect(
       codes.filter(
         (code) =>
@@ -36,7 +36,7 @@ describe("error codes", () => {
     ).toEqual([]);
   });
 
-  it("are present on every error that the product throws", () => {
+  test("are present on every error that the product throws", () => {
     const bare = productFiles().filter(({ text }) => /throw new (Error|TypeError|RangeError)\(/.test(text));
     expect(bare.map(({ path }) => path)).toEqual([]);
   });

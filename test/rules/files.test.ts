@@ -1,5 +1,5 @@
 /** Checks the length, header, name and contents of source files. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { longest } from "../order.ts";
 import { listFiles, productFiles, sourceFiles } from "./source-files.ts";
 
@@ -11,7 +11,7 @@ function lines(text: string): number {
 }
 
 describe("files", () => {
-  it(`no source file is longer than ${lengthMax} lines`, () => {
+  test(`no source file is longer than ${lengthMax} lines`, () => {
     const long = sourceFiles().filter(
       ({ path, text }) => !path.endsWith(".test.ts") && lines(text) > lengthMax,
     );
@@ -20,13 +20,13 @@ describe("files", () => {
     );
   });
 
-  it(`the median source file is at most ${medianMax} lines`, () => {
+  test(`the median source file is at most ${medianMax} lines`, () => {
     const lengths = productFiles().map(({ text }) => lines(text));
     lengths.sort((a, b) => a - b);
     expect(lengths[Math.floor(lengths.length / 2)]).toBeLessThanOrEqual(medianMax);
   });
 
-  it("every module starts with a header that states its purpose", () => {
+  test("every module starts with a header that states its purpose", () => {
     const bare = sourceFiles().filter(({ path, text }) => {
       const body = text.replace(/^#!.*\n/, "");
       return !(path.endsWith(".test.ts") ? /^(\/\*\*|import)/ : /^\/\*\*/).test(body);
@@ -34,12 +34,12 @@ describe("files", () => {
     expect(bare.map(({ path }) => path)).toEqual([]);
   });
 
-  it("the list of the longest test files names existing files", () => {
+  test("the list of the longest test files names existing files", () => {
     const paths = new Set(sourceFiles().map(({ path }) => path));
     expect(longest.filter((path) => !paths.has(path))).toEqual([]);
   });
 
-  it("file names state a concept and are in lower case", () => {
+  test("file names state a concept and are in lower case", () => {
     const vague = /(^|\/)(utils?|helpers?|common|misc|manager)(\.ts|\/)/;
     expect(
       sourceFiles()
@@ -53,7 +53,7 @@ describe("files", () => {
     ).toEqual([]);
   });
 
-  it("only `files` creates directories recursively", () => {
+  test("only `files` creates directories recursively", () => {
     // The build creates its directory inside the project, before the product is loaded.
     const others = productFiles().filter(
       ({ path, text }) => path !== "cli/bundle/build.ts" && /\bmkdir(Sync)?\([^)]*recursive/.test(text),
@@ -61,7 +61,7 @@ describe("files", () => {
     expect(others.map(({ path }) => path)).toEqual([]);
   });
 
-  it("every TLS client of a foreign server takes its trust from `tlsTrust`", () => {
+  test("every TLS client of a foreign server takes its trust from `tlsTrust`", () => {
     const connects = /\b(connectTls|requestHttps|HttpsAgent|createSsl)\b|import\("node:tls"\)/;
     // Heddle's own servers are verified by the fabric's authority. HTTP probes get their socket from connection.ts.
     const exempt = ["control/grpc/grpc-client.ts", "health/probes/http-probe.ts"];
@@ -69,13 +69,13 @@ describe("files", () => {
     expect(others.map(({ path }) => path).toSorted()).toEqual(exempt);
   });
 
-  it("no file contains conflict markers, even reformatted ones", () => {
+  test("no file contains conflict markers, even reformatted ones", () => {
     const marks = /^[| ]*(?:<{7}|>{7}|(?:> ){6}>)(?: |$)/m;
     const found = listFiles().filter(({ text }) => marks.test(text));
     expect(found.map(({ path }) => path)).toEqual([]);
   });
 
-  it("no file has reminders, skipped tests or disabled type checks", () => {
+  test("no file has reminders, skipped tests or disabled type checks", () => {
     const later = new RegExp(`\\b(TO${""}DO|FIX${""}ME|X${""}XX)\\b|\\.(skip|only)\\(|@ts-(ignore|nocheck)`);
     const found = sourceFiles().filter(
       ({ path, text }) => path !== "test/rules/files.test.ts" && later.test(text),
@@ -83,7 +83,7 @@ describe("files", () => {
     expect(found.map(({ path }) => path)).toEqual([]);
   });
 
-  it("locks every package without naming where it came from, those of other platforms included", () => {
+  test("locks every package without naming where it came from, those of other platforms included", () => {
     // A registry that lacks one of them makes npm leave it out of the lock file, and `npm ci` then refuses to install.
     const text = listFiles().find(({ path }) => path === "package-lock.json")?.text ?? "{}";
     const { packages } = JSON.parse(text) as { packages: Record<string, { optionalDependencies?: object }> };

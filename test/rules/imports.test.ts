@@ -3,7 +3,7 @@
  * docs/architecture.md describes the layers. A lower layer can therefore be used and tested without the upper ones.
  */
 import { dirname, join, normalize } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { productFiles } from "./source-files.ts";
 
 const layers: readonly (readonly string[])[] = [
@@ -63,19 +63,19 @@ function complaint(from: string, specifier: string): string | undefined {
 }
 
 describe("imports", () => {
-  it("every product folder belongs to a layer", () => {
+  test("every product folder belongs to a layer", () => {
     const folders = new Set(productFiles().map(({ path }) => moduleOf(path)));
     expect([...folders].filter((folder) => layerOf(folder) < 0)).toEqual([]);
   });
 
-  it("go to the index.ts of lower layers, and to reserved modules from the allowed folders", () => {
+  test("go to the index.ts of lower layers, and to reserved modules from the allowed folders", () => {
     const complaints = productFiles().flatMap(({ path, text }) =>
       importsOf(text).map((specifier) => complaint(path, specifier)),
     );
     expect(complaints.filter((each) => each !== undefined)).toEqual([]);
   });
 
-  it("the rule reports imports from an upper or the same layer, and imports that bypass index.ts", () => {
+  test("the rule reports imports from an upper or the same layer, and imports that bypass index.ts", () => {
     expect(complaint("store/memory/x.ts", "../../ipam/index.ts")).toContain("lower layers only");
     expect(complaint("ipam/x.ts", "../registry/index.ts")).toContain("lower layers only");
     expect(complaint("ipam/x.ts", "../base/addr/ip.ts")).toContain("import base/addr/index.ts");

@@ -1,7 +1,7 @@
 /** Checks that docs/operations.md lists every limit of the code with its name and default, and no others. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   agentStreamsMax,
   bodyDepthMax,
@@ -222,19 +222,19 @@ function rowsOf(page: string, heading: string): readonly string[] {
 describe("limits", () => {
   const page = readFileSync(join(projectRoot, "docs/operations.md"), "utf8");
 
-  it.each(Object.keys(limits))("of `%s` are in docs/operations.md with their defaults", (heading) => {
+  test.each(Object.keys(limits))("of `%s` are in docs/operations.md with their defaults", (heading) => {
     const names = Object.entries(limits[heading] ?? {});
     const inCode = names.map(([name, value]) => `${name} ${shown(name, value)}`);
     expect(rowsOf(page, heading).toSorted()).toEqual(inCode.toSorted());
   });
 
-  it("the page has no other sections of limits", () => {
+  test("the page has no other sections of limits", () => {
     const [, section = ""] = page.split("\n## Limits\n");
     const headings = [...section.matchAll(/^### (.+)$/gm)].map((match) => match[1] ?? "");
     expect(headings).toEqual(Object.keys(limits));
   });
 
-  it("are shown in the largest whole unit", () => {
+  test("are shown in the largest whole unit", () => {
     expect(shown("waitMs", 90_000)).toBe("90 s");
     expect(shown("ttlSecondsMax", 86_400)).toBe("1 d");
     expect(shown("bodyBytesMax", 3 * 2 ** 20)).toBe("3 MiB");

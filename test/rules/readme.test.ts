@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { endCommand, readmeBlocks, readmeText, startBlock, testBlock, tryBlock } from "./readme-blocks.ts";
 import type { Walk } from "./readme-walk.ts";
 import { projectRoot } from "./source-files.ts";
@@ -17,7 +17,7 @@ const expected: readonly (readonly [command: string, prints: RegExp])[] = [
 ];
 
 describe("README.md", () => {
-  it("has three blocks of commands: start, test, try", () => {
+  test("has three blocks of commands: start, test, try", () => {
     expect(readmeBlocks).toHaveLength(3);
     expect(startBlock).toEqual(["npm ci && npm start"]);
     expect(tryBlock.length).toBeGreaterThan(0);
@@ -25,13 +25,13 @@ describe("README.md", () => {
     expect(readmeText).toContain(`\`${endCommand}\``);
   });
 
-  it("names the test command that .ci/run calls before the long tests", () => {
+  test("names the test command that .ci/run calls before the long tests", () => {
     const script = readFileSync(join(projectRoot, ".ci", "run"), "utf8").split("\n");
     const commands = script.filter((line) => !/^(#.*|set -e|cd .*|)$/.test(line));
     expect(commands).toEqual([...testBlock, "npm run test:long"]);
   });
 
-  it("names only existing npm scripts", () => {
+  test("names only existing npm scripts", () => {
     const { scripts } = JSON.parse(readFileSync(join(projectRoot, "package.json"), "utf8"));
     const pages = readmeText + readFileSync(join(projectRoot, "CONTRIBUTING.md"), "utf8");
     const named = [...pages.matchAll(/npm run ([a-z]+)/g)].map((match) => match[1] ?? "");
@@ -53,19 +53,19 @@ describe("a user who follows README.md", () => {
     walk = JSON.parse(stdout);
   }, 120_000);
 
-  it("reads the addresses of HTTP and DNS", () => {
+  test("reads the addresses of HTTP and DNS", () => {
     expect(walk.ready).toMatch(/^HTTP +http:\/\/127\.0\.0\.1:8500$/m);
     expect(walk.ready).toMatch(/^DNS +127\.0\.0\.1:8600$/m);
   });
 
-  it.each(tryBlock)("sees `%s` succeed", (command) => {
+  test.each(tryBlock)("sees `%s` succeed", (command) => {
     const prints = expected.find(([part]) => command.includes(part))?.[1];
     expect(prints, "add its output to `expected`").toBeDefined();
     const tried = walk.tried.find((each) => each.command === command);
     expect(tried, tried?.stderr).toMatchObject({ status: 0, stdout: expect.stringMatching(prints ?? /^/) });
   });
 
-  it("finds the machine as it was, after the last command", () => {
+  test("finds the machine as it was, after the last command", () => {
     expect(walk.end, walk.end.stderr).toMatchObject({ status: 0 });
     expect(walk.started, walk.started.stderr).toMatchObject({ status: 0 });
     for (const mark of ["proto 72", "table inet heddle", "169.254.1.1", "ip_forward = 1"])

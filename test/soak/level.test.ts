@@ -1,7 +1,7 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { judgeLevel } from "./level.ts";
 
-it.each<[string, boolean, (at: number) => number]>([
+test.each<[string, boolean, (at: number) => number]>([
   ["a constant", true, () => 100],
   ["growth that ends in the first half", true, (at) => Math.min(at, 50)],
   ["a sawtooth", true, (at) => 100 + (at % 5) * 10],

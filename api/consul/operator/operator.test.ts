@@ -1,7 +1,7 @@
 /** The routes behind `consul members`, `info`, `operator`, `monitor` and `debug`. */
 import { gunzipSync } from "node:zlib";
 import { Profile } from "pprof-format";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { openLog } from "../../../daemon/index.ts";
@@ -41,7 +41,7 @@ async function fabric() {
 }
 
 describe("the servers and agents", () => {
-  it("are the members, without outside nodes", async () => {
+  test("are the members, without outside nodes", async () => {
     const { get } = await fabric();
     expect(await get("agent/members")).toMatchObject([
       { Name: "s1", Status: 1, Tags: { role: "consul" } },
@@ -53,7 +53,7 @@ describe("the servers and agents", () => {
     expect(await get("agent/members?filter=Status==4")).toMatchObject([{ Name: "n2" }]);
   });
 
-  it("have the same leader on every route", async () => {
+  test("have the same leader on every route", async () => {
     const { get } = await fabric();
     const [leader, { id }] = ["[2001:db8::1]:8300", nodeRecord("s1")];
     expect(await get("status/leader")).toBe(leader);
@@ -72,7 +72,7 @@ describe("the servers and agents", () => {
     });
   });
 
-  it("report Consul's version beside Heddle's, their host and their usage", async () => {
+  test("report Consul's version beside Heddle's, their host and their usage", async () => {
     const { get } = await fabric();
     expect(await get("agent/self")).toMatchObject({ Config: { Version: "1.22.0", HeddleVersion: "0" } });
     expect(await get("agent/version")).toMatchObject({ HumanVersion: "1.22.0", HeddleVersion: "0" });
@@ -86,7 +86,7 @@ describe("the servers and agents", () => {
   });
 });
 
-it.each([
+test.each([
   ["GET", "/", 200, "Heddle"],
   ["GET", "/v1/status/leader?dc=nope", 500, "No path to datacenter"],
   ["GET", "/v1/status/peers?dc=nope", 500, "No path to datacenter"],
@@ -120,7 +120,7 @@ async function observed() {
 }
 
 describe("/v1/agent/monitor", () => {
-  it("streams entries below the level of the process, which its output does not get", async () => {
+  test("streams entries below the level of the process, which its output does not get", async () => {
     const { handle, root, log, output } = await observed();
     const http = await listen(handle);
     const response = await fetch(`http://127.0.0.1:${http.port}/v1/agent/monitor?token=${root}`);
@@ -134,7 +134,7 @@ describe("/v1/agent/monitor", () => {
     expect(output.map((line) => JSON.parse(line))).toMatchObject([{ msg: "left" }]);
   });
 
-  it("drops entries for a slow client, counts them, and continues", async () => {
+  test("drops entries for a slow client, counts them, and continues", async () => {
     const { open, log } = await observed();
     const { next } = await open("/v1/agent/monitor?logjson=true");
     for (let count = 0; count < 1000; count++) log.info({}, "x".repeat(1000));
@@ -146,7 +146,7 @@ describe("/v1/agent/monitor", () => {
     expect(JSON.parse(await next())).toMatchObject({ "@message": "later" });
   });
 
-  it("ends with its token", async () => {
+  test("ends with its token", async () => {
     const { open, log, tokenFor, write } = await observed();
     const { secret, accessor } = await tokenFor('agent "n1" { policy = "read" }');
     const { next } = await open("/v1/agent/monitor", secret);
@@ -155,7 +155,7 @@ describe("/v1/agent/monitor", () => {
     await expect(next()).rejects.toMatchObject({ code: "REGISTRY_TOKEN_UNKNOWN" });
   });
 
-  it("refuses an unknown level, and further streams until one closes", async () => {
+  test("refuses an unknown level, and further streams until one closes", async () => {
     const { open, send } = await observed();
     expect(await send("GET", "/v1/agent/monitor?loglevel=loud")).toMatchObject({ status: 400 });
     const [first] = await Promise.all(
@@ -167,7 +167,7 @@ describe("/v1/agent/monitor", () => {
   });
 });
 
-it("/v1/agent/metrics/stream sends the metrics at once and every ten seconds", async () => {
+test("/v1/agent/metrics/stream sends the metrics at once and every ten seconds", async () => {
   const { open, clock } = await observed();
   const { next } = await open("/v1/agent/metrics/stream");
   const first = JSON.parse(await next());
@@ -177,7 +177,7 @@ it("/v1/agent/metrics/stream sends the metrics at once and every ten seconds", a
   expect(Date.parse(JSON.parse(await second).Timestamp) - Date.parse(first.Timestamp)).toBe(10_000);
 });
 
-it("the autopilot configuration is stored, with compare-and-set", async () => {
+test("the autopilot configuration is stored, with compare-and-set", async () => {
   const { send } = await observed();
   const path = "/v1/operator/autopilot/configuration";
   const read = async () => JSON.parse(String((await send("GET", path)).body));
@@ -188,7 +188,7 @@ it("the autopilot configuration is stored, with compare-and-set", async () => {
   expect(await read()).toMatchObject({ MinQuorum: 3, LastContactThreshold: "200ms" });
 });
 
-it.each(["profile", "heap"])(
+test.each(["profile", "heap"])(
   "/debug/pprof/%s names the busy function, one recording at a time",
   async (kind) => {
     const { send, clock } = await observed();

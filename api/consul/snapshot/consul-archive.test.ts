@@ -11,7 +11,7 @@ import { buffer } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { decodeMulti } from "@msgpack/msgpack";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { startApi } from "../../../test/fixtures/api.ts";
 import { packForConsul, unpackSnapshot } from "./archive.ts";
 
@@ -25,7 +25,7 @@ function folder(): string {
   return path;
 }
 
-it("has Consul's three entries, and a version that Consul refuses to restore", async () => {
+test("has Consul's three entries, and a version that Consul refuses to restore", async () => {
   const cwd = folder();
   const names = execFileSync("tar", ["xzv"], { cwd, input: await buffer(packForConsul(about, records)) });
   expect(String(names)).toBe("meta.json\nstate.bin\nSHA256SUMS\n");
@@ -41,7 +41,7 @@ it("has Consul's three entries, and a version that Consul refuses to restore", a
   expect([...decodeMulti(state)]).toEqual([{ LastIndex: 5 }, 2, { Key: "a", Value: value }]);
 });
 
-it("refuses a large archive of Consul itself with the way to migrate", async () => {
+test("refuses a large archive of Consul itself with the way to migrate", async () => {
   const cwd = folder();
   writeFileSync(join(cwd, "meta.json"), '{"Version":1,"ID":"2-16-1","Index":16,"Term":2}');
   writeFileSync(join(cwd, "state.bin"), randomBytes(10_000_000));
@@ -54,7 +54,7 @@ it("refuses a large archive of Consul itself with the way to migrate", async () 
   expect([status, String(body)]).toEqual([400, expect.stringContaining("consul kv export")]);
 });
 
-it("rejects modified, cut and oversized content", async () => {
+test("rejects modified, cut and oversized content", async () => {
   const packed = await buffer(packForConsul(about, records));
   const tar = gunzipSync(packed).toString("latin1");
   const cuts = [100, 600, 1024, 1550, 2048, 2600].map((length) => tar.slice(0, length));
@@ -68,7 +68,7 @@ it("rejects modified, cut and oversized content", async () => {
   await expect(unpackSnapshot(Readable.from([packed]), 2000)).rejects.toMatchObject(damage);
 });
 
-it("encodes only as fast as the client reads, and stops when it leaves", async () => {
+test("encodes only as fast as the client reads, and stops when it leaves", async () => {
   const [total, noise] = [1000, randomBytes(64 * 1024)];
   let [encoded, open] = [0, 0];
   function* many() {
@@ -89,7 +89,7 @@ it("encodes only as fast as the client reads, and stops when it leaves", async (
   expect(encoded).toBeLessThan(total / 4);
 });
 
-it.each([
+test.each([
   ["Consul's command", { "user-agent": "Go-http-client/1.1" }, "meta.json"],
   ["the command of release 0.2", {}, '{"heddle"'],
 ])("serves %s the format that it verifies", async (_client, headers, start) => {
@@ -98,7 +98,7 @@ it.each([
   expect(gunzipSync(await buffer(response)).toString("latin1", 0, start.length)).toBe(start);
 });
 
-it("restores a file that release 0.2 saved", async () => {
+test("restores a file that release 0.2 saved", async () => {
   const { client } = await startApi();
   const archive = readFileSync(join(import.meta.dirname, "../../../test/fixtures/release-0.2.snap.gz"));
   await client.send("PUT", "/v1/snapshot", archive);

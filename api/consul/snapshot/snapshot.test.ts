@@ -1,7 +1,7 @@
 /** Snapshots over HTTP: what they restore, what they leave unchanged, and that a damaged one has no effect. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { historyAgeDefaultMs } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { startApi } from "../../../test/fixtures/api.ts";
@@ -32,7 +32,7 @@ const restore = ({ client }: Api, archive: Uint8Array) => client.exchange("PUT",
 const outside = { Node: "printer", Address: "192.0.2.9", Service: { Service: "print", Port: 9100 } };
 
 describe("a snapshot", () => {
-  it("restores what people wrote, and leaves the agents' registrations unchanged", async () => {
+  test("restores what people wrote, and leaves the agents' registrations unchanged", async () => {
     const api = await startApi();
     const { writer, client, registry, consul } = api;
     await writer.kvPut("a", Buffer.from("1"), { flags: 7n });
@@ -67,7 +67,7 @@ describe("a snapshot", () => {
     ).rejects.toThrow();
   });
 
-  it.each(["?format=consul", "?format=lines"])(
+  test.each(["?format=consul", "?format=lines"])(
     "survives a restart, and moves to another store %s",
     async (query) => {
       const api = await startApi();
@@ -86,7 +86,7 @@ describe("a snapshot", () => {
     },
   );
 
-  it("is restored in one revision, and wakes only readers of changed entries", async () => {
+  test("is restored in one revision, and wakes only readers of changed entries", async () => {
     const api = await startApi();
     for (let i = 0; i < 300; i++) await api.writer.kvPut(`k/${i}`, Buffer.from("old"));
     const archive = await save(api);
@@ -115,7 +115,7 @@ describe("a snapshot", () => {
     reader.close();
   });
 
-  it("that is damaged anywhere changes nothing and causes a clear error", async () => {
+  test("that is damaged anywhere changes nothing and causes a clear error", async () => {
     const api = await startApi();
     for (let i = 0; i < 50; i++) await api.writer.kvPut(`k/${i}`, Buffer.from(`value ${i}`));
     const archive = await save(api);
@@ -140,7 +140,7 @@ describe("a snapshot", () => {
     expect(api.registry.index).toBe(index);
   });
 
-  it.each([
+  test.each([
     ["an address claim", "ipam/blocks/default/10.0.0.0_26", Buffer.from("{}")],
     ["a live mark", "live/n1", Buffer.alloc(0)],
     ["a damaged key", "kv/a", Buffer.from("x")],
@@ -161,7 +161,7 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
   const record = fc.record({ key: fc.string({ minLength: 1 }), value: fc.uint8Array() });
   const head = { datacenter: "dc1", revision: 5, at: new Date(0).toISOString() };
 
-  it("unpacks to the packed records, however the data is split", async () => {
+  test("unpacks to the packed records, however the data is split", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(record), fc.integer({ min: 1, max: 200 }), async (records, size) => {
         const packed = await bytesOf(pack(head, records));
@@ -174,7 +174,7 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
     );
   });
 
-  it("with any modified byte is rejected, or unpacks to the same records", async () => {
+  test("with any modified byte is rejected, or unpacks to the same records", async () => {
     const records = [{ key: "kv/a", value: Buffer.from("value") }];
     const packed = await bytesOf(pack(head, records));
     await fc.assert(
@@ -188,7 +188,7 @@ describe.each([packSnapshot, packForConsul])("an archive of %o", (pack) => {
     );
   });
 
-  it("that unpacks to more than the limit is rejected early", async () => {
+  test("that unpacks to more than the limit is rejected early", async () => {
     const bomb = gzipSync(Buffer.alloc(5_000_000, "x"));
     await expect(unpackSnapshot(parts(bomb), 1_000_000)).rejects.toMatchObject({
       code: "API_SNAPSHOT_DAMAGED",

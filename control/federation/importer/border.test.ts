@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { nodeSchema, serviceSchema } from "../../../registry/index.ts";
 import { Border } from "./border.ts";
@@ -26,7 +26,7 @@ function seen(service: object, node: object = {}, server = "192.0.2.1"): string 
   return [address || found.node.address, port, ...Object.keys(taggedAddresses)].join(" ");
 }
 
-it.each([
+test.each([
   [{ address: "10.9.0.1" }, "10.9.0.1 80"],
   [{ address: "db.example.org" }, "db.example.org 80"],
   [{ address: "10.9.0.1", taggedAddresses: { wan, lan_ipv4 } }, "192.0.2.9 443 wan"],
@@ -44,10 +44,10 @@ it.each([
   expect(seen(service)).toBe(expected);
 });
 
-it("translate() uses the wan address of the node for an instance without an address", () => {
+test("translate() uses the wan address of the node for an instance without an address", () => {
   expect(seen({}, { taggedAddresses: { wan: "192.0.2.8" } })).toBe("192.0.2.8 80");
 });
 
-it("translate() keeps addresses of a network that both datacenters are attached to", () => {
+test("translate() keeps addresses of a network that both datacenters are attached to", () => {
   expect(seen({}, {}, "10.0.1.2")).toBe("10.0.1.7 80");
 });

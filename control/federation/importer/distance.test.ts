@@ -1,7 +1,7 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { byDistance, RoundTrips } from "./distance.ts";
 
-it.each([
+test.each([
   ["sorts by round trip", [80, 5, 30], [5, 30, 80]],
   ["keeps the order within 20 %", [100, 85], [100, 85]],
   ["keeps the order within 2 ms", [2, 0.5], [2, 0.5]],
@@ -11,7 +11,7 @@ it.each([
   expect(order.map(({ roundTripMs }) => roundTripMs)).toEqual(next);
 });
 
-it("RoundTrips ignores outliers and follows a lasting change", () => {
+test("RoundTrips ignores outliers and follows a lasting change", () => {
   const trips = new RoundTrips();
   for (const ms of [10, 10, 900, 10, 10]) trips.add(ms);
   expect(trips.medianMs).toBe(10);

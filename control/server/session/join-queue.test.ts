@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { JoinQueue } from "./join-queue.ts";
 
 function joins(line: JoinQueue) {
@@ -20,7 +20,7 @@ function joins(line: JoinQueue) {
 }
 
 describe("JoinLine", () => {
-  it("runs joins up to the limit, and the others in order of arrival", async () => {
+  test("runs joins up to the limit, and the others in order of arrival", async () => {
     const { begun, take, end } = joins(new JoinQueue(2));
     const done = [0, 1, 2, 3].map((id) => take(id));
     expect(begun).toEqual([0, 1]);
@@ -33,7 +33,7 @@ describe("JoinLine", () => {
     expect(begun).toEqual([0, 1, 2, 3]);
   });
 
-  it("skips agents that left, and passes the slot of a failed join to the next", async () => {
+  test("skips agents that left, and passes the slot of a failed join to the next", async () => {
     const { begun, take, end, fail } = joins(new JoinQueue(1));
     const first = take(0);
     const left = take(1, () => true);

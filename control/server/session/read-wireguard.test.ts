@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { WireguardSchema } from "../../proto/gen/fabric_pb.ts";
 import { readWireguard } from "./read-wireguard.ts";
 
@@ -12,11 +12,11 @@ function read(change: Partial<typeof valid>) {
   });
 }
 
-it("returns a valid identity as plain data", () => {
+test("returns a valid identity as plain data", () => {
   expect(read({})).toEqual(valid);
 });
 
-it.each([
+test.each([
   [{ publicKey: "" }, "key"],
   [{ publicKey: `${publicKey}\n` }, "key"],
   [{ port: 0 }, "port"],

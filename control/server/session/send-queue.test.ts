@@ -1,5 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ServerMessageSchema } from "../../proto/gen/fabric_pb.ts";
 import { SendQueue } from "./send-queue.ts";
 
@@ -23,7 +23,7 @@ const beat = (sequence: bigint) =>
   }) as const;
 
 describe("Outbox", () => {
-  it("sends no more than the window, and builds an update only when it can be sent", () => {
+  test("sends no more than the window, and builds an update only when it can be sent", () => {
     const { queue, sent, take } = connection(10);
     const asked: string[] = [];
     const update = (name: string) => () => {
@@ -38,7 +38,7 @@ describe("Outbox", () => {
     expect(sent).toHaveLength(3);
   });
 
-  it("sends other messages between the parts of an update, only the newest of each slot", () => {
+  test("sends other messages between the parts of an update, only the newest of each slot", () => {
     const { queue, sent, take } = connection(1);
     queue.mark("a", () => [Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)]);
     queue.send("heartbeat", beat(1n));
@@ -50,7 +50,7 @@ describe("Outbox", () => {
     });
   });
 
-  it("stops sending a forgotten view, and everything once closed", () => {
+  test("stops sending a forgotten view, and everything once closed", () => {
     const { queue, sent, take, inFlight } = connection(1);
     queue.mark("a", () => [Uint8Array.of(1), Uint8Array.of(2)]);
     queue.mark("b", () => [Uint8Array.of(7)]);

@@ -1,6 +1,6 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
-import { describe, expect, it, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ViewMirror } from "../../agent/view-mirror.ts";
 import { controlServerLimits } from "../../limits.ts";
 import { ServerMessageSchema, type ViewUpdate } from "../../proto/gen/fabric_pb.ts";
@@ -29,7 +29,7 @@ const step = fc.oneof(
 );
 
 describe("a view and its mirrors", () => {
-  it("have the same digest, and an agent with the same content gets a confirmation", () => {
+  test("have the same digest, and an agent with the same content gets a confirmation", () => {
     const view = new SharedView("v", controlServerLimits);
     view.load(7, new Map([["a", "1"]]));
     const mirror = new ViewMirror();
@@ -40,7 +40,7 @@ describe("a view and its mirrors", () => {
     expect(mirror.revision).toBe(7);
   });
 
-  it("are equal after each update, whichever updates were missed, and mirrors never go back", () => {
+  test("are equal after each update, whichever updates were missed, and mirrors never go back", () => {
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60 }),
@@ -98,7 +98,7 @@ describe("a view and its mirrors", () => {
     );
   });
 
-  it("send missed changes as a delta within the history, and as a snapshot beyond it", () => {
+  test("send missed changes as a delta within the history, and as a snapshot beyond it", () => {
     const view = new SharedView("v", { ...controlServerLimits, historyChangesMax: 2 });
     view.load(1, new Map([["a", "0"]]));
     const kinds = [0, 1, 2, 3].map((behind) => {
@@ -109,7 +109,7 @@ describe("a view and its mirrors", () => {
     expect(kinds).toEqual([["delta"], ["delta"], ["delta"], ["snapshot"]]);
   });
 
-  it("never go back, even after a revision without changes", () => {
+  test("never go back, even after a revision without changes", () => {
     const view = new SharedView("v", controlServerLimits);
     const from = view.position;
     view.change(1, new Map([["a", "1"]]), []);
@@ -118,7 +118,7 @@ describe("a view and its mirrors", () => {
     expect(updates(view.updateFrom(from)).map(({ revision }) => revision)).toEqual([9n]);
   });
 
-  it("are encoded once for all subscribers", () => {
+  test("are encoded once for all subscribers", () => {
     const view = new SharedView("v", controlServerLimits);
     const from = view.position;
     view.change(1, new Map([["a", "1"]]), []);
@@ -137,7 +137,7 @@ describe("a mirror", () => {
   );
   const [snapshot] = updates(view.updateFrom(undefined)) as [ViewUpdate];
 
-  it("ignores an update whose digest does not match", () => {
+  test("ignores an update whose digest does not match", () => {
     const mirror = new ViewMirror();
     mirror.restore(1, new Map([["z", "9"]]));
     expect(mirror.receive({ ...snapshot, digest: snapshot.digest + 1n }).kind).toBe("diverged");
@@ -146,7 +146,7 @@ describe("a mirror", () => {
     expect(contentOf(mirror)).toEqual({ a: 1, b: 2 });
   });
 
-  it("ignores an update that is not JSON", () => {
+  test("ignores an update that is not JSON", () => {
     const broken = new SharedView("v", controlServerLimits);
     broken.load(
       5,

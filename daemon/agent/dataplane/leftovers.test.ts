@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { leftovers, type Surroundings } from "./leftovers.ts";
@@ -35,7 +35,7 @@ const alive: Surroundings = {
 };
 
 describe("leftovers()", () => {
-  it.each<[string, Endpoint, Partial<Surroundings>, number]>([
+  test.each<[string, Endpoint, Partial<Surroundings>, number]>([
     ["keeps a running container", attached, {}, 0],
     [
       "keeps one whose link was lost, because the overlay or a repeated ADD repairs it",

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp, parseMac } from "../../../base/addr/index.ts";
 import type { WireguardIdentity } from "../../../registry/index.ts";
 import { tunnelPortsOf } from "./tunnel-ports.ts";
@@ -23,7 +23,7 @@ function portsOf(
   return tunnelPortsOf({ nodes: new Map(records), networks: new Map([["web", { backend }]]) }, "n0");
 }
 
-it("the VXLAN ports of all nodes are reserved, and no WireGuard port while the fabric needs none", () => {
+test("the VXLAN ports of all nodes are reserved, and no WireGuard port while the fabric needs none", () => {
   expect(portsOf("auto", {}, { vxlanPort: 8472 })).toEqual({
     own: [],
     reserved: [4789, 8472],
@@ -31,11 +31,11 @@ it("the VXLAN ports of all nodes are reserved, and no WireGuard port while the f
   });
 });
 
-it("an encrypted network reserves the default WireGuard port", () => {
+test("an encrypted network reserves the default WireGuard port", () => {
   expect(portsOf("wireguard", {}, {})).toEqual({ own: [51_873], reserved: [4789, 51_873], endpoints: [] });
 });
 
-it("a node that chooses a well-known port takes it from containers only at its own addresses", () => {
+test("a node that chooses a well-known port takes it from containers only at its own addresses", () => {
   const publicAddress = { ip: parseIp("203.0.113.7"), port: 443 };
   const { own, reserved, endpoints } = portsOf("auto", { port: 51_820, publicAddress }, { vxlanPort: 53 });
   expect({ own, reserved }).toEqual({ own: [51_820], reserved: [4789, 51_873] });

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { HostView } from "../../../host/doctor/host-view.ts";
 import { defaultUses } from "../../../host/doctor/uses.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -30,7 +30,7 @@ function watched() {
 }
 
 describe("HostWatch", () => {
-  it("logs an obstacle once, and again when it reappears", async () => {
+  test("logs an obstacle once, and again when it reappears", async () => {
     const { watch, clock, disk, logged } = watched();
     watch.start();
     await clock.advance(hostWatchLimits.hostFirstLookMs);
@@ -45,7 +45,7 @@ describe("HostWatch", () => {
     watch.stop();
   });
 
-  it("shows an up-to-date status while an obstacle is known", async () => {
+  test("shows an up-to-date status while an obstacle is known", async () => {
     const { watch, disk } = watched();
     expect(await watch.status()).toMatchObject({ name: "host", state: "degraded" });
     disk.freeBytes = 2 ** 33;

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import type { ProcessStatus } from "../../../api/index.ts";
 import type { FabricUse } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
@@ -9,13 +9,13 @@ function statusWith(use: FabricUse): ProcessStatus {
   return { ...process, components: [releaseComponent(use, [])] };
 }
 
-it("a rollback is refused only if the earlier release lacks a feature in use", () => {
+test("a rollback is refused only if the earlier release lacks a feature in use", () => {
   const status = statusWith({ hasServiceAddresses: true, networks: [{ backend: "bridge" }] });
   expect(() => assertMayRollBack("0.2.0", status)).not.toThrow();
   expect(() => assertMayRollBack("0.1.0", status)).toThrow("lacks service addresses, the backend bridge,");
   expect(() => assertMayRollBack("0.1.0", statusWith({ networks: [{ backend: "vxlan" }] }))).not.toThrow();
 });
 
-it("a rollback is refused while the features in use are unknown", () => {
+test("a rollback is refused while the features in use are unknown", () => {
   expect(() => assertMayRollBack("0.2.0", undefined)).toThrow("start it, or add --force");
 });

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { defineNetwork } from "../../../ipam/index.ts";
 import type { NodeRecord } from "../../../registry/index.ts";
@@ -25,7 +25,7 @@ const view = {
   ]),
 };
 
-it.each([
+test.each([
   ["10.1.2.3", true],
   ["192.0.2.2", true],
   ["192.0.2.1", false],
@@ -39,7 +39,7 @@ it.each([
   expect(isFabricTarget(endAt(parseIp(address), view), "n1", view)).toBe(expected);
 });
 
-it("TracePace starts a burst at once, spaces the next traces, and refuses those that would wait too long", async () => {
+test("TracePace starts a burst at once, spaces the next traces, and refuses those that would wait too long", async () => {
   const { traceBurstMax, traceIntervalMs, traceWaitMaxMs } = traceLimits;
   const clock = new ManualClock();
   const pace = new TracePace(clock);

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { type NetworkPolicy, peerGroupsOf } from "../../../policy/index.ts";
 import { byLabels, type LabelPolicies } from "./by-labels.ts";
@@ -31,11 +31,11 @@ const judge = byLabels(() => facts);
 describe("byLabels()", () => {
   const question = { side: "receiver", from: party(web, "n1"), to: party(db, "n2"), port: 5432 } as const;
 
-  it("names the rule that allows a connection from another node", () => {
+  test("names the rule that allows a connection from another node", () => {
     expect(judge(question)).toEqual({ rule: "ingress rule 1 of policy shop/database allows it" });
   });
 
-  it("names the policies that close a container, with a cure", () => {
+  test("names the policies that close a container, with a cure", () => {
     const refused = { rule: expect.stringContaining("shop/database"), cure: expect.any(String) as string };
     expect(judge({ ...question, port: 80 })).toEqual(refused);
     expect(judge({ ...question, from: party(other, "n1") })).toEqual(refused);
@@ -43,7 +43,7 @@ describe("byLabels()", () => {
     expect(judge(ping)).toEqual(refused);
   });
 
-  it("says when the kernel may lack the rule, and when labels are not known yet", () => {
+  test("says when the kernel may lack the rule, and when labels are not known yet", () => {
     expect(byLabels(() => ({ ...facts, problem: "nft is missing" }))(question)).toMatchObject({
       problem: "nft is missing",
     });
@@ -51,7 +51,7 @@ describe("byLabels()", () => {
     expect(byLabels(() => ({ ...facts, endpoints }))(question)?.rule).toContain("until its labels are known");
   });
 
-  it("says nothing about an open direction, the container's own node and containers of other nodes", () => {
+  test("says nothing about an open direction, the container's own node and containers of other nodes", () => {
     expect(
       judge({ ...question, side: "sender", from: party(db, "n2"), to: party(web, "n1") }),
     ).toBeUndefined();

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { facing, findContainer } from "./find-container.ts";
@@ -26,23 +26,23 @@ const endpoints = {
 };
 
 describe("findContainer()", () => {
-  it("finds a container by its id, with all interfaces", async () => {
+  test("finds a container by its id, with all interfaces", async () => {
     const found = await findContainer("3f2a90c1d2e4", { endpoints });
     expect(found?.interfaces.map(({ network }) => network)).toEqual(["shop", "admin"]);
   });
 
-  it("finds it by the start of its id, unless several fit", async () => {
+  test("finds it by the start of its id, unless several fit", async () => {
     expect((await findContainer("3f2a9", { endpoints }))?.name).toBe("3f2a90c1d2e4");
     await expect(findContainer("3f2a", { endpoints })).rejects.toMatchObject({ code: "DAEMON_TRACE_END" });
     await expect(findContainer("3f2", { endpoints })).resolves.toBeUndefined();
   });
 
-  it("finds it by address, with the interface that has it", async () => {
+  test("finds it by address, with the interface that has it", async () => {
     const found = await findContainer("10.9.0.2", { endpoints });
     expect(found).toMatchObject({ name: "3f2a90c1d2e4", interfaces: [{ network: "admin" }] });
   });
 
-  it("finds it by its name in Docker, whose endpoints have other ids", async () => {
+  test("finds it by its name in Docker, whose endpoints have other ids", async () => {
     const inspection = {
       Name: "/web",
       State: { Pid: 77 },
@@ -56,7 +56,7 @@ describe("findContainer()", () => {
   });
 });
 
-it("facing() chooses the address for the peer's network and family", async () => {
+test("facing() chooses the address for the peer's network and family", async () => {
   const found = await findContainer("3f2a90c1d2e4", { endpoints });
   if (!found) throw new Error("not found");
   const address = (peer: Parameters<typeof facing>[1]) => facing(found, peer)?.address;

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { readNft } from "../../../host/firewalls/filter/nft-rules.ts";
 import type { HalfFacts } from "./facts.ts";
@@ -23,7 +23,7 @@ const filterOf = (...expr: readonly unknown[]) =>
     { rule: { family: "inet", table: "office", chain: "guard", expr } },
   ]);
 
-it("finds the chain that drops the connection, with a command that accepts it", () => {
+test("finds the chain that drops the connection, with a command that accepts it", () => {
   const filter = filterOf(match("dport", 5432), { drop: null });
   expect(findDrops([filter], passingsOf(half))).toEqual([
     {
@@ -34,21 +34,21 @@ it("finds the chain that drops the connection, with a command that accepts it", 
   ]);
 });
 
-it("ignores rules for other ports, and a port's rule for a ping", () => {
+test("ignores rules for other ports, and a port's rule for a ping", () => {
   expect(findDrops([filterOf(match("dport", 80), { drop: null })], passingsOf(half))).toEqual([]);
   const ping = passingsOf({ ...half, port: undefined });
   expect(findDrops([filterOf(match("dport", 5432), { drop: null })], ping)).toEqual([]);
   expect(findDrops([filterOf(match("daddr", db, "ip"), { drop: null })], ping)).toHaveLength(1);
 });
 
-it.each<[string, HalfFacts["side"], object]>([
+test.each<[string, HalfFacts["side"], object]>([
   ["the sender", "sender", { from: db, to: web, inLink: "hd0123456789ab", outLink: "heddle0" }],
   ["the receiver", "receiver", { from: web, to: db, inLink: "heddle0", outLink: "hd0123456789ab" }],
 ])("knows the direction of the packets on the node of %s", (_, side, passing) => {
   expect(passingsOf({ ...half, side })).toEqual([{ ...passing, port: 5432 }]);
 });
 
-it("a node's own packets pass no forward chain", () => {
+test("a node's own packets pass no forward chain", () => {
   const node = { ...half, own: { kind: "node", address: db, node: "n2" }, link: undefined } as const;
   expect(passingsOf({ ...node, side: "sender" })).toEqual([]);
   expect(passingsOf(node)).toEqual([{ from: web, to: db, inLink: "heddle0", port: 5432 }]);

@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { TraceHop } from "../../../api/index.ts";
 import { parseIp, parseMac } from "../../../base/addr/index.ts";
 import type { HalfFacts, LiveFacts, RoadFacts } from "./facts.ts";
@@ -43,7 +43,7 @@ function verdict(change: Partial<HalfFacts>) {
 }
 
 describe("hops", () => {
-  it("pass in the order of a packet", () => {
+  test("pass in the order of a packet", () => {
     const hops = hopsOf({});
     expect(hops.map(({ hop }) => hop)).toEqual([
       "interface",
@@ -60,7 +60,7 @@ describe("hops", () => {
     expect(verdict({}).broken).toBeUndefined();
   });
 
-  it.each<[string, Partial<HalfFacts>, string]>([
+  test.each<[string, Partial<HalfFacts>, string]>([
     ["interface", { interface: { ifname: "eth0", isGone: true, missing: [] } }, "does not run"],
     [
       "interface",
@@ -101,7 +101,7 @@ describe("hops", () => {
     expect(`${broken?.text}; ${broken?.cure}`).toContain(text);
   });
 
-  it("a warning is the cause of a silent probe, and harmless beside one that was answered", () => {
+  test("a warning is the cause of a silent probe, and harmless beside one that was answered", () => {
     const findings = { table: "ip filter", chain: "FORWARD", command: "iptables -I FORWARD -j ACCEPT" };
     const silent = verdict({ firewalls: [findings], live: { ...live, result: silence } });
     expect(silent.broken).toMatchObject({ hop: "firewall", cure: expect.stringContaining("iptables -I") });
@@ -118,7 +118,7 @@ describe("hops", () => {
     );
   });
 
-  it.each<[string, Partial<HalfFacts>]>([
+  test.each<[string, Partial<HalfFacts>]>([
     ["size", { live: { from: "container", timeoutMs: 1500, port: 80, result: reply, echo: silence } }],
     ["probe", { live: { ...live, from: "node" } }],
     ["probe", { isWithheld: true }],
@@ -130,7 +130,7 @@ describe("hops", () => {
     expect(broken).toBeUndefined();
   });
 
-  it("neither a hop that was not checked nor a warning beside a refusal is taken for the cause", () => {
+  test("neither a hop that was not checked nor a warning beside a refusal is taken for the cause", () => {
     const { interface: _, ...foreign } = { ...facts, live: { ...live, result: silence } };
     expect(conclude(judgeHops([...hopKinds, ...probeKinds], "n1", foreign), true).broken?.hop).toBe("probe");
     const refused = { ...live, port: 80, result: { kind: "refused", tookMs: 1 } } as const;
@@ -139,7 +139,7 @@ describe("hops", () => {
     ).toBe("probe");
   });
 
-  it("a name without an address and one without a healthy instance are different hops", () => {
+  test("a name without an address and one without a healthy instance are different hops", () => {
     const name = {
       name: "db.service.consul",
       meaning: "there is no such name",

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import type { FabricNetwork } from "../../../overlay/index.ts";
 import { byNetworks, type PolicyParty } from "./policy.ts";
@@ -11,7 +11,7 @@ function inside(name: string, policy: FabricNetwork["policy"]): PolicyParty {
   return { kind: "container", ip, network: { name, policy } };
 }
 
-it.each<[string, PolicyParty, PolicyParty, boolean, string]>([
+test.each<[string, PolicyParty, PolicyParty, boolean, string]>([
   ["one internal network", inside("a", "internal"), inside("a", "internal"), true, "reach each other"],
   ["two isolated networks", inside("a", "isolated"), inside("b", "isolated"), false, "network a is isolated"],
   [

@@ -1,15 +1,15 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { nodeQuestion, readMessage, receiveAnswer } from "./questions.ts";
 
 const end = { kind: "container", address: "10.1.2.7", node: "n2" };
 const hop = { node: "n2", hop: "route", state: "passed", text: "route 10.1.0.0/16" };
 
-it("reads an answer, and ignores fields of a later release", () => {
+test("reads an answer, and ignores fields of a later release", () => {
   const text = JSON.stringify({ own: { ...end, colour: "red" }, hops: [{ ...hop, tookMs: 3 }], more: 1 });
   expect(readMessage(receiveAnswer, text)).toEqual({ own: end, hops: [hop] });
 });
 
-it.each([
+test.each([
   ["no JSON", "{"],
   ["null, the answer of an agent that knows no questions", "null"],
   ["an unknown kind of question", JSON.stringify({ kind: "reboot" })],

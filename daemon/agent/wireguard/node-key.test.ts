@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { keyPath, NodeKey } from "./node-key.ts";
 
 let directory: string;
@@ -14,12 +14,12 @@ beforeEach(() => {
   return () => rmSync(directory, { recursive: true });
 });
 
-it("keeps the key across a restart, in a file that only its owner reads", () => {
+test("keeps the key across a restart, in a file that only its owner reads", () => {
   expect(new NodeKey(directory, "id", 1).publicKey).toBe(key.publicKey);
   expect(statSync(keyPath(directory)).mode & 0o777).toBe(0o600);
 });
 
-it("uses the previous key until the new one is published, also after a restart, and then deletes it", () => {
+test("uses the previous key until the new one is published, also after a restart, and then deletes it", () => {
   const published = key.publicKey;
   const previous = key.privateKeyFor(published);
   key.rotate(1);
@@ -31,7 +31,7 @@ it("uses the previous key until the new one is published, also after a restart, 
   expect(readFileSync(keyPath(directory), "utf8")).not.toContain(previous);
 });
 
-it("replaces the key of a cloned machine, and a damaged one", () => {
+test("replaces the key of a cloned machine, and a damaged one", () => {
   expect(new NodeKey(directory, "clone", 1).publicKey).not.toBe(key.publicKey);
   writeFileSync(keyPath(directory), '{"nodeId":"id","createdAtMs":0,"current":{}}');
   expect(new NodeKey(directory, "id", 1).publicKey).toHaveLength(44);

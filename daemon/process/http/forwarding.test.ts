@@ -1,6 +1,6 @@
 /** Streams of the API through an agent, with its own listener, real gRPC, and the API of a server. */
 import { randomBytes } from "node:crypto";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
@@ -56,7 +56,7 @@ async function behindAgent(streamsMax = 8) {
 }
 
 describe("an event stream through an agent", () => {
-  it("is served by the server, and resumes at another server from the same position", async () => {
+  test("is served by the server, and resumes at another server from the same position", async () => {
     const { servers, client, http } = await behindAgent();
     const [first, second] = servers;
     const reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/a/");
@@ -75,7 +75,7 @@ describe("an event stream through an agent", () => {
     await http.close();
   });
 
-  it("forwards refusals, and ends the server's stream when the reader disconnects", async () => {
+  test("forwards refusals, and ends the server's stream when the reader disconnects", async () => {
     const { http, servers } = await behindAgent(1);
     const path = "/v1/heddle/watch/kv/";
     const old = await EventReader.open(http.port, path, "1@deadbeef");
@@ -93,7 +93,7 @@ describe("an event stream through an agent", () => {
     await http.close();
   });
 
-  it("larger than a window arrives complete, at the reader's pace", async () => {
+  test("larger than a window arrives complete, at the reader's pace", async () => {
     const { http, servers } = await behindAgent();
     const value = Buffer.alloc(200_000, "x");
     const keys = Array.from({ length: 60 }, (_, at) => `k/${String(at).padStart(2, "0")}`);
@@ -108,7 +108,7 @@ describe("an event stream through an agent", () => {
 });
 
 describe("a snapshot through an agent", () => {
-  it("is saved and restored completely, although larger than any message of the protocol", async () => {
+  test("is saved and restored completely, although larger than any message of the protocol", async () => {
     const { http, servers } = await behindAgent();
     const { writer, registry } = servers[0];
     // Data that does not compress: 12 MiB stay 12 MiB.

@@ -1,5 +1,5 @@
 /** Long lists through an agent, over real gRPC. */
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
@@ -21,7 +21,7 @@ async function withKeys(count: number) {
 }
 
 describe("a long list through an agent", () => {
-  it("reaches all waiting clients by one request, although larger than any message", async () => {
+  test("reaches all waiting clients by one request, although larger than any message", async () => {
     const { writer, registry, forward } = await withKeys(40);
     const self = {
       node: "n2",
@@ -47,7 +47,7 @@ describe("a long list through an agent", () => {
     for (const list of await Promise.all(polls)) expect(list).toHaveLength(41);
   });
 
-  it("arrives whole if the agent asks for no stream, as earlier releases do", async () => {
+  test("arrives whole if the agent asks for no stream, as earlier releases do", async () => {
     const { forward } = await withKeys(8);
     const { body } = await forward({
       method: "GET",

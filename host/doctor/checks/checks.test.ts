@@ -1,5 +1,5 @@
 /** The result of each check for files and command outputs of real hosts. */
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import type { HostView } from "../host-view.ts";
 import { inspect } from "../inspect.ts";
@@ -58,11 +58,11 @@ async function obstacles(described: Described) {
 }
 
 describe("the checks", () => {
-  it("find nothing on a healthy host", async () => {
+  test("find nothing on a healthy host", async () => {
     expect(await obstacles({})).toEqual([]);
   });
 
-  it.each<readonly [name: string, host: Described, expected: RegExp]>([
+  test.each<readonly [name: string, host: Described, expected: RegExp]>([
     ["no nft", { outputs: { "nft --version": "" } }, /^nft: .* missing.* \| apt-get install nftables$/],
     [
       "an old nft",
@@ -174,7 +174,7 @@ describe("the checks", () => {
     expect(await obstacles(host)).toEqual([expect.stringMatching(expected)]);
   });
 
-  it("ignore Heddle's own resources", async () => {
+  test("ignore Heddle's own resources", async () => {
     const own = [
       { dst: "10.72.0.0/16", type: "unreachable", protocol: "72" },
       { dst: "10.72.1.0/26", dev: "heddle0", protocol: "72" },
@@ -186,7 +186,7 @@ describe("the checks", () => {
     expect(await obstacles({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
   });
 
-  it("name the package to install when ports cannot be checked", async () => {
+  test("name the package to install when ports cannot be checked", async () => {
     const reports = await inspect(
       hostOf({ more: { run: async () => undefined } }),
       defaultUses("/var/lib/heddle"),
@@ -197,7 +197,7 @@ describe("the checks", () => {
     });
   });
 
-  it("report an unknown state, and continue, when a program hangs or a permission is missing", async () => {
+  test("report an unknown state, and continue, when a program hangs or a permission is missing", async () => {
     const run = async () => undefined;
     const reports = await inspect(hostOf({ more: { isRoot: false, run } }), defaultUses("/var/lib/heddle"));
     expect(reports.find(({ name }) => name === "firewall")).toMatchObject({

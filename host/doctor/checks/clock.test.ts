@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, statSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { saveIdentity } from "../../../control/trust/identity-files.ts";
 import { testAuthority } from "../../../test/fixtures/certificates.ts";
 import { systemHost } from "../host-view.ts";
@@ -24,11 +24,11 @@ describe("the clock check", () => {
     return aheadMs === undefined ? undefined : clock.judge(aheadMs, uses);
   };
 
-  it("finds nothing when a certificate arrived at the time of its creation", async () => {
+  test("finds nothing when a certificate arrived at the time of its creation", async () => {
     expect(await found()).toEqual([]);
   });
 
-  it("reports how far this host's clock was ahead or behind when the certificate arrived", async () => {
+  test("reports how far this host's clock was ahead or behind when the certificate arrived", async () => {
     const { mtimeMs } = statSync(file);
     utimesSync(file, mtimeMs / 1000, mtimeMs / 1000 + 600);
     expect(await found()).toMatchObject([

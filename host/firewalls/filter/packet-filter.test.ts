@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { readIptables } from "./iptables-rules.ts";
 import { readNft } from "./nft-rules.ts";
@@ -29,12 +29,12 @@ function iptables(rules: string, packet: Packet) {
 }
 
 describe("dropOf()", () => {
-  it("names the chain whose policy drops the packet", () => {
+  test("names the chain whose policy drops the packet", () => {
     expect(iptables("", forwarded)).toEqual(["FORWARD"]);
     expect(iptables("", vxlan)).toBeUndefined();
   });
 
-  it.each([
+  test.each([
     ["-A FORWARD -i hd+ -j ACCEPT", undefined],
     ["-A FORWARD -s 10.72.0.0/16 -j ACCEPT", undefined],
     ['-A FORWARD -j mine\n-A mine -o hd+ -m comment --comment "a b -j DROP" -j ACCEPT', undefined],
@@ -54,7 +54,7 @@ describe("dropOf()", () => {
     expect(iptables(rules, forwarded)).toEqual(trail);
   });
 
-  it("evaluates the JSON of nft", () => {
+  test("evaluates the JSON of nft", () => {
     const chain = (name: string, more = {}) => ({ chain: { name, ...more } });
     const rule = (name: string, ...expr: object[]) => ({ rule: { chain: name, expr } });
     const isLink = { match: { op: "==", left: { meta: { key: "iifname" } }, right: "hd*" } };
@@ -77,7 +77,7 @@ describe("dropOf()", () => {
     expect(dropOf(filter, { ...vxlan, protocol: "tcp" })).toEqual(["input"]);
   });
 
-  it("terminates for chains that jump to each other", () => {
+  test("terminates for chains that jump to each other", () => {
     expect(iptables("-A FORWARD -j mine\n-A mine -j mine\n", forwarded)).toEqual(["FORWARD"]);
   });
 });

@@ -1,6 +1,6 @@
 /** Watches see a replacement like a single transaction. */
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { StoreEvent, WatchBatch } from "../../store.ts";
 import { TornHistory } from "./torn-history.ts";
 
@@ -48,7 +48,7 @@ const change = fc.record({
 });
 
 describe("a torn history", () => {
-  it("holds back the changes of a replacement and publishes them at its end", () => {
+  test("holds back the changes of a replacement and publishes them at its end", () => {
     const [etcd, torn] = [new Etcd(), new TornHistory()];
     const [a, b] = [etcd.change({ key: "a", value: "1" }), etcd.change({ key: "b", value: "2" })];
     expect(torn.take(a, "applying")).toBeUndefined();
@@ -57,7 +57,7 @@ describe("a torn history", () => {
     expect(torn.take({ revision: 4, events: [] }, "gone")).toEqual({ revision: 4, events });
   });
 
-  it("reports the net changes in one batch, and rejects reads at revisions in between", () => {
+  test("reports the net changes in one batch, and rejects reads at revisions in between", () => {
     fc.assert(
       fc.property(fc.array(change), fc.array(change), fc.array(change), (before, between, after) => {
         const etcd = new Etcd();
@@ -90,7 +90,7 @@ describe("a torn history", () => {
     );
   });
 
-  it("passes on a marker that is created and deleted before anything is written", () => {
+  test("passes on a marker that is created and deleted before anything is written", () => {
     const torn = new TornHistory();
     const batch = { revision: 2, events: [] };
     expect(torn.take(batch, undefined)).toEqual(batch);

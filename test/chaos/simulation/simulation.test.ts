@@ -2,7 +2,7 @@
  * The simulation finds nothing wrong, gives the same run for the same seed, and does find each bug that is planted.
  * `npm run chaos` runs more seeds and longer.
  */
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { type RunResult, simulate } from "./simulate.ts";
 import type { PlantedBug } from "./simulation-state.ts";
 
@@ -18,7 +18,7 @@ async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResul
   return undefined;
 }
 
-it("no invariant is violated under any of 200 seeds", { timeout: 600_000 }, async () => {
+test("no invariant is violated under any of 200 seeds", { timeout: 600_000 }, async () => {
   const done = { allocated: 0, written: 0, registered: 0, watched: 0 };
   for (let seed = 1; seed <= 200; seed++) {
     const result = await simulate({ seed, steps, pace: "minutes" });
@@ -32,7 +32,7 @@ it("no invariant is violated under any of 200 seeds", { timeout: 600_000 }, asyn
   expect(done.watched).toBeGreaterThan(100);
 });
 
-it("no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes", {
+test("no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes", {
   timeout: 300_000,
 }, async () => {
   for (const seed of [1, 2]) {
@@ -41,7 +41,7 @@ it("no invariant is violated over the days that a real fabric takes to reclaim b
   }
 });
 
-it("a seed gives the same run every time, and another seed another one", async () => {
+test("a seed gives the same run every time, and another seed another one", async () => {
   const [one, again, other] = [
     await simulate({ seed: 7, steps }),
     await simulate({ seed: 7, steps }),
@@ -51,7 +51,7 @@ it("a seed gives the same run every time, and another seed another one", async (
   expect(other.digest).not.toBe(one.digest);
 });
 
-it.each<[PlantedBug, RegExp]>([
+test.each<[PlantedBug, RegExp]>([
   ["no fence", /is (held|leased) by|the kernels of/],
   ["early reclaim", /is (held|leased) by|the kernels of/],
   ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/],

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { type Claim, falseClaims, History, isFresh, type Observation } from "./ages.ts";
 import type { Writing } from "./beacon.ts";
 
@@ -19,7 +19,7 @@ const observed = (value: number, askedMs: number, claim: Claim): Observation => 
 const current = (lastContactMs = 0): Claim => ({ kind: "current", lastContactMs, isLeaderKnown: true });
 const stale = (sinceMs: number): Claim => ({ kind: "stale", sinceMs });
 
-it.each<readonly [what: string, observed: Observation, violations: number]>([
+test.each<readonly [what: string, observed: Observation, violations: number]>([
   ["the newest, however late", observed(5, 99_000, current()), 0],
   ["an old one as current, within the bound", observed(1, 5000, current()), 0],
   ["an old one as current, beyond it", observed(1, 5001, current()), 1],
@@ -34,7 +34,7 @@ it.each<readonly [what: string, observed: Observation, violations: number]>([
   expect(falseClaims([answer], writings, () => ({ DNS: bounds, HTTP: bounds }))).toHaveLength(violations);
 });
 
-it("isFresh() requires a current answer within the maximum age", () => {
+test("isFresh() requires a current answer within the maximum age", () => {
   const history = new History(writings);
   expect(isFresh(observed(2, 6000, current()), history, 1000)).toBe(true);
   expect(isFresh(observed(2, 6001, current()), history, 1000)).toBe(false);

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, it } from "vitest";
+import { expect, test } from "vitest";
 import { seeded } from "../../../fuzz/mutate.ts";
 import { allKinds, atOnceMax, planFaults, printPlan } from "./plan.ts";
 import { faultTargets, groupOf } from "./target-list.ts";
@@ -7,12 +7,12 @@ import { faultTargets, groupOf } from "./target-list.ts";
 const forMs = 300_000;
 const planOf = (seed: number) => planFaults(seeded(seed), faultTargets, forMs);
 
-it("planFaults() returns the same plan for the same seed, and a different one for another", () => {
+test("planFaults() returns the same plan for the same seed, and a different one for another", () => {
   expect(planOf(1)).toEqual(planOf(1));
   expect(printPlan(planOf(1))).not.toEqual(printPlan(planOf(2)));
 });
 
-it("planFaults() respects the concurrency limit, groups, fault-free periods and the end time", () => {
+test("planFaults() respects the concurrency limit, groups, fault-free periods and the end time", () => {
   fc.assert(
     fc.property(fc.nat(), (seed) => {
       const { faults, calms } = planOf(seed);
@@ -33,7 +33,7 @@ it("planFaults() respects the concurrency limit, groups, fault-free periods and 
   );
 });
 
-it("planFaults() plans every kind about equally often", () => {
+test("planFaults() plans every kind about equally often", () => {
   fc.assert(
     fc.property(fc.nat(), (seed) => {
       const { faults } = planOf(seed);
@@ -45,7 +45,7 @@ it("planFaults() plans every kind about equally often", () => {
   );
 });
 
-it("planFaults() plans only the requested kinds", () => {
+test("planFaults() plans only the requested kinds", () => {
   const { faults } = planFaults(seeded(1), faultTargets, forMs, ["cut", "quorum"]);
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(["cut", "quorum"]));
 });

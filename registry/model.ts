@@ -254,7 +254,7 @@ export interface ServiceInstance {
 }
 
 /**
- * Kind of a service record that is the name of a container in a network (docs/decisions/006-container-names.md). DNS
+ * Kind of a service record that is the name of a container in a network (docs/internals/decisions/006-container-names.md). DNS
  * answers it; lists of services omit it.
  */
 export const containerNameKind = "container";

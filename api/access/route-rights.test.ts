@@ -1,10 +1,10 @@
-/** Calls every registered route with the tokens of docs/acl.md, and compares the results with the table there. */
+/** Calls every registered route with the tokens of docs/guides/acl.md, and compares the results with the table there. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { coordinate, type GuardedApi, guardedApi } from "../../test/fixtures/guarded-api.ts";
 import { routesOf } from "../create-api.ts";
 
-const [, manual = ""] = readFileSync(new URL("../../docs/acl.md", import.meta.url), "utf8").split(
+const [, manual = ""] = readFileSync(new URL("../../docs/guides/acl.md", import.meta.url), "utf8").split(
   "\n## Routes\n",
 );
 const [narrowRules = "", operatorRules = ""] = [...manual.matchAll(/```hcl\n(.*?)```/gs)].map(
@@ -134,7 +134,7 @@ async function resultsOf(method: string, path: string): Promise<string[]> {
   return results;
 }
 
-test("every route has one row in docs/acl.md, and every row a route", async () => {
+test("every route has one row in docs/guides/acl.md, and every row a route", async () => {
   const { options, handle } = await guardedApi();
   const { server: _, ...agent } = options;
   const routes = new Set(
@@ -148,11 +148,11 @@ test("every route has one row in docs/acl.md, and every row a route", async () =
     const [method = "", path = ""] = route.split(" ");
     missing.push(`| \`${path}\` | ${method} | ${(await resultsOf(method, path)).join(" | ")} |`);
   }
-  const cure = `Routes without a row in docs/acl.md. Add these rows if the results are as intended; after 400 or 404, add a request to samples() first:\n${missing.join("\n")}\n`;
+  const cure = `Routes without a row in docs/guides/acl.md. Add these rows if the results are as intended; after 400 or 404, add a request to samples() first:\n${missing.join("\n")}\n`;
   expect(missing.length, cure).toBe(0);
   expect(listed.toSorted(), "remove repeated rows and rows without a route").toEqual([...routes].sort());
 });
 
-test.each(rows)("%s %s answers as docs/acl.md says", async (method, path, documented) => {
+test.each(rows)("%s %s answers as docs/guides/acl.md says", async (method, path, documented) => {
   expect(await resultsOf(method, path), "no token, narrow token, operator's token").toEqual(documented);
 });

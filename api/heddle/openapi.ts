@@ -42,7 +42,8 @@ export function openapiDocument(operations: readonly Operation[], version: strin
     info: {
       title: "Heddle",
       version,
-      description: "Heddle's own API. Consul's API on the same port is described in docs/compatibility.md.",
+      description:
+        "Heddle's own API. Consul's API on the same port is described in docs/reference/compatibility.md.",
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
     paths,

@@ -19,7 +19,7 @@ const status = z.enum(["passing", "warning", "critical"]);
 
 export const errorShape = z
   .strictObject({ code: z.string(), message: z.string(), details: z.record(z.string(), z.unknown()) })
-  .register(models, { id: "Error", description: "docs/errors.md explains the codes." });
+  .register(models, { id: "Error", description: "docs/reference/errors.md explains the codes." });
 
 export const kvShape = z
   .strictObject({

@@ -155,7 +155,7 @@ function planOf(name: string, flags: RenderFlags): Plan {
     if (/\.(?:ctmpl|tmpl|tpl)$/.test(name))
       throw new FabricError(
         "CLI_USAGE",
-        `render ${name}: Go templates are not supported; write a TypeScript module (docs/render.md maps the functions)`,
+        `render ${name}: Go templates are not supported; write a TypeScript module (docs/guides/render.md maps the functions)`,
       );
     readText("module", path);
     const template: Plan["template"] = (onEdit) => new UserModule(path, clock, onEdit);

@@ -1,4 +1,4 @@
-/** Limits of links between datacenters, each with its default. docs/operations.md explains them. */
+/** Limits of links between datacenters, each with its default. docs/reference/limits.md explains them. */
 export const linkLimits = {
   linksMax: 64,
   linkServersMax: 8,

@@ -1,4 +1,4 @@
-/** Limits and intervals for detecting that a process has run out of a resource; docs/operations.md has a row for each. */
+/** Limits and intervals for detecting that a process has run out of a resource; docs/reference/limits.md has a row for each. */
 
 export const resourceLimits = {
   /** Interval between checks for free file descriptors, and between trial writes to a store that has failed. */

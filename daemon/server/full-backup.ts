@@ -7,7 +7,7 @@
  * again, join tokens (a used one would become valid again), and history.
  *
  * Always holds: a backup is restored only into an empty store. The servers then recover the address plan from the nodes
- * before they admit one (docs/decisions/019-recovery.md), because the plan in the backup may be older than the nodes'
+ * before they admit one (docs/internals/decisions/019-recovery.md), because the plan in the backup may be older than the nodes'
  * blocks.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The HTTP API of Mesos-DNS (mesos-dns/docs/http.md), based on the same answers as DNS: addresses of a host, ports of a
+ * The HTTP API of Mesos-DNS (mesos-dns/docs/guides/http.md), based on the same answers as DNS: addresses of a host, ports of a
  * service, and a list of all tasks with their records. Names end in a dot, and a missing name returns one record with
  * empty fields, as clients of Mesos-DNS expect.
  */

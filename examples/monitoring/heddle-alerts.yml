@@ -118,7 +118,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} turns clients away because of a limit"
-          description: "Distribute the clients over more nodes or servers; docs/operations.md has the limits."
+          description: "Distribute the clients over more nodes or servers; docs/reference/limits.md has the limits."
 
       - alert: HeddleNodeCertificateExpires
         expr: consul_agent_tls_cert_expiry{job="heddle"} < 4 * 3600

@@ -1,5 +1,5 @@
 # Scrapes one machine and loads the alert rules. Prometheus reads Heddle on the same machine here.
-# Other addresses need an HTTPS listener on the node, see docs/metrics.md.
+# Other addresses need an HTTPS listener on the node, see docs/reference/metrics.md.
 global:
   scrape_interval: 15s
 

@@ -1,4 +1,4 @@
-/** WireGuard between nodes: docs/clouds.md. The mesh itself is loaded on demand. */
+/** WireGuard between nodes: docs/guides/clouds.md. The mesh itself is loaded on demand. */
 import type { Mesh, MeshOptions } from "./mesh.ts";
 
 export { wireguardLimits } from "./limits.ts";

@@ -3,7 +3,7 @@
  * object of the CNI specification, section "Error", printed on standard output with status 1.
  */
 
-/** Error numbers of the specification; numbers from 100 on are Heddle's own (docs/errors.md). */
+/** Error numbers of the specification; numbers from 100 on are Heddle's own (docs/reference/errors.md). */
 export const cniErrorNumbers = {
   incompatibleVersion: 1,
   unsupportedField: 2,

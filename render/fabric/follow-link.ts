@@ -2,7 +2,7 @@
  * Follows a query about a linked datacenter by blocking reads, which a local server answers from its copy.
  *
  * A stale link refuses to wait but still answers plain reads, so its view stays. An unreachable one refuses both
- * (docs/datacenters.md, "A broken link").
+ * (docs/guides/datacenters.md, "A broken link").
  */
 import { type ApiClient, BlockingRead } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";

@@ -1,5 +1,5 @@
 /**
- * Tests common host resolvers, both with the exact configuration from docs/dns.md and misconfigured to send
+ * Tests common host resolvers, both with the exact configuration from docs/guides/dns.md and misconfigured to send
  * every name to Heddle. A second dnsmasq with one name simulates the internet.
  */
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { projectRoot } from "../rules/source-files.ts";
 import { OneNode } from "./one-node.ts";
 
 const internet = "127.0.0.9";
-const page = readFileSync(join(projectRoot, "docs/dns.md"), "utf8");
+const page = readFileSync(join(projectRoot, "docs/guides/dns.md"), "utf8");
 let node: OneNode;
 let resolver: Background | undefined;
 
@@ -67,7 +67,7 @@ const statusOf = (...question: readonly string[]) =>
   /status: (\w+)/.exec(run(["dig", "+tries=1", "+time=3", ...question]))?.[1];
 
 describe.each(["dnsmasq", "unbound"] as const)("%s", (program) => {
-  test("with the lines of docs/dns.md finds our names and all others", async () => {
+  test("with the lines of docs/guides/dns.md finds our names and all others", async () => {
     await start(program, "right");
     expect(run(["dig", "+short", "web.service.consul", "SRV"])).toMatch(/^1 1 80 /);
     expect(statusOf("missing.service.consul")).toBe("NXDOMAIN");

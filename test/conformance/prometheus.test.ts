@@ -51,7 +51,7 @@ async function targets(listen: string): Promise<readonly DiscoveredLabels[]> {
 }
 
 describe("Heddle's own metrics", () => {
-  test("are those of docs/metrics.md", async () => {
+  test("are those of docs/reference/metrics.md", async () => {
     const answer = await fetch(`http://${server}/v1/agent/metrics?format=prometheus`);
     const served = [...(await answer.text()).matchAll(/^# TYPE (\w+)/gm)].map(([, name = ""]) => name);
     const documented = documentedMetrics();

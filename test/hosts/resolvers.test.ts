@@ -1,5 +1,5 @@
 /**
- * Hosts that use another resolver, configured as in docs/dns.md. Heddle's names and external names resolve on
+ * Hosts that use another resolver, configured as in docs/guides/dns.md. Heddle's names and external names resolve on
  * the host and in its containers, and a missing name fails immediately.
  */
 import { afterEach, describe, expect, test } from "vitest";

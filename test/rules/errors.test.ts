@@ -1,4 +1,4 @@
-/** Compares the error codes in the registry, in the code that throws them and in docs/errors.md. */
+/** Compares the error codes in the registry, in the code that throws them and in docs/reference/errors.md. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -7,13 +7,13 @@ import { productFiles, projectRoot } from "./source-files.ts";
 
 const codes = Object.keys(errorCodes).toSorted();
 const documented = [
-  ...readFileSync(join(projectRoot, "docs/errors.md"), "utf8").matchAll(/^### ([A-Z0-9_]+)$/gm),
+  ...readFileSync(join(projectRoot, "docs/reference/errors.md"), "utf8").matchAll(/^### ([A-Z0-9_]+)$/gm),
 ]
   .map((match) => match[1] ?? "")
   .toSorted();
 
 describe("error codes", () => {
-  test("have one section each in docs/errors.md, which has no other sections", () => {
+  test("have one section each in docs/reference/errors.md, which has no other sections", () => {
     expect(documented).toEqual(codes);
   });
 

@@ -1,6 +1,6 @@
 /**
  * Checks that imports go to lower layers only, never to the same layer, and enter a folder through its `index.ts`.
- * docs/architecture.md describes the layers. A lower layer can therefore be used and tested without the upper ones.
+ * docs/internals/architecture.md describes the layers. A lower layer can therefore be used and tested without the upper ones.
  */
 import { dirname, join, normalize } from "node:path";
 import { describe, expect, test } from "vitest";

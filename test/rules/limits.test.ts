@@ -1,4 +1,4 @@
-/** Checks that docs/operations.md lists every limit of the code with its name and default, and no others. */
+/** Checks that docs/reference/limits.md lists every limit of the code with its name and default, and no others. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -220,9 +220,9 @@ function rowsOf(page: string, heading: string): readonly string[] {
 }
 
 describe("limits", () => {
-  const page = readFileSync(join(projectRoot, "docs/operations.md"), "utf8");
+  const page = readFileSync(join(projectRoot, "docs/reference/limits.md"), "utf8");
 
-  test.each(Object.keys(limits))("of `%s` are in docs/operations.md with their defaults", (heading) => {
+  test.each(Object.keys(limits))("of `%s` are in docs/reference/limits.md with their defaults", (heading) => {
     const names = Object.entries(limits[heading] ?? {});
     const inCode = names.map(([name, value]) => `${name} ${shown(name, value)}`);
     expect(rowsOf(page, heading).toSorted()).toEqual(inCode.toSorted());

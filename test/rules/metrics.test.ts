@@ -1,4 +1,4 @@
-/** Checks that the examples for Prometheus and Grafana name only metrics of docs/metrics.md, which a conformance test checks. */
+/** Checks that the examples for Prometheus and Grafana name only metrics of docs/reference/metrics.md, which a conformance test checks. */
 import { describe, expect, test } from "vitest";
 import { documentedMetrics, metricsIn } from "../fixtures/metric-names.ts";
 import { listFiles } from "./source-files.ts";

@@ -1,5 +1,5 @@
 /**
- * Mesos-DNS's HTTP interface (mesos-dns/docs/http.md), on servers where it is enabled: `/v1/hosts`, `/v1/services`,
+ * Mesos-DNS's HTTP interface (mesos-dns/docs/guides/http.md), on servers where it is enabled: `/v1/hosts`, `/v1/services`,
  * `/v1/enumerate`, `/v1/version`, `/v1/config`. None of these is a Consul route. Settings of Mesos-DNS that Heddle
  * does not use (masters, refreshing, resolvers) are returned empty.
  */

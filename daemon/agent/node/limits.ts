@@ -1,4 +1,4 @@
-/** Limits and intervals that apply when a node's host changes; docs/operations.md has a row for each. */
+/** Limits and intervals that apply when a node's host changes; docs/reference/limits.md has a row for each. */
 
 export const hostChangeLimits = {
   /** Time that a node waits for its address or a default route before it uses any other address. */

@@ -2,7 +2,7 @@
  * The command definitions as plain data, from which the manual, completions and configuration file are
  * generated.
  */
-import type { Command, Option } from "commander";
+import type { Argument, Command, Option } from "commander";
 
 export interface DescribedOption {
   /** The flag alone, such as `--log-level`. */
@@ -12,6 +12,7 @@ export interface DescribedOption {
   readonly description: string;
   readonly takesValue: boolean;
   readonly repeatable: boolean;
+  readonly required: boolean;
   readonly choices: readonly string[];
   readonly defaultValue?: string;
   readonly variable?: string;
@@ -22,7 +23,11 @@ export interface DescribedCommand {
   readonly name: string;
   readonly usage: string;
   readonly description: string;
+  readonly aliases: readonly string[];
+  readonly arguments: readonly Argument[];
   readonly options: readonly DescribedOption[];
+  /** The notes and examples at the end of `--help`. */
+  readonly epilog: string;
   readonly subcommands: readonly DescribedCommand[];
 }
 
@@ -33,7 +38,10 @@ export function describeCommand(command: Command, parent = ""): DescribedCommand
     name,
     usage: `${name} ${command.usage()}`,
     description: help.commandDescription(command),
+    aliases: command.aliases(),
+    arguments: command.registeredArguments,
     options: help.visibleOptions(command).map(describeOption),
+    epilog: epilogOf(command),
     subcommands: help
       .visibleCommands(command)
       .filter((each) => each.name() !== "help")
@@ -46,6 +54,14 @@ export function withSubcommands(command: DescribedCommand): readonly DescribedCo
   return [command, ...command.subcommands.flatMap(withSubcommands)];
 }
 
+function epilogOf(command: Command): string {
+  const output = command.configureOutput();
+  let text = "";
+  command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  command.configureOutput(output);
+  return text.slice(command.helpInformation().length).trim();
+}
+
 function describeOption(option: Option): DescribedOption {
   const { defaultValue } = option;
   const hasDefault = typeof defaultValue === "string" || typeof defaultValue === "number";
@@ -55,6 +71,7 @@ function describeOption(option: Option): DescribedOption {
     description: option.description,
     takesValue: option.required || option.optional,
     repeatable: option.variadic,
+    required: option.mandatory,
     choices: option.argChoices ?? [],
     ...(hasDefault && { defaultValue: String(defaultValue) }),
     ...(option.envVar !== undefined && { variable: option.envVar }),

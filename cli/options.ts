@@ -8,7 +8,6 @@ import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/ind
 import type { EngineAccess } from "../store/index.ts";
 import { keyValues } from "./key-values.ts";
 import type { NamingFlags } from "./naming-schemes.ts";
-import type { WireguardFlags } from "./wireguard-options.ts";
 
 export interface RemoteOptions {
   readonly runDir: string;
@@ -71,6 +70,14 @@ export function storeAccess(flags: Omit<StoreFlags, "dataDir" | "store">): Engin
     ...(storeUser !== undefined && { user: storeUser }),
     ...(storeSecret !== undefined && { secretFile: storeSecret }),
   };
+}
+
+export interface WireguardFlags {
+  readonly publicAddress?: string;
+  readonly relay?: boolean;
+  readonly wireguardPort?: string;
+  readonly wireguardGo?: boolean;
+  readonly wireguardKeyLifetime: string;
 }
 
 export interface AgentFlags extends ListeningFlags, NamingFlags, WireguardFlags {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { type WireguardFlags, wireguardOptions } from "./wireguard-options.ts";
+import type { WireguardFlags } from "./options.ts";
+import { wireguardOptions } from "./wireguard-options.ts";
 
 const read = (flags: Partial<WireguardFlags>) => wireguardOptions({ wireguardKeyLifetime: "1h", ...flags });
 

@@ -1,16 +1,9 @@
 /** Parses the agent's options for WireGuard. */
+
 import { cidrContains, isIp, isLinkLocal, isLoopback, parseCidr, parseIp } from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import type { HostPort, WireguardOptions } from "../daemon/index.ts";
-import { duration, wholeNumber } from "./options.ts";
-
-export interface WireguardFlags {
-  readonly publicAddress?: string;
-  readonly relay?: boolean;
-  readonly wireguardPort?: string;
-  readonly wireguardGo?: boolean;
-  readonly wireguardKeyLifetime: string;
-}
+import { duration, type WireguardFlags, wholeNumber } from "./options.ts";
 
 /**
  * Neither is 51820, which a VPN on the host may use. They differ because a NAT gateway keeps source ports where it can:

@@ -5,7 +5,7 @@
 
 import { familyOf } from "../base/addr/index.ts";
 import { familyOfRoute, viaOtherFamily } from "./entries.ts";
-import type { Rule } from "./kernel.ts";
+import type { Rule } from "./objects.ts";
 import type { KernelOperation, LinkChange, LinkRef, LinkSpec, RouteSpec, VethEnd } from "./operation.ts";
 
 type Words = readonly (string | number | undefined | false)[];

@@ -4,7 +4,7 @@
  * observed one when their normal forms are equal.
  */
 import { type Cidr, cidrFamily, familyOf } from "../base/addr/index.ts";
-import type { Address, FdbEntry, Neighbour, Route, Rule } from "./kernel.ts";
+import type { Address, FdbEntry, Neighbour, Route, Rule } from "./objects.ts";
 import type { RouteSpec } from "./operation.ts";
 
 export const mainTable = 254;

@@ -8,6 +8,7 @@ export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
 export { kernelLimits } from "./limits.ts";
 export { type OpenKernelOptions, openKernel } from "./netlink/index.ts";
+export type * from "./objects.ts";
 export type * from "./operation.ts";
 export { echo, type ProbeOptions, type ProbeResult, tryConnect } from "./packets/index.ts";
 export { refusedErrno } from "./refusal.ts";

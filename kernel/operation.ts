@@ -4,7 +4,7 @@
  * name is in use, because that link may belong to another program.
  */
 import type { Ip, Mac } from "../base/addr/index.ts";
-import type { FdbEntry, Neighbour, NetnsPath, Route, Rule } from "./kernel.ts";
+import type { FdbEntry, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 
 /** An end of a veth pair. */
 export interface VethEnd {

@@ -1,7 +1,7 @@
 /** The desired state of a node in terms of the fabric: the input of the plan. Plain JSON. */
 import type { Cidr, Ip, Mac, Vni } from "../base/addr/index.ts";
 import type { UdpEndpoint } from "../kernel/index.ts";
-import type { AttachedEndpoint } from "./endpoint/index.ts";
+import type { AttachedEndpoint } from "./endpoint/spec.ts";
 
 /**
  * Which peers a network's containers can reach: `isolated` their own network and the outside, `open` also all

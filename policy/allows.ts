@@ -6,8 +6,9 @@
  * node always reach each other.
  */
 import { cidrContains, type Ip } from "../base/addr/index.ts";
+import type { Labels } from "./label-selector.ts";
 import { matchesLabels } from "./label-selector.ts";
-import type { Labels, NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
+import type { NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
 import { hasMembers, peerGroup, selectsNetwork } from "./peer-group.ts";
 
 /** One end of a connection. Without a network it is outside of the fabric. */

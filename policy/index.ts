@@ -12,12 +12,17 @@ export {
   policyOf,
   policyShape,
 } from "./kubernetes-form.ts";
-export { type LabelRequirement, type LabelSelector, labelSelector, matchesLabels } from "./label-selector.ts";
+export {
+  type LabelRequirement,
+  type LabelSelector,
+  type Labels,
+  labelSelector,
+  matchesLabels,
+} from "./label-selector.ts";
 export { isLabelKey, isLabelValue, labelSyntax } from "./label-syntax.ts";
 export {
   allPorts,
   type LabelledNetwork,
-  type Labels,
   type NetworkPolicy,
   networkNameLabel,
   nodeLabels,

@@ -3,7 +3,8 @@
  *
  * Source: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
  */
-import type { Labels } from "./network-policy.ts";
+
+export type Labels = Readonly<Record<string, string>>;
 
 export interface LabelRequirement {
   readonly key: string;

@@ -9,8 +9,9 @@
  *
  * Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
  */
+
 import type { Cidr } from "../base/addr/index.ts";
-import type { LabelSelector } from "./label-selector.ts";
+import type { LabelSelector, Labels } from "./label-selector.ts";
 
 export type PolicyProtocol = "tcp" | "udp" | "sctp";
 
@@ -75,5 +76,3 @@ export const nodesNetwork = { name: "", labels: { [nodesLabel]: "true" } } as co
 export function nodeLabels(name: string, meta: Labels): Labels {
   return { ...meta, "kubernetes.io/hostname": name };
 }
-
-export type Labels = Readonly<Record<string, string>>;

@@ -3,10 +3,9 @@
  * and on every node. So nodes exchange who belongs to a group, and never the labels.
  */
 import { hash } from "node:crypto";
-import { matchesLabels } from "./label-selector.ts";
+import { type Labels, matchesLabels } from "./label-selector.ts";
 import {
   type LabelledNetwork,
-  type Labels,
   type NetworkPolicy,
   networkLabels,
   nodesLabel,

@@ -3,8 +3,7 @@
  * endpoints would be a million comparisons at each change. A selector that requires one of some values is found by
  * them; all others are candidates every time. The caller checks the candidates.
  */
-import type { LabelSelector } from "./label-selector.ts";
-import type { Labels } from "./network-policy.ts";
+import type { LabelSelector, Labels } from "./label-selector.ts";
 
 export class SelectorIndex<T> {
   /** By key, then by value. */

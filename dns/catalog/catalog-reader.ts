@@ -11,9 +11,9 @@
  *   and before or soon after the writer gets its confirmation. A service's answer contains the address and state of its
  *   instances' nodes: when a node changes, announce its services, too.
  */
+
 import { familyOf, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
-import type { Coordinate } from "../../registry/index.ts";
-import type { LinkedCatalog } from "./federated-catalog.ts";
+import type { Coordinate, Failback } from "../../registry/index.ts";
 
 export type MaybePromise<T> = T | Promise<T>;
 
@@ -139,6 +139,31 @@ export type CatalogChange =
   | { readonly kind: "nodes" }
   /** Anything may have changed, for example after a new snapshot or with another server. */
   | { readonly kind: "all" };
+
+export interface Remote<T> {
+  readonly found: T;
+  /** Wall time since which the link is broken; undefined while it works. */
+  readonly staleSinceMs?: number | undefined;
+}
+
+/** Lookups fail while the datacenter is unreachable. */
+export interface LinkedCatalog {
+  /** Returns the linked datacenters, nearest first. */
+  readonly names: () => readonly string[];
+  readonly service: (name: string, datacenter: string) => MaybePromise<Remote<readonly ServiceInstance[]>>;
+  readonly node: (name: string, datacenter: string) => MaybePromise<Remote<NodeAnswer | undefined>>;
+  /** Returns the last `heddle-failover` of a service, for the time when it has no instances. */
+  readonly lastPolicy: (service: string) => string | undefined;
+  /** Announces `failbackDue`. */
+  readonly failback: Failback;
+}
+
+export function remoteChange(datacenter: string, kind: "service" | "node", name: string) {
+  return { kind: "remote", name: `${datacenter}/${kind}/${name}` } as const satisfies CatalogChange;
+}
+
+/** Failed-over names must choose their target again. */
+export const failbackDue = { kind: "remote", name: "failback" } as const satisfies CatalogChange;
 
 export interface CatalogReader {
   /** Datacenters that show only their exports; they are not among `datacenters()`. */

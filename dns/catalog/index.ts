@@ -4,14 +4,18 @@ export {
   type CatalogReader,
   changeKey,
   type FailingCheck,
+  failbackDue,
   type InstanceStatus,
   instanceKey,
   type KeyTree,
+  type LinkedCatalog,
   type MaybePromise,
   type NodeAnswer,
   placeOf,
   type QueryAnswer,
+  type Remote,
   type ReverseTarget,
+  remoteChange,
   type ServiceInstance,
 } from "./catalog-reader.ts";
 export {
@@ -28,7 +32,6 @@ export {
   type Verdict,
 } from "./choose-instances.ts";
 export { DampedCatalog } from "./damped-catalog.ts";
-export { failbackDue, type LinkedCatalog, type Remote, remoteChange } from "./federated-catalog.ts";
 export { type DampingPolicy, dampingDefaults } from "./flap-damping.ts";
 export { type ClientLocation, nearestFirst } from "./proximity.ts";
 export { textHash } from "./stable-subset.ts";

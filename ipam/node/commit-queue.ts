@@ -9,8 +9,9 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import type { JournalChange, LeaseJournal } from "./lease-journal.ts";
+import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, restoreState, type StepContext } from "./node-state.ts";
-import { type NodeEffect, type NodeInput, step } from "./node-step.ts";
+import { step } from "./node-step.ts";
 
 /** Number of changes that closes a group; the last step can at most double it. A store accepts 128 per transaction. */
 const changesPerCommit = 64;

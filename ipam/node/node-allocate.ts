@@ -29,8 +29,8 @@ import {
   showOwner,
 } from "../plan/index.ts";
 import { type Block, cellOf, nextFree } from "./block.ts";
+import type { NodeEffect } from "./node-messages.ts";
 import { blockHolding, type NodeState, type StateDraft, type StepContext } from "./node-state.ts";
-import type { NodeEffect } from "./node-step.ts";
 
 /** Maximum length of a container id or interface name. */
 export const ownerTextMax = 256;

@@ -12,7 +12,7 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import { blockCidrs } from "./block.ts";
 import type { CommitQueue } from "./commit-queue.ts";
-import type { NodeEffect } from "./node-step.ts";
+import type { NodeEffect } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
 
 type BlockNeed = Extract<NodeEffect, { readonly kind: "claim block" }>;

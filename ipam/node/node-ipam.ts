@@ -38,7 +38,7 @@ import {
 import { CommitQueue } from "./commit-queue.ts";
 import type { LeaseJournal } from "./lease-journal.ts";
 import { NodeClaims } from "./node-claims.ts";
-import type { NodeEffect, NodeInput } from "./node-step.ts";
+import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
 
 export interface NodeIpamOptions {

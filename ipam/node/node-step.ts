@@ -3,60 +3,15 @@
  * caller first writes `changes` to its journal, then adopts the new state and performs the effects. If the
  * journal fails, it does neither.
  */
-import type { Cidr, Ip } from "../../base/addr/index.ts";
+
 import { FabricError } from "../../base/errors/index.ts";
 import type { BootInstant } from "../boot-clock.ts";
-import {
-  type AddressLease,
-  type AllocateRequest,
-  type BlockClaim,
-  isSameOwner,
-  type LeaseOwner,
-  type NetworkRecord,
-  type StaticClaim,
-} from "../plan/index.ts";
+import { type AddressLease, type BlockClaim, isSameOwner, type LeaseOwner } from "../plan/index.ts";
 import { isEmptyBlock } from "./block.ts";
 import type { JournalChange } from "./lease-journal.ts";
 import { allocate } from "./node-allocate.ts";
+import type { NodeEffect, NodeInput } from "./node-messages.ts";
 import { type NodeState, StateDraft, type StepContext } from "./node-state.ts";
-
-export type NodeInput =
-  | {
-      readonly kind: "allocate";
-      readonly request: AllocateRequest;
-      readonly network: NetworkRecord | undefined;
-    }
-  | { readonly kind: "release"; readonly network: string | undefined; readonly owner: LeaseOwner }
-  | { readonly kind: "block claimed"; readonly claim: BlockClaim }
-  | { readonly kind: "static claimed"; readonly claim: StaticClaim }
-  /** The allocation that static addresses were claimed for has failed. */
-  | { readonly kind: "abandon"; readonly network: string; readonly owner: LeaseOwner }
-  | { readonly kind: "block released"; readonly claim: BlockClaim }
-  | { readonly kind: "static released"; readonly claim: StaticClaim }
-  /** Release empty blocks; at least `keep` blocks stay per pool. */
-  | { readonly kind: "surrender"; readonly network: string | undefined; readonly keep: number }
-  | {
-      readonly kind: "renewed";
-      readonly atMs: number;
-      readonly epoch: number;
-      readonly reclaimAfterMs: number;
-    }
-  | { readonly kind: "fence"; readonly epoch: number; readonly reclaimAfterMs: number }
-  | { readonly kind: "tick" };
-
-export type NodeEffect =
-  | { readonly kind: "answer"; readonly leases: readonly AddressLease[] }
-  | { readonly kind: "refuse"; readonly error: FabricError }
-  /** The allocation needs a block of one of these pools, in this order; then it must be retried. */
-  | {
-      readonly kind: "claim block";
-      readonly network: string;
-      readonly pools: readonly Cidr[];
-      readonly within?: Cidr;
-    }
-  | { readonly kind: "claim static"; readonly network: string; readonly ip: Ip; readonly owner: LeaseOwner }
-  | { readonly kind: "release block"; readonly claim: BlockClaim }
-  | { readonly kind: "release static"; readonly claim: StaticClaim };
 
 export interface NodeStep {
   readonly state: NodeState;

@@ -1,6 +1,6 @@
 /** Encodes and decodes addresses (RTM_NEWADDR, `struct ifaddrmsg`; linux/if_addr.h). */
 import { type Family, familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
-import type { Address } from "../kernel.ts";
+import type { Address } from "../objects.ts";
 import { addressFamily, ifa, noDuplicateDetection } from "./constants.ts";
 import { badMessage, readAttributes } from "./message-reader.ts";
 import type { MessageWriter } from "./message-writer.ts";

@@ -6,8 +6,8 @@
  */
 
 import { describeOperation } from "../describe-operation.ts";
-import type { Link } from "../kernel.ts";
 import { withNetns } from "../libc/index.ts";
+import type { Link } from "../objects.ts";
 import type { KernelOperation, LinkRef, VethEnd } from "../operation.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
 import { flag, messageType, portFlag } from "./constants.ts";

@@ -12,7 +12,7 @@ import {
   macFromBytes,
   macToBytes,
 } from "../../base/addr/index.ts";
-import type { Link, LinkDetail, LinkSettingName, LinkSettings } from "../kernel.ts";
+import type { Link, LinkDetail, LinkSettingName, LinkSettings } from "../objects.ts";
 import type { LinkChange, LinkSpec, VethEnd } from "../operation.ts";
 import { ifla, iflaVxlan, linkFlagUp, linkSettings, portFlag, skipStatistics } from "./constants.ts";
 import { type Attributes, readAttributes, readPort, readText, readU8, readU32 } from "./message-reader.ts";

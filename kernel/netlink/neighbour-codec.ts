@@ -4,7 +4,7 @@
  * port of a bridge. A lasting entry there is `static` (NUD_NOARP), because `permanent` marks the bridge's own.
  */
 import { familyOf, ipFromBytes, ipToBytes, macToBytes } from "../../base/addr/index.ts";
-import type { FdbEntry, Neighbour } from "../kernel.ts";
+import type { FdbEntry, Neighbour } from "../objects.ts";
 import { familyNumber } from "./address-codec.ts";
 import { addressFamily, nda, neighbourFlag, neighbourState } from "./constants.ts";
 import { readMac } from "./link-codec.ts";

@@ -10,23 +10,17 @@ import type { FabricError } from "../../base/errors/index.ts";
 import { deleteFlows, type Flow, type FlowFilter, netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
-  Address,
-  FdbEntry,
   Kernel,
   KernelEvent,
   KernelTopic,
-  Link,
-  Neighbour,
-  NetnsPath,
   PacketPort,
   PacketPortOptions,
-  Route,
   RoutePath,
   RouteQuery,
-  Rule,
 } from "../kernel.ts";
 import { type NetnsHandle, openNetns, withinNetns } from "../libc/index.ts";
 import { applyRuleset, listTable, type NftOptions, NftSession, RecentRuns } from "../nft/index.ts";
+import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
 import { openPacketPort } from "../packets/index.ts";
 import { refusal, refusedErrno } from "../refusal.ts";

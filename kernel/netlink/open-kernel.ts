@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { endianness } from "node:os";
 import { FabricError } from "../../base/errors/index.ts";
-import type { Kernel, NetnsPath } from "../kernel.ts";
+import type { Kernel } from "../kernel.ts";
+import type { NetnsPath } from "../objects.ts";
 import { NetlinkKernel, type NetlinkKernelOptions } from "./netlink-kernel.ts";
 
 export interface OpenKernelOptions extends NetlinkKernelOptions {

@@ -15,7 +15,8 @@ import {
   ipToBytes,
 } from "../../base/addr/index.ts";
 import { defaultMetric, defaultScope, normalRoute, viaOtherFamily } from "../entries.ts";
-import type { Route, RoutePath, RouteQuery, RouteType } from "../kernel.ts";
+import type { RoutePath, RouteQuery } from "../kernel.ts";
+import type { Route, RouteType } from "../objects.ts";
 import type { RouteSpec } from "../operation.ts";
 import { familyNumber } from "./address-codec.ts";
 import { addressFamily, onlinkFlag, rta, scopeNowhere } from "./constants.ts";

@@ -8,7 +8,7 @@ import {
   ipFromBytes,
   ipToBytes,
 } from "../../base/addr/index.ts";
-import type { Rule } from "../kernel.ts";
+import type { Rule } from "../objects.ts";
 import { familyNumber } from "./address-codec.ts";
 import { actionToTable, addressFamily, fra } from "./constants.ts";
 import { type Attributes, readAttributes, readU8, readU32 } from "./message-reader.ts";

@@ -7,7 +7,6 @@
  */
 import { randomBytes } from "node:crypto";
 import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import type { NetnsPath } from "../kernel.ts";
 import {
   closeDescriptor,
   openSocket,
@@ -17,6 +16,7 @@ import {
   withinNetns,
   withNetns,
 } from "../libc/index.ts";
+import type { NetnsPath } from "../objects.ts";
 import { refusal } from "../refusal.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
 

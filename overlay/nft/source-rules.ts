@@ -6,8 +6,8 @@
  */
 import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";
-import { type SourceInput, type SourceScope, sourceScopes } from "./source-scope.ts";
-import { type SourceRow, type Stage, sourceTable, type Way } from "./source-table.ts";
+import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
+import { type SourceRow, sourceTable, type Way } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
 import { accept, chain, counter, drop, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
 

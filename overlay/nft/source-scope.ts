@@ -11,13 +11,15 @@ import type { FabricNetwork, NodeDesired } from "../desired.ts";
 import { probePorts } from "../path/index.ts";
 import { meshProbePort } from "../wireguard/index.ts";
 import type { HostFacts } from "./host-facts.ts";
-import type { Stage } from "./source-table.ts";
 import { addressSet, type NftObject, plainSet, protocols } from "./syntax.ts";
 
 export type SourceInput = Pick<NodeDesired, "networks" | "sharedPools" | "serviceRanges" | "tunnelPorts"> &
   Partial<HostFacts> & {
     readonly self: Pick<NodeDesired["self"], "underlay" | "vxlanPort" | "wireguard">;
   };
+
+/** `raw` precedes conntrack. `translated` follows destination NAT, and is the last stage at which Linux 5.10 finds routes. */
+export type Stage = "raw" | "translated" | "input" | "forward";
 
 export type PoolSet = keyof ReturnType<typeof poolSets>;
 

@@ -6,13 +6,11 @@
  * Rows of different stages are in different chains, and a pass in one does not skip a drop in another. So a row that
  * drops in `input` or `forward` stands before the rows of its way that pass.
  */
+import type { Stage } from "./source-scope.ts";
 import { from, type Term, to } from "./source-terms.ts";
 
 /** BGP and published ports are uses of the underlay. A bridge is the container link of a layer-2 network. */
 export type Way = "container link" | "bridge" | "VXLAN" | "WireGuard" | "underlay" | "BGP" | "published port";
-
-/** `raw` precedes conntrack. `translated` follows destination NAT, and is the last stage at which Linux 5.10 finds routes. */
-export type Stage = "raw" | "translated" | "input" | "forward";
 
 export interface SourceRow<Name extends string = string> {
   /** The comment of its rules. */

@@ -13,7 +13,7 @@ import {
   routeKey,
   scopeLink,
 } from "../../../kernel/entries.ts";
-import type { Address, Route } from "../../../kernel/kernel.ts";
+import type { Address, Route } from "../../../kernel/index.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";
 import { dropEntries, type MemoryNamespace } from "./namespace.ts";
 import { findLink, refuse, seekLink } from "./refuse.ts";

@@ -1,7 +1,7 @@
 /** The namespaces of one simulated host, and the error that its next operations return. */
 import { FabricError } from "../../../base/errors/index.ts";
 import { describeOperation } from "../../../kernel/describe-operation.ts";
-import type { NetnsPath } from "../../../kernel/kernel.ts";
+import type { NetnsPath } from "../../../kernel/index.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";
 import { type ErrnoName, refusal } from "../../../kernel/refusal.ts";
 import { deleteLink } from "./link-operations.ts";

@@ -22,7 +22,7 @@ import type {
   RoutePath,
   RouteQuery,
   Rule,
-} from "../../../kernel/kernel.ts";
+} from "../../../kernel/index.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";
 import type { ErrnoName } from "../../../kernel/refusal.ts";
 import { deleteAddress, putAddress } from "./address-operations.ts";

@@ -15,7 +15,7 @@ import type {
   Neighbour,
   Route,
   Rule,
-} from "../../../kernel/kernel.ts";
+} from "../../../kernel/index.ts";
 import { NftState } from "./nft-state.ts";
 import { settingsOf } from "./sysctls.ts";
 

@@ -13,7 +13,7 @@ import {
 } from "../../../base/addr/index.ts";
 import type { FabricError } from "../../../base/errors/index.ts";
 import { normalRoute, routeKey, ruleKey } from "../../../kernel/entries.ts";
-import type { Route, RoutePath, Rule } from "../../../kernel/kernel.ts";
+import type { Route, RoutePath, Rule } from "../../../kernel/index.ts";
 import type { KernelOperation, LinkRef, RouteSpec } from "../../../kernel/operation.ts";
 import { refusal } from "../../../kernel/refusal.ts";
 import type { MemoryNamespace } from "./namespace.ts";

@@ -3,7 +3,7 @@
  * directories (`ipv4/conf/<link>`) exist only while their link does.
  */
 
-import type { LinkSettingName, LinkSettings } from "../../../kernel/kernel.ts";
+import type { LinkSettingName, LinkSettings } from "../../../kernel/index.ts";
 import { refusal } from "../../../kernel/refusal.ts";
 import type { MemoryNamespace } from "./namespace.ts";
 

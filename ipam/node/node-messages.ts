@@ -1,0 +1,49 @@
+/** The inputs of the node's allocator (node-step.ts), and the effects that it asks its caller to perform. */
+import type { Cidr, Ip } from "../../base/addr/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
+import type {
+  AddressLease,
+  AllocateRequest,
+  BlockClaim,
+  LeaseOwner,
+  NetworkRecord,
+  StaticClaim,
+} from "../plan/index.ts";
+
+export type NodeInput =
+  | {
+      readonly kind: "allocate";
+      readonly request: AllocateRequest;
+      readonly network: NetworkRecord | undefined;
+    }
+  | { readonly kind: "release"; readonly network: string | undefined; readonly owner: LeaseOwner }
+  | { readonly kind: "block claimed"; readonly claim: BlockClaim }
+  | { readonly kind: "static claimed"; readonly claim: StaticClaim }
+  /** The allocation that static addresses were claimed for has failed. */
+  | { readonly kind: "abandon"; readonly network: string; readonly owner: LeaseOwner }
+  | { readonly kind: "block released"; readonly claim: BlockClaim }
+  | { readonly kind: "static released"; readonly claim: StaticClaim }
+  /** Release empty blocks; at least `keep` blocks stay per pool. */
+  | { readonly kind: "surrender"; readonly network: string | undefined; readonly keep: number }
+  | {
+      readonly kind: "renewed";
+      readonly atMs: number;
+      readonly epoch: number;
+      readonly reclaimAfterMs: number;
+    }
+  | { readonly kind: "fence"; readonly epoch: number; readonly reclaimAfterMs: number }
+  | { readonly kind: "tick" };
+
+export type NodeEffect =
+  | { readonly kind: "answer"; readonly leases: readonly AddressLease[] }
+  | { readonly kind: "refuse"; readonly error: FabricError }
+  /** The allocation needs a block of one of these pools, in this order; then it must be retried. */
+  | {
+      readonly kind: "claim block";
+      readonly network: string;
+      readonly pools: readonly Cidr[];
+      readonly within?: Cidr;
+    }
+  | { readonly kind: "claim static"; readonly network: string; readonly ip: Ip; readonly owner: LeaseOwner }
+  | { readonly kind: "release block"; readonly claim: BlockClaim }
+  | { readonly kind: "release static"; readonly claim: StaticClaim };

@@ -27,7 +27,6 @@ export {
 export { readCheck, readService } from "./consul/body/service-body.ts";
 export { filterCharsMax, filterDepthMax } from "./consul/filter/expression.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
-export { clientAddressHeader } from "./consul/near.ts";
 export { agentStreamsMax } from "./consul/operator/agent-streams.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export { type LogEntry, logQueueBytesMax } from "./consul/routes/monitor.ts";
@@ -44,7 +43,6 @@ export type {
   AuthorityStatus,
   ComponentStatus,
   FabricBackend,
-  FabricNode,
   JoinTokenInfo,
   LocalBackend,
   NewJoinToken,
@@ -56,7 +54,7 @@ export type {
 } from "./heddle/fabric-backend.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
-export { nodeOf } from "./heddle/shapes.ts";
+export { type FabricNode, nodeOf } from "./heddle/shapes.ts";
 export {
   type Trace,
   type TraceHop,
@@ -74,6 +72,7 @@ export {
   HttpServer,
   type HttpServerOptions,
 } from "./http/index.ts";
+export { clientAddressHeader } from "./http/origin.ts";
 export {
   type ApiHandler,
   type ApiRequest,

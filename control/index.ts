@@ -62,7 +62,6 @@ export {
   type TrustSummary,
   tlsListenerLimits,
   trustLimits,
-  trustPrefix,
   waitedFor,
 } from "./trust/index.ts";
 export {

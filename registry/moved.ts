@@ -2,8 +2,7 @@
 import type { CatalogTopic } from "./catalog/catalog-state.ts";
 import type { Change } from "./change/change.ts";
 import type { CoordinateTopic } from "./coordinate/coordinate-state.ts";
-import type { SessionTopic } from "./session/session-state.ts";
-import type { Topic } from "./wait/topic.ts";
+import type { SessionTopic, Topic } from "./wait/topic.ts";
 
 /** Topics that changes mark. Keys are reported individually. */
 export type MarkedTopic =

@@ -12,8 +12,8 @@ import { type Topic, topicKey } from "../../registry/index.ts";
 import { type ContentReads, GuardedReads, type RegistryProgress } from "../access/guarded-reads.ts";
 import type { ApiWrites } from "../access/guarded-writes.ts";
 import { compileFilter, type Filter } from "../consul/filter/evaluate.ts";
-import { sourceOf } from "../consul/near.ts";
 import type { Warnings } from "../consul/warnings.ts";
+import { originOf } from "../http/origin.ts";
 import type { Query } from "../http/query.ts";
 import { type ApiResponse, pathOf } from "../http/request.ts";
 import type { Call } from "../http/route.ts";
@@ -148,7 +148,7 @@ function questionOf({ context, call, topic }: Read): string {
   const { query, request } = call;
   const parameters = `&${query.text}`.replace(ownParameters, "");
   const near = parameters === "" ? "" : query.get("near");
-  const source = near === "" ? undefined : sourceOf(context, call);
+  const source = near === "" ? undefined : originOf(call, context.node);
   const location = near === "_ip" ? source : near === "_agent" && source?.node;
   return JSON.stringify([topicKey(topic), pathOf(request.target), parameters, location]);
 }

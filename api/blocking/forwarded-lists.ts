@@ -9,7 +9,7 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { parseGoDuration } from "../../registry/index.ts";
 import { secretOf } from "../access/access.ts";
-import { clientAddressHeader } from "../consul/near.ts";
+import { clientAddressHeader } from "../http/origin.ts";
 import { Query } from "../http/query.ts";
 import {
   type ApiHandler,

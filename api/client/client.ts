@@ -15,13 +15,13 @@ import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } 
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
   AuthorityStatus,
-  FabricNode,
   JoinTokenInfo,
   NewJoinToken,
   ProcessStatus,
   RecoveryReport,
   TrustBackend,
 } from "../heddle/fabric-backend.ts";
+import type { FabricNode } from "../heddle/shapes.ts";
 import type { HttpAddress } from "../http/index.ts";
 import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
 

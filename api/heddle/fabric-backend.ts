@@ -2,9 +2,11 @@
  * Interfaces for the routes under `/v1/heddle/`. The daemon implements them with the address plan, the leases and its
  * own state.
  */
+
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
+import type { FabricNode } from "./shapes.ts";
 import type { Trace, TraceRequest } from "./trace.ts";
 
 /** Address plan and fabric nodes; present on servers. */
@@ -21,19 +23,6 @@ export interface FabricBackend {
   nodes(): Promise<readonly FabricNode[]>;
   /** @throws IPAM_NODE_NOT_FOUND */
   forgetNode(name: string, options: { readonly force: boolean }): Promise<void>;
-}
-
-export interface FabricNode {
-  readonly name: string;
-  readonly id: string;
-  readonly address: string;
-  readonly alive: boolean;
-  readonly zone?: string;
-  readonly underlay: readonly string[];
-  readonly epoch?: number;
-  readonly version?: string;
-  readonly capabilities?: readonly string[];
-  readonly meta: Readonly<Record<string, string>>;
 }
 
 /** Certificate authorities of the fabric; present on servers. */

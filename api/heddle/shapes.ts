@@ -8,7 +8,6 @@ import {
   type ServiceInstance,
   worstStatus,
 } from "../../registry/index.ts";
-import type { FabricNode } from "./fabric-backend.ts";
 
 /** Schemas that appear by name in the document. */
 export const models = z.registry<{ id: string; description?: string }>();
@@ -33,6 +32,19 @@ export const kvShape = z
     modifyRevision: revision,
   })
   .register(models, { id: "KvEntry" });
+
+export interface FabricNode {
+  readonly name: string;
+  readonly id: string;
+  readonly address: string;
+  readonly alive: boolean;
+  readonly zone?: string;
+  readonly underlay: readonly string[];
+  readonly epoch?: number;
+  readonly version?: string;
+  readonly capabilities?: readonly string[];
+  readonly meta: Readonly<Record<string, string>>;
+}
 
 export const nodeShape = z
   .strictObject({

@@ -1,5 +1,8 @@
 /** Forwards one HTTP API request over the control channel, with only the headers that may pass. */
+
 import { create } from "@bufbuild/protobuf";
+import type { UnaryInput, UnaryOutput } from "../control-service.ts";
+import type { CallOptions } from "../grpc/grpc-client.ts";
 import {
   type ForwardedRequest,
   type ForwardedResponse,
@@ -8,11 +11,15 @@ import {
   responseHeaders,
 } from "../http-exchange.ts";
 import { HttpRequestSchema } from "../proto/gen/fabric_pb.ts";
-import type { ControlClient } from "./control-client.ts";
+
+interface HttpCaller {
+  readonly node: { readonly name: string };
+  call(name: "http", request: UnaryInput<"http">, options: CallOptions): Promise<UnaryOutput<"http">>;
+}
 
 /** @throws CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the signal's reason */
 export async function forwardHttp(
-  client: Pick<ControlClient, "node" | "call">,
+  client: HttpCaller,
   { method, target, body, headers }: Omit<ForwardedRequest, "node">,
   limits: { readonly signal?: AbortSignal; readonly timeoutMs: number },
 ): Promise<ForwardedResponse> {

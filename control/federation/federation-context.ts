@@ -34,3 +34,12 @@ export interface FederationContext extends FederationOptions {
   readonly records: FederationRecords;
   readonly limits: LinkLimits;
 }
+
+/** Keys of changes, distinct from the registry's topic keys. */
+export const federationTopics = {
+  list: "links",
+  /** Failed-over queries must choose again. */
+  failover: "failover",
+  /** A topic of a link's copy, or the link as a whole. */
+  of: (link: string, topic = "") => `link/${link}/${topic}`,
+} as const;

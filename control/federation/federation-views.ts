@@ -7,10 +7,12 @@
  *
  * The age is part of each remote view, so that content and age change in one update.
  */
+
 import { type RegistryReads, topicKey } from "../../registry/index.ts";
 import type { ViewReader } from "../server/views/query-view.ts";
 import { type Items, nodeItems, serviceItems } from "../server/views/service-items.ts";
 import type { Federation } from "./federation.ts";
+import { federationTopics } from "./federation-context.ts";
 
 export const datacenterViews = {
   list: "datacenters",
@@ -24,15 +26,6 @@ export interface RemoteViewItem {
   readonly staleSinceMs?: number | undefined;
 }
 
-/** Keys of changes, distinct from the registry's topic keys. */
-export const linkTopics = {
-  list: "links",
-  /** Failed-over queries must choose again. */
-  failover: "failover",
-  /** A topic of a link's copy, or the link as a whole. */
-  of: (link: string, topic = "") => `link/${link}/${topic}`,
-} as const;
-
 export function datacentersReader(federation: Federation): ViewReader {
   return () => {
     const items = new Map<string, string>();
@@ -40,7 +33,7 @@ export function datacentersReader(federation: Federation): ViewReader {
     if (links.length > 0) items.set(datacenterViews.linksItem, JSON.stringify(links));
     for (const [service, policy] of federation.failoverPolicies())
       items.set(datacenterViews.failoverItems + service, JSON.stringify(policy));
-    return { topics: [], linkTopics: [linkTopics.list], items };
+    return { topics: [], federationTopics: [federationTopics.list], items };
   };
 }
 
@@ -50,7 +43,10 @@ export function remoteReader(federation: Federation, path: string): ViewReader |
   if (kind !== "service" && kind !== "node") return undefined;
   const sources = {
     topics: [],
-    linkTopics: [linkTopics.of(datacenter), linkTopics.of(datacenter, topicKey({ kind, name }))],
+    federationTopics: [
+      federationTopics.of(datacenter),
+      federationTopics.of(datacenter, topicKey({ kind, name })),
+    ],
   };
   const instanceItems = serviceItems();
   const read = (catalog: RegistryReads, isUsable: (address: string) => boolean): Items => {

@@ -7,9 +7,8 @@
 import { type Datacenters, Failback, failoverTargets } from "../../registry/index.ts";
 import { SharedRound } from "../../store/index.ts";
 import { Exporter } from "./exporter/exporter.ts";
-import type { FederationContext, FederationOptions } from "./federation-context.ts";
+import { type FederationContext, type FederationOptions, federationTopics } from "./federation-context.ts";
 import { FederationRecords } from "./federation-records.ts";
-import { linkTopics } from "./federation-views.ts";
 import type { Importer } from "./importer/importer.ts";
 import type { Link } from "./importer/link.ts";
 import { linkLimits } from "./limits.ts";
@@ -44,7 +43,7 @@ export class Federation implements Datacenters {
     this.#ending = ending;
     this.exporter = new Exporter(context);
     this.book = new LinkStore(context, () => this.#reconciliations.join().then(() => this.linked()));
-    this.failback = new Failback(context.clock, () => this.#announce([linkTopics.failover]));
+    this.failback = new Failback(context.clock, () => this.#announce([federationTopics.failover]));
     context.records.onChange(() => void this.#reconciliations.join());
   }
 
@@ -73,7 +72,7 @@ export class Federation implements Datacenters {
       .slice(0, limits.leftOutShownMax);
   }
 
-  /** Calls the listener with the `linkTopics` of each change. */
+  /** Calls the listener with the `federationTopics` of each change. */
   onChange(listener: (topics: readonly string[]) => void): void {
     this.#listeners.add(listener);
   }
@@ -97,15 +96,15 @@ export class Federation implements Datacenters {
     }
     if (this.#ending.signal.aborted) this.#importer?.close();
     else this.#importer?.reconcile();
-    this.#announce([linkTopics.list]);
+    this.#announce([federationTopics.list]);
   }
 
   async #openImporter(): Promise<Importer> {
     const { Importer } = await import("./importer/importer.ts");
     return Importer.open(this.#context, {
       changed: ({ name }, topics) => {
-        if (topics) this.#announce([...topics].map((topic) => linkTopics.of(name, topic)));
-        else this.#announce([linkTopics.of(name), linkTopics.failover]);
+        if (topics) this.#announce([...topics].map((topic) => federationTopics.of(name, topic)));
+        else this.#announce([federationTopics.of(name), federationTopics.failover]);
         this.#announceSummaries();
       },
       measured: () => this.#announceSummaries(),
@@ -114,7 +113,7 @@ export class Federation implements Datacenters {
 
   #announceSummaries(): void {
     const summaries = JSON.stringify(this.linked().map((link) => link.summary()));
-    if (summaries !== this.#announced) this.#announce([linkTopics.list]);
+    if (summaries !== this.#announced) this.#announce([federationTopics.list]);
     this.#announced = summaries;
   }
 

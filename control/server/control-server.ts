@@ -78,7 +78,7 @@ export class ControlServer {
   readonly #options: ControlServerOptions;
   readonly #limits: ControlServerLimits;
   readonly #grpc: GrpcServer;
-  readonly #table: SessionTable;
+  readonly #table: SessionTable<Session>;
   readonly #deadlines: Deadlines;
   readonly #hub: ViewHub;
   readonly #sessions: SessionContext;

@@ -16,7 +16,7 @@ export { certifiedNode } from "./identity-files.ts";
 export type { IssuedRecord } from "./issued.ts";
 export { fingerprintOf, parseToken } from "./join-token.ts";
 export type { TokenRecord, TokenSpec } from "./join-tokens.ts";
-export { authorityKey, trustPrefix } from "./keys.ts";
+export { authorityKey } from "./keys.ts";
 export { type TrustLimits, trustLimits } from "./limits.ts";
 export { assertOwnName } from "./node-name.ts";
 export { identityOf, type PeerIdentity, parseIdentity, printIdentity } from "./peer-identity.ts";

@@ -1,7 +1,6 @@
 /** Store keys of authorities, tokens and certificates. */
 import type { Operation, StoreItem } from "../../store/index.ts";
 
-export const trustPrefix = "trust/";
 export const authorityKey = "trust/authority";
 export const generationsPrefix = "trust/nodes/";
 export const issuedPrefix = "trust/issued/";

@@ -18,8 +18,7 @@ import {
 } from "../model.ts";
 import { pathsOf, ResourceIndex } from "../resource/resource-index.ts";
 import { serverService } from "../servers/server-record.ts";
-import type { SessionTopic } from "../session/session-state.ts";
-import type { Topic } from "../wait/topic.ts";
+import type { SessionTopic, Topic } from "../wait/topic.ts";
 import { ChecksByService } from "./checks-by-service.ts";
 import { ServiceTags } from "./service-tags.ts";
 

@@ -4,9 +4,7 @@
  */
 import { fold } from "../catalog/catalog-state.ts";
 import type { SessionEntry } from "../model.ts";
-import type { Topic } from "../wait/topic.ts";
-
-export type SessionTopic = Extract<Topic, { kind: "session" | "sessions" | "nodeSessions" | "sessionEnd" }>;
+import type { SessionTopic, Topic } from "../wait/topic.ts";
 
 export class SessionState {
   readonly #entries = new Map<string, SessionEntry>();

@@ -88,3 +88,5 @@ export function topicKey(topic: Topic): string {
       return topic satisfies never;
   }
 }
+
+export type SessionTopic = Extract<Topic, { kind: "session" | "sessions" | "nodeSessions" | "sessionEnd" }>;

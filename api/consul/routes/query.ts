@@ -8,12 +8,12 @@ import type { RouteBackends } from "../../access/route-backends.ts";
 import { blockingRead, marked, type ReadContext, readHeaders } from "../../blocking/blocking.ts";
 import { assertDatacenter, readMode, refuseUnsupported } from "../../blocking/read-mode.ts";
 import { BodyFields } from "../../http/body-fields.ts";
+import { originOf } from "../../http/origin.ts";
 import { type ApiResponse, empty, plainText } from "../../http/request.ts";
 import { type Call, json, type Route } from "../../http/route.ts";
 import { addressedInstance } from "../json/addressed.ts";
 import { instanceJson } from "../json/consul-json.ts";
 import { queryJson, readQuery } from "../json/query-json.ts";
-import { sourceOf } from "../near.ts";
 
 export function queryRoutes(context: ReadContext, backends: RouteBackends): readonly Route[] {
   const { registry, random } = context;
@@ -71,7 +71,7 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
     const near = call.query.get("near");
     const instances = runQuery(reads, query, {
       near,
-      source: sourceOf(context, call),
+      source: originOf(call, context.node),
       random,
     });
     const headers = readHeaders(context, registry.indexOf(queryTopic(query)), mode);

@@ -11,9 +11,14 @@ import { FabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { assertOwnName } from "../../trust/index.ts";
-import type { Session } from "./session.ts";
 
-export class SessionTable {
+interface NodeSession {
+  readonly id: string | undefined;
+  readonly kernel: string | undefined;
+  end(error: FabricError): void;
+}
+
+export class SessionTable<Session extends NodeSession> {
   readonly #registry: Pick<RegistryReads, "node" | "isLive">;
   readonly #sessions = new Map<string, Session>();
 

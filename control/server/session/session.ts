@@ -54,7 +54,7 @@ export interface SessionContext {
   readonly pools: PoolService;
   readonly store: Store;
   readonly hub: ViewHub;
-  readonly table: SessionTable;
+  readonly table: SessionTable<Session>;
   readonly joins: JoinQueue;
   readonly clock: Clock;
   /** Deadlines of all sessions, based on `clock`. */

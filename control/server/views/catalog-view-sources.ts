@@ -49,8 +49,8 @@ export function catalogViewSources(
     let isClosed = false;
     const recompute = () => {
       if (isClosed) return;
-      const { topics, linkTopics = [], items } = read();
-      follow([...topics.map(topicKey), ...linkTopics]);
+      const { topics, federationTopics = [], items } = read();
+      follow([...topics.map(topicKey), ...federationTopics]);
       sink.load(Math.max(1, ...topics.map((topic) => registry.indexOf(topic))), items);
     };
     const follow = (wanted: readonly string[]) => {

@@ -13,14 +13,14 @@ import {
   type Topic,
   topicKey,
 } from "../../../registry/index.ts";
-import { linkTopics } from "../../federation/federation-views.ts";
+import { federationTopics } from "../../federation/federation-context.ts";
 import type { QueryViewItem } from "../../view-items.ts";
 import { type Items, serviceItems } from "./service-items.ts";
 
 /** Returns the content of a view, and the topics of the registry and of links that can change it. */
 export type ViewReader = () => {
   readonly topics: readonly Topic[];
-  readonly linkTopics?: readonly string[];
+  readonly federationTopics?: readonly string[];
   readonly items: Items;
 };
 
@@ -45,9 +45,9 @@ export function queryReader(registry: RegistryReads, name: string, datacenters?:
     const items = new Map([["query", JSON.stringify(item)], ...(query.near === "" ? far : near)(instances)]);
     if (failovers === 0 && instances.length > 0) return { topics, items };
     const remote = (datacenters?.linked() ?? []).flatMap((each) =>
-      services.map((topic) => linkTopics.of(each.name, topicKey(topic))),
+      services.map((topic) => federationTopics.of(each.name, topicKey(topic))),
     );
-    return { topics, linkTopics: [linkTopics.list, linkTopics.failover, ...remote], items };
+    return { topics, federationTopics: [federationTopics.list, federationTopics.failover, ...remote], items };
   };
 }
 

@@ -45,7 +45,6 @@ export {
   AgentTrust,
   type AgentTrustEvent,
   AuthorityRotation,
-  believedOf,
   CertificateIssuer,
   certifiedNode,
   fingerprintOf,
@@ -61,6 +60,7 @@ export {
   type TrustLimits,
   type TrustSummary,
   tlsListenerLimits,
+  trustedAuthorities,
   trustLimits,
   waitedFor,
 } from "./trust/index.ts";

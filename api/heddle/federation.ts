@@ -43,7 +43,7 @@ const exported = z
 const done = { 204: { description: "Done." } };
 const allExports = { 200: { description: "All exports.", schema: z.array(exported) } };
 
-export function linkOperations(book: LinkStore): readonly Operation[] {
+export function linkOperations(linkStore: LinkStore): readonly Operation[] {
   return [
     operation({
       id: "listLinks",
@@ -52,7 +52,7 @@ export function linkOperations(book: LinkStore): readonly Operation[] {
       path: "/v1/heddle/links",
       summary: "The links to other datacenters, as the responding server sees them.",
       answers: { 200: { description: "Nearest first.", schema: z.array(link) } },
-      handle: async (call) => json(call, await book.links()),
+      handle: async (call) => json(call, await linkStore.links()),
     }),
     operation({
       id: "addLink",
@@ -62,7 +62,7 @@ export function linkOperations(book: LinkStore): readonly Operation[] {
       summary: "Adds a link to another datacenter.",
       body: spec,
       answers: { 201: { description: "The link.", schema: link } },
-      handle: async (call, { body }) => json(call, await book.addLink(body), {}, 201),
+      handle: async (call, { body }) => json(call, await linkStore.addLink(body), {}, 201),
     }),
     operation({
       id: "removeLink",
@@ -72,7 +72,7 @@ export function linkOperations(book: LinkStore): readonly Operation[] {
       summary: "Removes a link and its key.",
       argument: { description: "Name of the link." },
       answers: done,
-      handle: ({ rest }) => book.removeLink(rest).then(() => empty(204)),
+      handle: ({ rest }) => linkStore.removeLink(rest).then(() => empty(204)),
     }),
     operation({
       id: "listAdmitted",
@@ -81,7 +81,7 @@ export function linkOperations(book: LinkStore): readonly Operation[] {
       path: "/v1/heddle/admitted",
       summary: "The datacenters that have a link to this one.",
       answers: { 200: { description: "By name.", schema: z.array(admitted) } },
-      handle: async (call) => json(call, await book.admitted()),
+      handle: async (call) => json(call, await linkStore.admitted()),
     }),
     operation({
       id: "revokeAdmitted",
@@ -91,12 +91,12 @@ export function linkOperations(book: LinkStore): readonly Operation[] {
       summary: "Revokes the certificate of another datacenter's link to this one.",
       argument: { description: "The name for which its token was created." },
       answers: done,
-      handle: ({ rest }) => book.revoke(rest).then(() => empty(204)),
+      handle: ({ rest }) => linkStore.revoke(rest).then(() => empty(204)),
     }),
   ];
 }
 
-export function exportOperations(book: LinkStore): readonly Operation[] {
+export function exportOperations(linkStore: LinkStore): readonly Operation[] {
   const path = "/v1/heddle/exports";
   return [
     operation({
@@ -106,7 +106,7 @@ export function exportOperations(book: LinkStore): readonly Operation[] {
       path,
       summary: "The services that linked datacenters can read.",
       answers: allExports,
-      handle: (call) => json(call, book.exports()),
+      handle: (call) => json(call, linkStore.exports()),
     }),
     operation({
       id: "addExports",
@@ -116,7 +116,8 @@ export function exportOperations(book: LinkStore): readonly Operation[] {
       summary: "Exports services; `*` exports all.",
       body: z.strictObject({ services: texts.min(1) }).register(models, { id: "ExportSpec" }),
       answers: allExports,
-      handle: (call, { body }) => book.addExports(body.services).then(() => json(call, book.exports())),
+      handle: (call, { body }) =>
+        linkStore.addExports(body.services).then(() => json(call, linkStore.exports())),
     }),
     operation({
       id: "removeExports",
@@ -126,7 +127,8 @@ export function exportOperations(book: LinkStore): readonly Operation[] {
       summary: "Stops exporting services.",
       argument: { description: "Names, separated by commas." },
       answers: allExports,
-      handle: (call) => book.removeExports(call.rest.split(",")).then(() => json(call, book.exports())),
+      handle: (call) =>
+        linkStore.removeExports(call.rest.split(",")).then(() => json(call, linkStore.exports())),
     }),
   ];
 }

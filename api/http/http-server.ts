@@ -120,7 +120,7 @@ export class HttpServer implements Departures {
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.closing = new FabricError("API_CLOSING", "the process is stopping; retry, or use another server");
-    this.#front?.cutHandshakes();
+    this.#front?.abortHandshakes();
     for (const socket of this.#silent) socket.destroy();
     for (const controller of this.waiting) controller.abort(this.closing);
     const late = setTimeout(() => this.#server.closeAllConnections(), this.#limits.closeGraceMs);

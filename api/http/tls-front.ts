@@ -22,7 +22,7 @@ export interface TlsFrontOptions {
 export interface TlsFront {
   readonly server: Server;
   /** Closes connections with an unfinished handshake. */
-  cutHandshakes(): void;
+  abortHandshakes(): void;
 }
 
 /** Returns a front that does not listen yet. Closing it also unsubscribes from its certificate source. */
@@ -58,7 +58,7 @@ export function createTlsFront(options: TlsFrontOptions, http: ServerOptions): T
   server.once("close", stop);
   return {
     server,
-    cutHandshakes: () => {
+    abortHandshakes: () => {
       for (const socket of handshakes.values()) socket.destroy();
     },
   };

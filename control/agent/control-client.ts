@@ -101,7 +101,7 @@ export class ControlClient {
   }
 
   /** Replaces the session immediately, because `node` has changed. */
-  greetAgain(): void {
+  rejoin(): void {
     this.#waiting.abort();
     this.#lose(unavailable("keep session: the address or key of the node changed", undefined));
   }

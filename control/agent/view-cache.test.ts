@@ -26,7 +26,7 @@ test("keeps views with content for the next run, marks them as cached, and remov
     first.client.subscribe(name),
   );
   await Promise.all(views.map((view) => view.whenConfirmed()));
-  expect(views[0]?.told).toBe(true);
+  expect(views[0]?.confirmed).toBe(true);
   views[2]?.forget();
   views[0]?.close();
   await first.client.close();
@@ -35,13 +35,13 @@ test("keeps views with content for the next run, marks them as cached, and remov
   const headless = fabric.agent(["127.0.0.1:1"], { cache, node });
   const view = headless.client.subscribe("service/web");
   await view.whenReady();
-  expect([view.told, [...view.items.keys()].length]).toEqual([false, 1]);
+  expect([view.confirmed, [...view.items.keys()].length]).toEqual([false, 1]);
   expect(view.ageMs()).toBeLessThan(60_000);
   await headless.client.close();
   const back = fabric.agent([server.address], { cache, node });
   const again = back.client.subscribe("service/web");
   await again.whenConfirmed();
-  expect([again.told, again.items.size]).toEqual([true, 1]);
+  expect([again.confirmed, again.items.size]).toEqual([true, 1]);
 });
 
 test("reports its age since the last contact with a server, not since the last change", async () => {

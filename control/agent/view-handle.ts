@@ -22,7 +22,7 @@ export interface ViewHandle {
   /** There is content, from the server or from the cache. */
   readonly ready: boolean;
   /** A server has sent or confirmed the content in this process; it is not only cached from an earlier run. */
-  readonly told: boolean;
+  readonly confirmed: boolean;
   readonly items: ReadonlyMap<string, unknown>;
   /** Store revision of the last change; 0 before there is content. */
   readonly revision: number;
@@ -117,7 +117,7 @@ export class MirroredView {
       get revision() {
         return mirror.revision;
       },
-      get told() {
+      get confirmed() {
         return isTold();
       },
       ageMs: () => this.#ageMs(),

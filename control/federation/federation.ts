@@ -16,7 +16,7 @@ import { LinkStore } from "./link-store.ts";
 
 export class Federation implements Datacenters {
   readonly exporter: Exporter;
-  readonly book: LinkStore;
+  readonly linkStore: LinkStore;
   readonly failback: Failback;
   readonly #context: FederationContext;
   readonly #ending: AbortController;
@@ -42,7 +42,7 @@ export class Federation implements Datacenters {
     this.#context = context;
     this.#ending = ending;
     this.exporter = new Exporter(context);
-    this.book = new LinkStore(context, () => this.#reconciliations.join().then(() => this.linked()));
+    this.linkStore = new LinkStore(context, () => this.#reconciliations.join().then(() => this.linked()));
     this.failback = new Failback(context.clock, () => this.#announce([federationTopics.failover]));
     context.records.onChange(() => void this.#reconciliations.join());
   }

@@ -95,7 +95,7 @@ export class AgentTrust {
    * Applies the servers' current authorities. If they differ from those that the node knows, or another one signs, the
    * node renews its certificate after a random delay.
    */
-  heed({ signs, believed }: TrustSummary): void {
+  applySummary({ signs, believed }: TrustSummary): void {
     if (this.#renewing) {
       this.#announced = { signs, believed };
       return;
@@ -216,7 +216,7 @@ export class AgentTrust {
       const announced = this.#announced;
       this.#renewing = undefined;
       this.#announced = undefined;
-      if (announced) this.heed(announced);
+      if (announced) this.applySummary(announced);
     });
   }
 

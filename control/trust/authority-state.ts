@@ -41,7 +41,7 @@ export function stepOf({ next, former }: AuthorityState): RotationStep {
 }
 
 /** Returns all trusted authorities in PEM; the one that signs comes first. */
-export function believedOf({ certificate, next, former }: AuthorityState): readonly string[] {
+export function trustedAuthorities({ certificate, next, former }: AuthorityState): readonly string[] {
   return [certificate, ...(next ? [next.certificate] : []), ...(former === undefined ? [] : [former])];
 }
 

@@ -10,7 +10,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
-import { type AuthorityState, believedOf, moved, nextStep, stepOf } from "./authority-state.ts";
+import { type AuthorityState, moved, nextStep, stepOf, trustedAuthorities } from "./authority-state.ts";
 import { contended, triesMax } from "./contention.ts";
 import { followPrefix } from "./follow-prefix.ts";
 import type { IssuedRecord } from "./issued.ts";
@@ -173,7 +173,7 @@ export class AuthorityStore {
 function stateOf(item: StoreItem): AuthorityState {
   try {
     const state = decode<AuthorityState>(item);
-    for (const certificate of believedOf(state)) fingerprintOf(certificate);
+    for (const certificate of trustedAuthorities(state)) fingerprintOf(certificate);
     return state;
   } catch (cause) {
     throw lost("its record in the store is damaged", cause);

@@ -10,7 +10,7 @@ import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { createKeyPair, createRequest, requestedKey } from "./authority.ts";
-import { believedOf, nextStep, stepOf, waitedFor } from "./authority-state.ts";
+import { nextStep, stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
 import { AgentTrust, authorityKey, CertificateIssuer, fingerprintOf, parseToken } from "./index.ts";
 
 const dayMs = 24 * 3600_000;
@@ -88,7 +88,7 @@ test.each(["now", "rotate", "reset"] as const)(
     vi.spyOn(store, "txn").mockImplementationOnce(async (read) => {
       const outdated = await txn(read);
       await open()[call]();
-      replaced = believedOf(await open().state());
+      replaced = trustedAuthorities(await open().state());
       return outdated;
     });
     const state = await open().reset();
@@ -124,7 +124,7 @@ describe("a rotation", () => {
 
   test("waits for every node at each step, whichever server looks", async () => {
     for (const node of ["n1", "n2"]) await enroll(node);
-    const [before] = believedOf(await issuer().authorities.state());
+    const [before] = trustedAuthorities(await issuer().authorities.state());
     await issuer().authorities.rotate();
     await expect(issuer().authorities.rotate()).rejects.toEqual(code("CONTROL_ROTATION_UNDER_WAY"));
     await renew("n1");
@@ -138,8 +138,8 @@ describe("a rotation", () => {
     }
     await issuer().authorities.advance();
     const after = await issuer().authorities.state();
-    expect([stepOf(after), believedOf(after).length]).toEqual(["steady", 1]);
-    expect(believedOf(after)).not.toContain(before);
+    expect([stepOf(after), trustedAuthorities(after).length]).toEqual(["steady", 1]);
+    expect(trustedAuthorities(after)).not.toContain(before);
     await issuer().authorities.rotate();
     expect(await step()).toBe("distributing");
   });
@@ -274,7 +274,7 @@ describe("over the wire", () => {
     const token = await tokenOf({ uses: 2 });
     const agent = await agentOf(server, "n1", token);
     await connected(agent);
-    const [before] = believedOf(await issuer.authorities.state());
+    const [before] = trustedAuthorities(await issuer.authorities.state());
     await issuer.authorities.rotate();
     await vi.waitFor(() => expect(agent.log).toEqual(["enrolled", "renewed"]));
     await vi.waitFor(async () => expect(await issuer.authorities.advance()).toBeDefined());
@@ -284,7 +284,7 @@ describe("over the wire", () => {
       await issuer.authorities.advance();
       expect(stepOf(await issuer.authorities.state())).toBe("steady");
     });
-    expect(believedOf(await issuer.authorities.state())).not.toContain(before);
+    expect(trustedAuthorities(await issuer.authorities.state())).not.toContain(before);
     expect(agent.events.filter(({ kind }) => kind !== "connected")).toEqual([]);
     await agent.client.close();
     await agent.trust.close();
@@ -334,9 +334,9 @@ describe("over the wire", () => {
       });
       const announce = async () => {
         const state = await issuer.authorities.state();
-        trust.heed({
+        trust.applySummary({
           signs: fingerprintOf(state.certificate),
-          believed: believedOf(state).map(fingerprintOf),
+          believed: trustedAuthorities(state).map(fingerprintOf),
         });
       };
       await issuer.authorities.rotate();
@@ -493,7 +493,8 @@ const pems = (await Promise.all(
   [1, 2].map(async () => {
     const store = new MemoryStore();
     return (
-      believedOf(await new CertificateIssuer({ store, clock: systemClock }).authorities.state())[0] ?? ""
+      trustedAuthorities(await new CertificateIssuer({ store, clock: systemClock }).authorities.state())[0] ??
+      ""
     );
   }),
 )) as unknown as readonly [string, string];

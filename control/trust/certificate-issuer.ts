@@ -10,7 +10,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { canonicalNodeName, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
 import type { Compare, Operation, Store, StoreItem } from "../../store/index.ts";
 import { requestedKey } from "./authority.ts";
-import { type AuthorityState, believedOf, bridgesOf } from "./authority-state.ts";
+import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { contended, triesMax } from "./contention.ts";
 import { type IssuedRecord, judgeReturn } from "./issued.ts";
@@ -231,7 +231,7 @@ export class CertificateIssuer {
         keys,
         untilMs: nowMs + nodeCertificateMs,
         by: fingerprintOf(now.state.certificate),
-        believes: believedOf(now.state).map(fingerprintOf),
+        believes: trustedAuthorities(now.state).map(fingerprintOf),
       };
       const { succeeded } = await this.#store.txn({
         compare: [...compare, { key: authorityKey, modRevision: now.modRevision }],
@@ -272,7 +272,7 @@ interface Grounds {
 function withTrust(leaf: string, state: AuthorityState, nowMs: number): IssuedCertificate {
   return {
     chain: [leaf, ...bridgesOf(state, nowMs)].join("\n"),
-    authority: believedOf(state).join("\n"),
+    authority: trustedAuthorities(state).join("\n"),
   };
 }
 

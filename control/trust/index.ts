@@ -6,9 +6,9 @@ export { AgentTrust, type AgentTrustEvent, type AgentTrustOptions } from "./agen
 export { AuthorityRotation, type AuthorityRotationOptions } from "./authority-rotation.ts";
 export {
   type AuthorityState,
-  believedOf,
   type RotationStep,
   stepOf,
+  trustedAuthorities,
   waitedFor,
 } from "./authority-state.ts";
 export { CertificateIssuer, type IssuedCertificate } from "./certificate-issuer.ts";

@@ -2,7 +2,7 @@
  * The content of the view `trust`: the authorities as sent to every agent, so that it knows when to renew. It contains
  * no secret.
  */
-import { type AuthorityState, believedOf } from "./authority-state.ts";
+import { type AuthorityState, trustedAuthorities } from "./authority-state.ts";
 import { fingerprintOf } from "./join-token.ts";
 
 /** Fingerprints. */
@@ -12,6 +12,6 @@ export interface TrustSummary {
 }
 
 export function trustSummary(state: AuthorityState): TrustSummary {
-  const believed = believedOf(state).map(fingerprintOf);
+  const believed = trustedAuthorities(state).map(fingerprintOf);
   return { signs: believed[0] ?? "", believed };
 }

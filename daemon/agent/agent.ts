@@ -138,7 +138,7 @@ export async function wireAgent(
   const peers = new PeerRegistrations(identity.name);
   const flows = await NodeFlows.open(identity.name, { kernel, journal, clock, log }, teardown);
   const { onSynced } = registrations;
-  const wireguard = new NodeWireguard({ ...options, identity, kernel, clock }, () => client.greetAgain());
+  const wireguard = new NodeWireguard({ ...options, identity, kernel, clock }, () => client.rejoin());
   const client: ControlClient = new ControlClient({
     servers: options.servers,
     ...(trust && { trust }),
@@ -355,7 +355,7 @@ export async function wireAgent(
   // All ports are bound. From here on the node contacts the servers and changes the kernel.
   underlay.onChange((addresses) => {
     dataplane.move({ underlay: addresses });
-    client.greetAgain();
+    client.rejoin();
   });
   fabric.onChange(() => {
     if (!mustChangeMac(dataplane.view, identity)) return;
@@ -365,7 +365,7 @@ export async function wireAgent(
       "another node uses the same VXLAN MAC address; this node has a new one",
     );
     dataplane.move({ vtepMac: identity.vtepMac });
-    client.greetAgain();
+    client.rejoin();
   });
   underlay.follow(dataplane.reconciler.churn);
   policies.restore(teardown);

@@ -134,7 +134,7 @@ export async function openServerCore(
     bgp: guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry),
     autopilot: new AutopilotSettings(store),
     datacenters: federation,
-    links: federation.book,
+    links: federation.linkStore,
     recovery,
     policies: policyBackend(new NetworkPolicyWriter({ store, registry, clock }), registry, pools),
     authorities: authorityBackend(issuer),

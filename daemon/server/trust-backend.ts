@@ -14,7 +14,6 @@ import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import {
   assertOffered,
-  believedOf,
   type CertificateIssuer,
   fingerprintOf,
   linkOfHolder,
@@ -22,6 +21,7 @@ import {
   membersOf,
   stepOf,
   type TokenRecord,
+  trustedAuthorities,
   trustLimits,
   waitedFor,
 } from "../../control/index.ts";
@@ -33,7 +33,7 @@ export function authorityBackend(issuer: CertificateIssuer): AuthorityBackend {
     onChange: (listener) => issuer.authorities.onChange(listener),
     async authorities() {
       const state = await issuer.authorities.state();
-      const authorities = believedOf(state).map((certificate, index) => ({
+      const authorities = trustedAuthorities(state).map((certificate, index) => ({
         certificate,
         signs: index === 0,
       }));
@@ -135,7 +135,7 @@ async function authorityStatus(issuer: CertificateIssuer, nowMs: number): Promis
   return {
     fabric: state.fabric,
     step,
-    authorities: believedOf(state).map((certificate, index) => ({
+    authorities: trustedAuthorities(state).map((certificate, index) => ({
       fingerprint: fingerprintOf(certificate),
       role: roles[index === 0 ? 0 : 1],
       untilMs: Date.parse(new X509Certificate(certificate).validTo),

@@ -75,7 +75,7 @@ export class TestDatacenter {
         meta: {},
       },
       clock,
-      server: { registry, writer, datacenters: federation, links: federation.book, ...(acl && { acl }) },
+      server: { registry, writer, datacenters: federation, links: federation.linkStore, ...(acl && { acl }) },
     });
     const http = async (method: string, target: string, value?: object) => {
       const { status, headers, body } = await api({
@@ -95,7 +95,7 @@ export class TestDatacenter {
     };
     onTestFinished(close);
     return {
-      ...{ federation, issuer, http, close, book: federation.book },
+      ...{ federation, issuer, http, close, linkStore: federation.linkStore },
       address: await control.listen(listen),
       token: async (name = "reader") => (await issuer.createToken(linkTokenSpec(name, {}))).text,
       /** Registers an instance on the node `n`, with its address as its id. */

@@ -22,7 +22,7 @@ const unreachable = { status: 500, text: "Remote DC has no server currently reac
 const hourMs = 3600_000;
 
 async function link(from: DatacenterServer, to: DatacenterServer, name = "dc2", ...more: readonly string[]) {
-  return from.book.addLink({ name, servers: [to.address, ...more], token: await to.token() });
+  return from.linkStore.addLink({ name, servers: [to.address, ...more], token: await to.token() });
 }
 
 /** `there` exports `web`, but not `secret`. */
@@ -36,7 +36,7 @@ async function unlinked(spec?: Parameters<TestDatacenter["server"]>[0]) {
     { Check: { Name: "disk", Status: "passing", Output: "secret", Definition: { Body: "secret" } } },
   );
   await there.register("secret", "10.2.0.9", {}, { Node: "secret-node" });
-  await there.book.addExports(["Web"]);
+  await there.linkStore.addExports(["Web"]);
   return { dc1, dc2, here, there };
 }
 
@@ -105,9 +105,9 @@ describe("reads over a link", () => {
     const { here, there } = await linked();
     const list = async (what: string) =>
       (await here.http("GET", `/v1/catalog/${what}?dc=dc2&consistent`)).json();
-    await there.book.addExports(["*"]);
+    await there.linkStore.addExports(["*"]);
     expect(await list("services")).toEqual({ secret: [], web: [] });
-    await there.book.removeExports(["*", "web"]);
+    await there.linkStore.removeExports(["*", "web"]);
     expect([await list("services"), await list("nodes")]).toEqual([{}, []]);
   });
 
@@ -144,7 +144,7 @@ describe("reads over a link", () => {
     const waiting = addresses(here, await blocking(here));
     dc1.pools.push(parseCidr("10.2.0.0/16"));
     expect(await waiting).toEqual([]);
-    expect((await here.book.links())[0]?.leftOut).toEqual([
+    expect((await here.linkStore.links())[0]?.leftOut).toEqual([
       "web (10.2.0.1 on n): 10.2.0.1 is in the local pool 10.2.0.0/16",
     ]);
     const target = await blocking(here);
@@ -189,7 +189,7 @@ describe("a broken link", () => {
       state: "unreachable",
       error: expect.stringContaining("exceed 300 bytes"),
     });
-    await there.book.removeExports(["web"]);
+    await there.linkStore.removeExports(["web"]);
     await becomes(here, "connected");
   });
 });
@@ -216,11 +216,11 @@ describe("a link's certificate", () => {
 
   test("can be revoked, which ends all answers until a new token is used", async () => {
     const { here, there } = await linked();
-    await there.book.revoke("reader");
+    await there.linkStore.revoke("reader");
     await becomes(here, "refused");
     expect(await here.http("GET", web)).toMatchObject(unreachable);
-    expect(await there.book.admitted()).toMatchObject([{ name: "reader", revoked: true }]);
-    await here.book.removeLink("dc2");
+    expect(await there.linkStore.admitted()).toMatchObject([{ name: "reader", revoked: true }]);
+    await here.linkStore.removeLink("dc2");
     expect(await link(here, there)).toMatchObject({ state: "connected" });
   });
 

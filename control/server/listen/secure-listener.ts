@@ -20,13 +20,13 @@ import {
 } from "../../proto/gen/fabric_pb.ts";
 import {
   assertOwnName,
-  believedOf,
   type CertificateIssuer,
   type ConnectionGate,
   namesOfNode,
   Revocations,
   TlsListener,
   tlsListenerLimits,
+  trustedAuthorities,
 } from "../../trust/index.ts";
 import { readNodeName } from "../session/read-hello.ts";
 import { splitHostPort } from "./listen.ts";
@@ -111,7 +111,7 @@ export async function listenSecurely(
 function serveEnrollment(grpc: GrpcServer, { trust, registry, log }: SecureListenerOptions): void {
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
   const authorities = unary(async () => {
-    const certificates = [...believedOf(await trust.authorities.state())];
+    const certificates = [...trustedAuthorities(await trust.authorities.state())];
     return create(AuthoritiesReplySchema, { certificates });
   }, failed);
   const enroll = unary(async ({ node, tokenId, secret, request }: EnrollRequest) => {

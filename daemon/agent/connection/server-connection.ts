@@ -138,11 +138,11 @@ function logControl(log: Log, event: ControlEvent, refused: "debug" | "warn"): v
 }
 
 /** Watches the fabric's authorities while connected, so that the node renews its certificate in time. */
-export function followAuthorities(trust: Pick<AgentTrust, "heed">, client: ControlClient): void {
+export function followAuthorities(trust: Pick<AgentTrust, "applySummary">, client: ControlClient): void {
   const view = client.subscribe(trustView);
   const heed = () => {
     const brief = view.items.get(authoritiesItem) as TrustSummary | undefined;
-    if (view.told && brief) trust.heed(brief);
+    if (view.confirmed && brief) trust.applySummary(brief);
   };
   view.onChange(heed);
 }

@@ -18,7 +18,7 @@ const fabric: ViewHandle = {
   ]),
   revision: 1,
   ageMs: () => 0,
-  told: true,
+  confirmed: true,
   whenReady: async () => undefined,
   whenConfirmed: async () => undefined,
   onChange: () => () => undefined,

@@ -38,8 +38,8 @@ export class CatalogAge {
     this.#clock = clock;
     this.#staleAfterMs = staleAfterMs;
     this.#onTurn = onTurn;
-    this.#unsubscribe = contact.onState((state) => this.#heed(state));
-    this.#heed(contact.state);
+    this.#unsubscribe = contact.onState((state) => this.#applySummary(state));
+    this.#applySummary(contact.state);
   }
 
   /** Wall time; undefined while names are current. */
@@ -61,7 +61,7 @@ export class CatalogAge {
     this.#timer?.cancel();
   }
 
-  #heed({ connected, lastContactMs = 0, storeSilentMs }: ContactState): void {
+  #applySummary({ connected, lastContactMs = 0, storeSilentMs }: ContactState): void {
     if (!connected) this.#lost(lastContactMs);
     else if (storeSilentMs !== undefined) this.#lost(storeSilentMs);
     else this.#found();

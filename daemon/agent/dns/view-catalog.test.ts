@@ -50,7 +50,7 @@ class Views {
       items: items ?? new Map(),
       revision: 1,
       ageMs: () => this.ageMs,
-      told: items !== undefined && !this.isOld,
+      confirmed: items !== undefined && !this.isOld,
       whenReady: whenConfirmedOrAborted,
       whenConfirmed: whenConfirmedOrAborted,
       onChange: () => () => undefined,

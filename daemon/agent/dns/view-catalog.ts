@@ -230,8 +230,8 @@ export class ViewCatalog implements CatalogReader {
     read: (items: ReadonlyMap<string, unknown>) => T,
   ): MaybePromise<T> {
     const handle = this.#use(view, change);
-    if (handle.ready && (handle.told || !this.#opener.state.connected)) {
-      if (!handle.told) this.#age.noteAge(handle.ageMs());
+    if (handle.ready && (handle.confirmed || !this.#opener.state.connected)) {
+      if (!handle.confirmed) this.#age.noteAge(handle.ageMs());
       return read(handle.items);
     }
     return this.#firstContent(handle).then(

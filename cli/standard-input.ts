@@ -2,7 +2,7 @@
  * Reads what a command takes from an argument, a file or standard input. Standard input has the same limit and the same
  * encodings as a file, and no more than the limit is read from it.
  */
-import { readBytes, readStream, readText, textOf } from "../base/files/index.ts";
+import { decodeFile, readBytes, readStream, readText } from "../base/files/index.ts";
 
 const inputName = "standard input";
 
@@ -19,7 +19,7 @@ export async function bytesFrom(value: string | undefined, bytesMax?: number): P
 export async function textFrom(value: string | undefined, bytesMax?: number): Promise<string> {
   const content = await bytesFrom(value, bytesMax);
   if (typeof content === "string") return content;
-  return textOf("the value from", value?.startsWith("@") ? value.slice(1) : inputName, content);
+  return decodeFile("the value from", value?.startsWith("@") ? value.slice(1) : inputName, content);
 }
 
 /** Reads the file `path`, or standard input for `-`. `name` is for messages. @throws FILES_READ_FAILED */
@@ -28,7 +28,7 @@ export async function fileOrInput(
   path: string,
 ): Promise<{ readonly name: string; readonly text: string }> {
   if (path !== "-") return { name: path, text: readText(what, path) };
-  return { name: inputName, text: textOf(what, inputName, await standardInput()) };
+  return { name: inputName, text: decodeFile(what, inputName, await standardInput()) };
 }
 
 function standardInput(bytesMax?: number): Promise<Buffer> {

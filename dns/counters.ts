@@ -10,7 +10,7 @@ export interface DnsStats {
   /** Queries answered from the cached responses. */
   readonly ready: number;
   /** The part of `ready` that the fast threads answered without the main thread. */
-  readonly readyInThreads: number;
+  readonly cachedInThreads: number;
   /** Replies of the general path by response code. */
   readonly replies: Readonly<Record<string, number>>;
   /** Queries or connections dropped because of a limit. */
@@ -18,7 +18,7 @@ export interface DnsStats {
   /** Replies truncated or dropped because a network of clients that are not exempt got too many equal ones. */
   readonly limited: number;
   readonly tcpConnections: number;
-  readonly readyEntries: number;
+  readonly cachedEntries: number;
   readonly forward: ForwarderStats;
 }
 

@@ -172,12 +172,12 @@ class Server implements DnsServer {
       udp: udp + threadsReady,
       tcp,
       ready: ready + threadsReady,
-      readyInThreads: threadsReady,
+      cachedInThreads: threadsReady,
       dropped: threads.reduce((sum, each) => sum + each.dropped, dropped),
       limited: threads.reduce((sum, each) => sum + each.limited, this.#gate.slipped + this.#gate.dropped),
       replies: this.#counters.replies(),
       tcpConnections: this.#tcp.reduce((sum, listener) => sum + listener.connections, 0),
-      readyEntries: this.#ready.size,
+      cachedEntries: this.#ready.size,
       forward: this.#forwarder?.stats() ?? none,
     };
   }

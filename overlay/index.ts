@@ -34,7 +34,6 @@ export {
   linkReaperDefaults,
   prefixOf,
   type Segment,
-  UnderlayMtu,
   withdrawEndpoint,
 } from "./endpoint/index.ts";
 export {
@@ -107,6 +106,7 @@ export {
   servicesTableName,
 } from "./service-addresses/index.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
+export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
   isNarrow,
   type Mesh,

@@ -15,6 +15,7 @@ export { isNestedDeeper } from "./nesting.ts";
 export { printable, printableJson, printableJsonText, printableLines } from "./printable.ts";
 export { systemReason } from "./system-reason.ts";
 export {
+  decodeFile,
   decodeText,
   importBytesMax,
   oneValue,
@@ -24,7 +25,6 @@ export {
   readText,
   readValue,
   textBytesMax,
-  textOf,
   withoutMark,
 } from "./text.ts";
 export { replaceFile, writeWhole } from "./write-whole.ts";

@@ -89,11 +89,11 @@ export async function readStream(
 
 /** Returns the whole text, which may be empty. @throws FILES_READ_FAILED */
 export function readText(what: string, path: string): string {
-  return textOf(what, path, readBytes(what, path));
+  return decodeFile(what, path, readBytes(what, path));
 }
 
 /** Decodes the bytes that were read from `path`. @throws FILES_READ_FAILED */
-export function textOf(what: string, path: string, bytes: Uint8Array): string {
+export function decodeFile(what: string, path: string, bytes: Uint8Array): string {
   try {
     return decodeText(bytes);
   } catch (cause) {

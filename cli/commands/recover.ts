@@ -32,7 +32,7 @@ export async function begin(flags: StoreFlags & { readonly json?: boolean }): Pr
 
 export async function status(options: RemoteOptions): Promise<void> {
   const report = await connectServer(options).recovery();
-  print(options, report, () => textOf(report));
+  print(options, report, () => reportText(report));
 }
 
 export async function finish(options: RemoteOptions & { readonly gone?: readonly string[] }): Promise<void> {
@@ -50,7 +50,7 @@ export async function cancel(options: RemoteOptions): Promise<void> {
   print(options, { phase: "done" }, () => "recovery cancelled: nodes join again, with new addresses");
 }
 
-function textOf({ phase, nodes, missing, conflicts, networks }: RecoveryReport): string {
+function reportText({ phase, nodes, missing, conflicts, networks }: RecoveryReport): string {
   if (phase !== "gathering") return "no recovery in progress";
   const rows = nodes.map(({ node, atMs, hasLeft, blocks, statics }) => [
     node,

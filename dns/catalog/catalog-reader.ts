@@ -147,7 +147,7 @@ export interface Remote<T> {
 }
 
 /** Lookups fail while the datacenter is unreachable. */
-export interface LinkedCatalog {
+export interface FederatedCatalog {
   /** Returns the linked datacenters, nearest first. */
   readonly names: () => readonly string[];
   readonly service: (name: string, datacenter: string) => MaybePromise<Remote<readonly ServiceInstance[]>>;
@@ -167,7 +167,7 @@ export const failbackDue = { kind: "remote", name: "failback" } as const satisfi
 
 export interface CatalogReader {
   /** Datacenters that show only their exports; they are not among `datacenters()`. */
-  readonly linked?: LinkedCatalog | undefined;
+  readonly federation?: FederatedCatalog | undefined;
   /** All instances in any state; undefined if the service does not exist. */
   service(name: string, datacenter: string): MaybePromise<readonly ServiceInstance[] | undefined>;
   node(name: string, datacenter: string): MaybePromise<NodeAnswer | undefined>;

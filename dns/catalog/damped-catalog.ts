@@ -57,8 +57,8 @@ export class DampedCatalog implements CatalogReader {
     });
   }
 
-  get linked(): CatalogReader["linked"] {
-    return this.#inner.linked;
+  get federation(): CatalogReader["federation"] {
+    return this.#inner.federation;
   }
 
   close(): void {

@@ -23,7 +23,7 @@ import { type ConsulOptions, queryAnswers, serviceAnswers } from "./instance-ans
 type Of<Kind extends ConsulName["kind"]> = Extract<ConsulName, { kind: Kind }>;
 
 /** Prepared queries, containers and service addresses are not exported. */
-const linkedKinds: ReadonlySet<ConsulName["kind"]> = new Set(["service", "node", "address", "empty"]);
+const federatedKinds: ReadonlySet<ConsulName["kind"]> = new Set(["service", "node", "address", "empty"]);
 
 export class ConsulNaming implements NamingScheme {
   readonly name = "consul";
@@ -86,9 +86,9 @@ export class ConsulNaming implements NamingScheme {
 
   async #resolveNode(asked: NamingQuestion, name: Of<"node">, datacenter: string): Promise<Resolution> {
     const { catalog } = this.#options;
-    if (!catalog.linked?.names().includes(datacenter))
+    if (!catalog.federation?.names().includes(datacenter))
       return nodeAnswers(asked, await catalog.node(name.name, datacenter), sourcesOf(name));
-    const { found: node, staleSinceMs } = await catalog.linked.node(name.name, datacenter);
+    const { found: node, staleSinceMs } = await catalog.federation.node(name.name, datacenter);
     return aged(
       nodeAnswers(asked, node, [changeKey(remoteChange(datacenter, "node", name.name))]),
       staleSinceMs,
@@ -123,7 +123,7 @@ export class ConsulNaming implements NamingScheme {
   ): string | undefined {
     if (requested === undefined || requested === own) return own;
     const { catalog } = this.#options;
-    if (linkedKinds.has(kind) && catalog.linked?.names().includes(requested)) return requested;
+    if (federatedKinds.has(kind) && catalog.federation?.names().includes(requested)) return requested;
     return catalog.datacenters().includes(requested) ? requested : undefined;
   }
 }

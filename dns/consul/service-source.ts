@@ -28,22 +28,22 @@ export async function serviceSource(
   datacenter: string,
   catalog: CatalogReader,
 ): Promise<ServiceSource> {
-  const { linked } = catalog;
+  const { federation } = catalog;
   if (datacenter !== asked.datacenter) return readTarget(asked, name, { datacenter }, catalog);
   const all = (await catalog.service(name.name, datacenter)) ?? [];
   const here = localSource(asked, name, datacenter, all);
-  if (!linked || name.datacenter !== undefined) return here;
-  const policy = all.length > 0 ? failoverPolicyOf(all) : linked.lastPolicy(name.name);
+  if (!federation || name.datacenter !== undefined) return here;
+  const policy = all.length > 0 ? failoverPolicyOf(all) : federation.lastPolicy(name.name);
   if (policy === undefined) return here;
   const key = JSON.stringify(name);
-  if (here.instances.length > 0 && !linked.failback.isFailedOver(key)) return here;
+  if (here.instances.length > 0 && !federation.failback.isFailedOver(key)) return here;
   const others = await Promise.all(
-    failoverTargets(policy, datacenter, linked.names()).targets.map(async (target) => {
+    failoverTargets(policy, datacenter, federation.names()).targets.map(async (target) => {
       const source = await readTarget(asked, name, target, catalog).catch(() => ({ ...here, instances: [] }));
       return { ...source, id: JSON.stringify(target) };
     }),
   );
-  const chosen = linked.failback.choose(key, [{ ...here, id: "" }, ...others]) ?? here;
+  const chosen = federation.failback.choose(key, [{ ...here, id: "" }, ...others]) ?? here;
   const sources = [here, ...others].flatMap(({ dependsOn }) => dependsOn);
   return { ...chosen, dependsOn: [...new Set(sources), changeKey(failbackDue)] };
 }
@@ -55,9 +55,9 @@ async function readTarget(
   catalog: CatalogReader,
 ): Promise<ServiceSource> {
   const name = { ...requested, name: service, ...(tag !== undefined && { tag }) };
-  if (!catalog.linked?.names().includes(datacenter))
+  if (!catalog.federation?.names().includes(datacenter))
     return localSource(asked, name, datacenter, (await catalog.service(service, datacenter)) ?? []);
-  const { found, staleSinceMs } = await catalog.linked.service(service, datacenter);
+  const { found, staleSinceMs } = await catalog.federation.service(service, datacenter);
   const dependsOn = [changeKey(remoteChange(datacenter, "service", service))];
   return { ...asked.choose(found, name), datacenter, dependsOn, staleSinceMs };
 }

@@ -33,20 +33,20 @@ export function observedCatalog(
     })();
   }
   const one = (value: unknown) => (value === undefined ? 0 : 1);
-  const { linked } = catalog;
+  const { federation } = catalog;
   return {
-    linked: linked && {
-      ...linked,
+    federation: federation && {
+      ...federation,
       service: (name, dc) =>
         noted(
           changeKey(remoteChange(dc, "service", name)),
-          () => linked.service(name, dc),
+          () => federation.service(name, dc),
           ({ found }) => found.length,
         ),
       node: (name, dc) =>
         noted(
           changeKey(remoteChange(dc, "node", name)),
-          () => linked.node(name, dc),
+          () => federation.node(name, dc),
           ({ found }) => one(found),
         ),
     },

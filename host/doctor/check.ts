@@ -1,5 +1,5 @@
 /**
- * A check for one common obstacle: a host setting or program that prevents Heddle from working. `read` collects facts
+ * A check for one common problem: a host setting or program that prevents Heddle from working. `read` collects facts
  * and changes nothing; `judge` is pure. To add a check, create one file in `checks/` and add one line to its list.
  */
 import type { HostView } from "./host-view.ts";
@@ -13,13 +13,13 @@ export interface Fix {
   readonly reverse: readonly Command[];
 }
 
-export interface Obstacle {
-  /** A sentence without a full stop that names the obstacle and its effect. */
+export interface HostProblem {
+  /** A sentence without a full stop that names the problem and its effect. */
   readonly summary: string;
   /** One shell command line. */
-  readonly cure: string;
+  readonly fix: string;
   /** Present if `heddle doctor --fix` may apply it: it can be undone and does not affect other programs. */
-  readonly fix?: Fix;
+  readonly safeFix?: Fix;
 }
 
 export interface Check<Facts> {
@@ -31,12 +31,12 @@ export interface Check<Facts> {
   read(host: HostView, uses: HostUses): Promise<Facts | undefined> | Facts | undefined;
   /** Returns why `read` found no facts, if the user can change that. */
   whyUnknown?(host: HostView): string;
-  judge(facts: Facts, uses: HostUses): readonly Obstacle[];
+  judge(facts: Facts, uses: HostUses): readonly HostProblem[];
 }
 
-/** Returns an obstacle whose cure consists of the fix's commands. */
-export function curedBy(summary: string, fix: Fix): Obstacle {
-  return { summary, cure: shellLine(fix.commands), fix };
+/** Returns a problem that `heddle doctor --fix` may fix. */
+export function fixedBy(summary: string, safeFix: Fix): HostProblem {
+  return { summary, fix: shellLine(safeFix.commands), safeFix };
 }
 
 /** Joins commands into one shell line that stops at the first failure. */

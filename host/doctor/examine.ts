@@ -1,5 +1,3 @@
-/** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
-import type { Obstacle } from "./check.ts";
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { systemHost } from "./host-view.ts";
 import { inspect } from "./inspect.ts";
@@ -13,11 +11,13 @@ export interface ExamineOptions {
 }
 
 export interface Examination {
-  /** Remaining obstacles. */
-  readonly obstacles: readonly (Omit<Obstacle, "fix"> & {
+  /** Remaining problems. `obstacles` and `cure` are released keys of the `--json` output. */
+  readonly obstacles: readonly {
+    readonly summary: string;
+    readonly cure: string;
     readonly check: string;
     readonly fixable: boolean;
-  })[];
+  }[];
   readonly unknown: readonly { readonly check: string; readonly reason: string }[];
   readonly fixed: readonly AppliedFix[];
 }
@@ -29,17 +29,17 @@ export async function examineHost({ dataDir, uses, fix }: ExamineOptions): Promi
   const fixed = fix
     ? applyFixes(
         dataDir,
-        reports.flatMap((report) => report.obstacles),
+        reports.flatMap((report) => report.problems),
       )
     : [];
   if (fixed.length > 0) reports = await inspect(host, used);
   return {
-    obstacles: reports.flatMap(({ name, obstacles }) =>
-      obstacles.map(({ summary, cure, fix: safe }) => ({
+    obstacles: reports.flatMap(({ name, problems }) =>
+      problems.map(({ summary, fix: cure, safeFix }) => ({
         check: name,
         summary,
         cure,
-        fixable: safe !== undefined,
+        fixable: safeFix !== undefined,
       })),
     ),
     unknown: reports.flatMap(({ name, reason }) => (reason === undefined ? [] : [{ check: name, reason }])),

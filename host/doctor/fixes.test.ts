@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { curedBy } from "./check.ts";
+import { fixedBy } from "./check.ts";
 import { applyFixes, plannedUndo, undoFixes } from "./fixes.ts";
 
 describe("applyFixes()", () => {
@@ -14,11 +14,11 @@ describe("applyFixes()", () => {
 
   const touch = (name: string, ...more: (readonly string[])[]) => {
     const path = join(directory, name);
-    return curedBy(`no ${name}`, { commands: [["touch", path], ...more], reverse: [["rm", "-f", path]] });
+    return fixedBy(`no ${name}`, { commands: [["touch", path], ...more], reverse: [["rm", "-f", path]] });
   };
 
   test("applies fixes that can be undone, and records how", () => {
-    const [applied] = applyFixes(directory, [touch("a"), { summary: "by hand", cure: "think" }]);
+    const [applied] = applyFixes(directory, [touch("a"), { summary: "by hand", fix: "think" }]);
     expect(applied).toMatchObject({ summary: "no a", undo: `rm -f ${join(directory, "a")}` });
     expect(existsSync(join(directory, "a"))).toBe(true);
 

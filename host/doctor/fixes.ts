@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
-import { type Command, type Fix, type Obstacle, shellLine } from "./check.ts";
+import { type Command, type Fix, type HostProblem, shellLine } from "./check.ts";
 
 export interface AppliedFix {
   readonly summary: string;
@@ -20,22 +20,22 @@ export interface AppliedFix {
 
 const commandTimeoutMs = 30_000;
 
-/** Applies all safe fixes and skips other obstacles. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
-export function applyFixes(dataDir: string, obstacles: readonly Obstacle[]): readonly AppliedFix[] {
-  return obstacles.flatMap(({ summary, fix }): AppliedFix[] => {
-    if (!fix) return [];
-    const before = remembered(dataDir);
-    remember(dataDir, [fix, ...before]);
-    const error = apply(fix);
-    if (error !== undefined) remember(dataDir, before);
-    const applied = { summary, done: shellLine(fix.commands), undo: shellLine(fix.reverse) };
+/** Applies all safe fixes and skips other problems. @throws FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
+export function applyFixes(dataDir: string, problems: readonly HostProblem[]): readonly AppliedFix[] {
+  return problems.flatMap(({ summary, safeFix }): AppliedFix[] => {
+    if (!safeFix) return [];
+    const before = readFixes(dataDir);
+    storeFixes(dataDir, [safeFix, ...before]);
+    const error = apply(safeFix);
+    if (error !== undefined) storeFixes(dataDir, before);
+    const applied = { summary, done: shellLine(safeFix.commands), undo: shellLine(safeFix.reverse) };
     return [error === undefined ? applied : { ...applied, error }];
   });
 }
 
 /** Returns the commands of `undoFixes`, one line per command. */
 export function plannedUndo(dataDir: string): readonly string[] {
-  return remembered(dataDir).flatMap(({ reverse }) => reverse.map((command) => shellLine([command])));
+  return readFixes(dataDir).flatMap(({ reverse }) => reverse.map((command) => shellLine([command])));
 }
 
 /**
@@ -44,7 +44,7 @@ export function plannedUndo(dataDir: string): readonly string[] {
  */
 export function undoFixes(dataDir: string): readonly string[] {
   const planned = plannedUndo(dataDir);
-  for (const { reverse } of remembered(dataDir)) for (const command of reverse) execute(command);
+  for (const { reverse } of readFixes(dataDir)) for (const command of reverse) execute(command);
   rmSync(fileIn(dataDir), { force: true });
   return planned;
 }
@@ -70,12 +70,12 @@ function fileIn(dataDir: string): string {
   return join(dataDir, "host-fixes.json");
 }
 
-function remembered(dataDir: string): readonly Fix[] {
+function readFixes(dataDir: string): readonly Fix[] {
   const path = fileIn(dataDir);
   return existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as readonly Fix[]) : [];
 }
 
-function remember(dataDir: string, fixes: readonly Fix[]): void {
+function storeFixes(dataDir: string, fixes: readonly Fix[]): void {
   makeDirectory(dataDir, 0o700);
   if (fixes.length === 0) rmSync(fileIn(dataDir), { force: true });
   else writeWhole(fileIn(dataDir), `${JSON.stringify(fixes)}\n`, 0o600);

@@ -1,6 +1,6 @@
 /** Runs all checks in parallel. A check that fails or times out has the state `unknown` and does not affect the others. */
 import { messageOf } from "../../base/errors/index.ts";
-import type { Check, Obstacle } from "./check.ts";
+import type { Check, HostProblem } from "./check.ts";
 import { checks } from "./checks/index.ts";
 import type { HostView } from "./host-view.ts";
 import type { HostUses } from "./uses.ts";
@@ -8,8 +8,8 @@ import type { HostUses } from "./uses.ts";
 export interface CheckReport {
   readonly name: string;
   /** `unknown` means that the facts are not available on this host or to this user. */
-  readonly state: "ok" | "obstacle" | "unknown";
-  readonly obstacles: readonly Obstacle[];
+  readonly state: "ok" | "problem" | "unknown";
+  readonly problems: readonly HostProblem[];
   /** Reason for an unknown state, if the user can change it. */
   readonly reason?: string;
 }
@@ -28,17 +28,17 @@ export function inspect(
 
 async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): Promise<CheckReport> {
   const { name, needsRoot = false } = check;
-  const unknown = (reason: string): CheckReport => ({ name, state: "unknown", obstacles: [], reason });
-  if (needsRoot && !host.isRoot) return unknown("only root may look");
+  const unknown = (reason: string): CheckReport => ({ name, state: "unknown", problems: [], reason });
+  if (needsRoot && !host.isRoot) return unknown("only root can read it");
   const late = Promise.withResolvers<"late">();
   const timer = setTimeout(() => late.resolve("late"), checkTimeoutMs);
   try {
     const facts = await Promise.race([check.read(host, uses), late.promise]);
     if (facts === "late") return unknown(`it took more than ${checkTimeoutMs} ms`);
     if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
-    if (facts === undefined) return { name, state: "unknown", obstacles: [] };
-    const obstacles = check.judge(facts, uses);
-    return { name, state: obstacles.length === 0 ? "ok" : "obstacle", obstacles };
+    if (facts === undefined) return { name, state: "unknown", problems: [] };
+    const problems = check.judge(facts, uses);
+    return { name, state: problems.length === 0 ? "ok" : "problem", problems };
   } catch (error) {
     return unknown(messageOf(error));
   } finally {

@@ -2,10 +2,10 @@
 
 import type { Command, Fix } from "../doctor/check.ts";
 import type { PacketFilter } from "./filter/packet-filter.ts";
-import type { Passage } from "./filter/required-flows.ts";
+import type { RequiredFlow } from "./filter/required-flows.ts";
 
 export interface Blocked {
-  readonly passage: Passage;
+  readonly flow: RequiredFlow;
   readonly filter: PacketFilter;
   /** Chains up to the one that drops the packet. */
   readonly trail: readonly string[];

@@ -14,14 +14,14 @@ export const firewalld: Firewall = {
   owns: ({ by, table }) => by === "nft" && table.endsWith(" firewalld"),
   open: (blocked) => {
     const zones = new Map<string, Set<string>>();
-    for (const { zone, things } of blocked.map(placeOf)) {
+    for (const { zone, items } of blocked.map(zoneItemsOf)) {
       const known = zones.get(zone) ?? new Set();
       zones.set(zone, known);
-      for (const thing of things) known.add(thing);
+      for (const item of items) known.add(item);
     }
     const each = (action: "add" | "remove") =>
-      [...zones].flatMap(([zone, things]) => {
-        const options = [`--zone=${zone}`, ...[...things].map((thing) => `--${action}-${thing}`)];
+      [...zones].flatMap(([zone, items]) => {
+        const options = [`--zone=${zone}`, ...[...items].map((item) => `--${action}-${item}`)];
         return [
           ["firewall-cmd", "-q", ...options],
           ["firewall-cmd", "-q", "--permanent", ...options],
@@ -31,31 +31,31 @@ export const firewalld: Firewall = {
   },
 };
 
-interface Place {
+interface ZoneItems {
   readonly zone: string;
   /** Names as in the `--add-` options. */
-  readonly things: readonly string[];
+  readonly items: readonly string[];
 }
 
-function placeOf({ passage, trail }: Blocked): Place {
-  switch (passage.kind) {
+function zoneItemsOf({ flow, trail }: Blocked): ZoneItems {
+  switch (flow.kind) {
     case "vxlan":
     case "wireguard":
     case "control": {
-      const { port, protocol } = passage.packet;
-      return { zone: zoneOf(trail), things: [`port=${port}/${protocol}`] };
+      const { port, protocol } = flow.packet;
+      return { zone: zoneOf(trail), items: [`port=${port}/${protocol}`] };
     }
     case "tunnel":
       return {
         zone: "trusted",
-        things: [...links, passage.packet.inLink].map((link) => `interface=${link}`),
+        items: [...links, flow.packet.inLink].map((link) => `interface=${link}`),
       };
     case "containers":
     case "outside":
     case "names":
-      return { zone: "trusted", things: links.map((link) => `interface=${link}`) };
+      return { zone: "trusted", items: links.map((link) => `interface=${link}`) };
     default:
-      return passage.kind satisfies never;
+      return flow.kind satisfies never;
   }
 }
 

@@ -21,11 +21,11 @@ export const iptables: Firewall = {
   },
 };
 
-function rulesFor({ passage, filter }: Blocked): readonly Command[] {
+function rulesFor({ flow, filter }: Blocked): readonly Command[] {
   const variant = filter.by === "iptables-legacy" ? "-legacy" : "";
   const program = `${filter.family === 6 ? "ip6tables" : "iptables"}${variant}`;
-  const { port, protocol } = passage.packet;
-  switch (passage.kind) {
+  const { port, protocol } = flow.packet;
+  switch (flow.kind) {
     case "containers":
     case "outside":
       return [
@@ -34,7 +34,7 @@ function rulesFor({ passage, filter }: Blocked): readonly Command[] {
         [program, "FORWARD", "-o", containers],
       ];
     case "tunnel":
-      return [[program, "FORWARD", "-i", passage.packet.inLink]];
+      return [[program, "FORWARD", "-i", flow.packet.inLink]];
     case "names":
       return ["udp", "tcp"].map((each) => [
         ...[program, "INPUT", "-i", containers, "-p", each, "--dport", `${port}`],
@@ -44,6 +44,6 @@ function rulesFor({ passage, filter }: Blocked): readonly Command[] {
     case "control":
       return [[program, "INPUT", "-p", protocol, "--dport", `${port}`]];
     default:
-      return passage.kind satisfies never;
+      return flow.kind satisfies never;
   }
 }

@@ -16,16 +16,16 @@ export const nftables: Firewall = {
   }),
 };
 
-function ruleFor({ passage, filter, trail }: Blocked): Command {
+function ruleFor({ flow, filter, trail }: Blocked): Command {
   const insert = ["nft", "insert", "rule", ...filter.table.split(" "), trail[0] ?? ""];
-  const { port, protocol } = passage.packet;
+  const { port, protocol } = flow.packet;
   const from = (link: string) => ["iifname", `"${link}"`];
-  switch (passage.kind) {
+  switch (flow.kind) {
     case "containers":
     case "outside":
       return [...insert, ...from(`${hostPrefix}*`), "accept"];
     case "tunnel":
-      return [...insert, ...from(passage.packet.inLink), "accept"];
+      return [...insert, ...from(flow.packet.inLink), "accept"];
     case "names":
       return [...insert, ...from(`${hostPrefix}*`), "udp", "dport", `${port}`, "accept"];
     case "vxlan":
@@ -33,6 +33,6 @@ function ruleFor({ passage, filter, trail }: Blocked): Command {
     case "control":
       return [...insert, protocol, "dport", `${port}`, "accept"];
     default:
-      return passage.kind satisfies never;
+      return flow.kind satisfies never;
   }
 }

@@ -24,14 +24,14 @@ export const ufw: Firewall = {
   },
 };
 
-function ruleFor({ passage }: Blocked): Command {
-  const { port, protocol } = passage.packet;
-  switch (passage.kind) {
+function ruleFor({ flow }: Blocked): Command {
+  const { port, protocol } = flow.packet;
+  switch (flow.kind) {
     case "containers":
     case "outside":
       return ["route", "allow", "in", "on", containers];
     case "tunnel":
-      return ["route", "allow", "in", "on", passage.packet.inLink];
+      return ["route", "allow", "in", "on", flow.packet.inLink];
     case "names":
       return ["allow", "in", "on", containers, "to", "any", "port", `${port}`];
     case "vxlan":
@@ -39,6 +39,6 @@ function ruleFor({ passage }: Blocked): Command {
     case "control":
       return ["allow", `${port}/${protocol}`];
     default:
-      return passage.kind satisfies never;
+      return flow.kind satisfies never;
   }
 }

@@ -26,7 +26,7 @@ export interface HostFiles {
 }
 
 export const thisHost: HostFiles = {
-  read: (path) => (path.startsWith("/proc/net/tcp") ? connections(path) : textOf(path)),
+  read: (path) => (path.startsWith("/proc/net/tcp") ? connections(path) : readOrEmpty(path)),
   env: process.env,
 };
 
@@ -38,12 +38,12 @@ function connections(path: string): string {
   const nowMs = performance.now();
   const known = lists.get(path);
   if (known && nowMs - known.atMs < sharedMs) return known.text;
-  const text = textOf(path);
+  const text = readOrEmpty(path);
   lists.set(path, { text, atMs: nowMs });
   return text;
 }
 
-function textOf(path: string): string {
+function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {

@@ -6,9 +6,9 @@ import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { containerMac, hostInterfaceName } from "../entry/index.ts";
 import { Reconciler } from "../reconcile/index.ts";
+import { UnderlayMtu } from "../underlay-mtu.ts";
 import { churnLimits } from "./churn.ts";
 import type { AttachedEndpoint } from "./spec.ts";
-import { UnderlayMtu } from "./underlay-mtu.ts";
 
 const address = { ip: parseIp("192.0.2.1"), prefix: 24 };
 const vtepMac = parseMac("02:00:00:00:01:00");

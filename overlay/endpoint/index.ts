@@ -8,4 +8,3 @@ export { LinkReaper, type LinkReaperLimits, linkReaperDefaults } from "./link-re
 export type { ContainerRouting, DefaultRoute } from "./routing.ts";
 export { deviceSettings, putSetting } from "./settings.ts";
 export type { AttachedEndpoint, BridgeLink, DetachTarget, EndpointSpec, HandOver, Segment } from "./spec.ts";
-export { UnderlayMtu } from "./underlay-mtu.ts";

@@ -7,7 +7,7 @@
 import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
-import { type SourceRow, sourceTable, type Way } from "./source-table.ts";
+import { type IngressPath, type SourceRow, sourceTable } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
 import { accept, chain, counter, drop, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
 
@@ -20,14 +20,14 @@ const baseChains: Readonly<Record<Stage, { name: string; hook: string; priority:
 };
 
 /** The first kind that matches takes the packet. */
-const linkKinds: readonly { name: string; ways: readonly Way[]; isOfKind: NftObject }[] = [
+const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKind: NftObject }[] = [
   {
     name: "containers",
-    ways: ["container link", "bridge"],
+    paths: ["container link", "bridge"],
     isOfKind: link("iifname", "==", `${hostPrefix}*`),
   },
-  { name: "tunnels", ways: ["VXLAN", "WireGuard"], isOfKind: link("iifname", "==", tunnelLinks) },
-  { name: "underlay", ways: ["underlay", "BGP", "published port"], isOfKind: link("iifname", "!=", "lo") },
+  { name: "tunnels", paths: ["VXLAN", "WireGuard"], isOfKind: link("iifname", "==", tunnelLinks) },
+  { name: "underlay", paths: ["underlay", "BGP", "published port"], isOfKind: link("iifname", "!=", "lo") },
 ];
 
 const statements: Readonly<Record<SourceRow["verdict"], readonly unknown[]>> = {
@@ -44,13 +44,13 @@ export function sourceChains(input: SourceInput): NftObject[] {
 function stageChains(stage: Stage, input: SourceInput): NftObject[] {
   const { name: base, hook, priority } = baseChains[stage];
   const scopes = sourceScopes(input, stage);
-  const branches = linkKinds.map(({ name, ways, isOfKind }) => {
+  const branches = linkKinds.map(({ name, paths, isOfKind }) => {
     const target = `${base}_${name}`;
     const rows = sourceTable.filter(
-      (row) => row.stages.includes(stage) && row.ways.some((way) => ways.includes(way)),
+      (row) => row.stages.includes(stage) && row.paths.some((path) => paths.includes(path)),
     );
     const rules = rows.flatMap((row) =>
-      distinct(matchesOf(row, ways, scopes, input)).map((matches) => ({
+      distinct(matchesOf(row, paths, scopes, input)).map((matches) => ({
         rule: { ...place, chain: target, comment: row.name, expr: [...matches, ...statements[row.verdict]] },
       })),
     );
@@ -67,16 +67,16 @@ function stageChains(stage: Stage, input: SourceInput): NftObject[] {
   ];
 }
 
-/** A row for only one of the `ways` of its chain names its link. The rows of a bridge leave no packet to later ones. */
+/** A row for only one of the `paths` of its chain names its link. The rows of a bridge leave no packet to later ones. */
 function matchesOf(
   row: SourceRow,
-  ways: readonly Way[],
+  paths: readonly IngressPath[],
   scopes: readonly SourceScope[],
   { networks }: SourceInput,
 ): Alternatives {
   const ends = (scope: SourceScope) => both(row.from.matches(scope), row.to.matches(scope));
   const on = (name: string, matches: Alternatives) => both([[link("iifname", "==", name)]], matches);
-  const own = row.ways.filter((way) => ways.includes(way)).join();
+  const own = row.paths.filter((path) => paths.includes(path)).join();
   if (own === "VXLAN") return on(vxlanDevice, scopes.flatMap(ends));
   if (own !== "bridge") return scopes.flatMap(ends);
   return networks.flatMap((network) => {

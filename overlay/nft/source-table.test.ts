@@ -10,8 +10,8 @@ test("SECURITY.md prints the source table", () => {
   const page = readFileSync(new URL("../../SECURITY.md", import.meta.url), "utf8");
   const printed = /^\| row +\| way.*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
   const rows = sourceTable.map(
-    ({ name, ways, from, to, verdict }) =>
-      `| \`${name}\` | ${ways.join(", ")} | ${from.text} | ${to.text} | ${verdict} |\n`,
+    ({ name, paths, from, to, verdict }) =>
+      `| \`${name}\` | ${paths.join(", ")} | ${from.text} | ${to.text} | ${verdict} |\n`,
   );
   expect(printed.replaceAll(/ +/g, " ")).toBe(rows.join(""));
 });

@@ -1,21 +1,28 @@
 /**
- * The sources and destinations that may use each way into a node. source-rules.ts turns this table into nftables rules,
+ * The sources and destinations that may use each path into a node. source-rules.ts turns this table into nftables rules,
  * and SECURITY.md prints it. The first row that matches a packet decides. A packet that passes still needs the consent
  * of its network's policy (isolation.ts) and of the policies by label.
  *
  * Rows of different stages are in different chains, and a pass in one does not skip a drop in another. So a row that
- * drops in `input` or `forward` stands before the rows of its way that pass.
+ * drops in `input` or `forward` stands before the rows of its path that pass.
  */
 import type { Stage } from "./source-scope.ts";
 import { from, type Term, to } from "./source-terms.ts";
 
 /** BGP and published ports are uses of the underlay. A bridge is the container link of a layer-2 network. */
-export type Way = "container link" | "bridge" | "VXLAN" | "WireGuard" | "underlay" | "BGP" | "published port";
+export type IngressPath =
+  | "container link"
+  | "bridge"
+  | "VXLAN"
+  | "WireGuard"
+  | "underlay"
+  | "BGP"
+  | "published port";
 
 export interface SourceRow<Name extends string = string> {
   /** The comment of its rules. */
   readonly name: Name;
-  readonly ways: readonly Way[];
+  readonly paths: readonly IngressPath[];
   readonly from: Term;
   readonly to: Term;
   readonly verdict: "pass" | "pass untracked" | "drop" | "refuse";
@@ -23,8 +30,8 @@ export interface SourceRow<Name extends string = string> {
   readonly stages: readonly Stage[];
 }
 
-const containers: readonly Way[] = ["container link", "bridge"];
-const otherHosts: readonly Way[] = ["underlay", "VXLAN", "WireGuard"];
+const containers: readonly IngressPath[] = ["container link", "bridge"];
+const otherHosts: readonly IngressPath[] = ["underlay", "VXLAN", "WireGuard"];
 
 export const sourceTable = [
   row("loopback", containers, from.any, to.loopback, "drop", "raw"),
@@ -73,11 +80,11 @@ export type SourceRowName = (typeof sourceTable)[number]["name"];
 
 function row<Name extends string>(
   name: Name,
-  ways: readonly Way[],
+  paths: readonly IngressPath[],
   source: Term,
   destination: Term,
   verdict: SourceRow["verdict"],
   ...stages: readonly Stage[]
 ): SourceRow<Name> {
-  return { name, ways, from: source, to: destination, verdict, stages };
+  return { name, paths, from: source, to: destination, verdict, stages };
 }

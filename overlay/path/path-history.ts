@@ -1,10 +1,10 @@
 /** The current path to a node with its reason, and the previous ones. */
 
 /** `silent`: no probe is answered. Packets stay on the last path, which works if only the other agent is stopped. */
-export type PathWay = "direct" | "vxlan" | "wireguard" | "relay" | "silent";
+export type PathKind = "direct" | "vxlan" | "wireguard" | "relay" | "silent";
 
 export interface PathChoice {
-  readonly way: PathWay;
+  readonly way: PathKind;
   /** Name of the node that forwards the packets, if `way` is `relay`. */
   readonly relay?: string;
   readonly reason: string;

@@ -46,7 +46,7 @@ export function newPathState({ answersNeeded }: PathStateLimits, nowMs: number):
 
 /** The state after a packet from the other node; `ownNonce` is the nonce that this node sends. */
 export function afterPacket(
-  way: PathState,
+  state: PathState,
   packet: ProbePacket,
   ownNonce: string,
   limits: PathStateLimits,
@@ -54,37 +54,37 @@ export function afterPacket(
 ): PathState {
   const heard = { atMs: nowMs, nonce: packet.nonce, everyMs: packet.everyMs };
   if (packet.heard === ownNonce) {
-    const next = { ...way, heard, answers: way.answers + 1, answeredAtMs: nowMs };
-    const isNews = !way.isProven && next.answers >= way.answersNeeded;
+    const next = { ...state, heard, answers: state.answers + 1, answeredAtMs: nowMs };
+    const isNews = !state.isProven && next.answers >= state.answersNeeded;
     return isNews ? { ...next, isProven: true, sinceMs: nowMs } : next;
   }
   // A process that has just started has not received any packet yet.
-  const isStarting = way.heard?.nonce !== packet.nonce;
-  return { ...(isStarting ? way : lost(way, limits, nowMs)), heard };
+  const isStarting = state.heard?.nonce !== packet.nonce;
+  return { ...(isStarting ? state : lost(state, limits, nowMs)), heard };
 }
 
 /** The state after time without a packet. */
 export function afterSilence(
-  way: PathState,
+  state: PathState,
   { missingMax, ...limits }: PathStateLimits,
   nowMs: number,
 ): PathState {
-  const { heard, answeredAtMs = nowMs } = way;
-  if (heard === undefined) return way;
+  const { heard, answeredAtMs = nowMs } = state;
+  if (heard === undefined) return state;
   const patienceMs = missingMax * heard.everyMs;
   if (nowMs - heard.atMs > patienceMs) {
-    const { heard: _silent, ...rest } = lost(way, limits, nowMs);
+    const { heard: _silent, ...rest } = lost(state, limits, nowMs);
     return rest;
   }
-  return way.isProven && nowMs - answeredAtMs > patienceMs ? lost(way, limits, nowMs) : way;
+  return state.isProven && nowMs - answeredAtMs > patienceMs ? lost(state, limits, nowMs) : state;
 }
 
 function lost(
-  way: PathState,
+  state: PathState,
   { answersNeededMax }: Pick<PathStateLimits, "answersNeededMax">,
   nowMs: number,
 ): PathState {
-  if (!way.isProven) return { ...way, answers: 0 };
-  const answersNeeded = Math.min(answersNeededMax, way.answersNeeded * 2);
-  return { ...way, isProven: false, answers: 0, answersNeeded, sinceMs: nowMs };
+  if (!state.isProven) return { ...state, answers: 0 };
+  const answersNeeded = Math.min(answersNeededMax, state.answersNeeded * 2);
+  return { ...state, isProven: false, answers: 0, answersNeeded, sinceMs: nowMs };
 }

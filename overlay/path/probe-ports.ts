@@ -75,7 +75,7 @@ export class ProbePorts<Message> {
       });
       return undefined;
     } catch (error) {
-      return textOf(error);
+      return refusalMessage(error);
     }
   }
 
@@ -90,7 +90,7 @@ export class ProbePorts<Message> {
         if (message) this.#receive(message, place, source);
       });
     } catch (error) {
-      return textOf(error);
+      return refusalMessage(error);
     }
   }
 }
@@ -99,7 +99,7 @@ function keyOf({ link, ip }: ProbePlace): string {
   return `${link} ${ip}`;
 }
 
-function textOf(error: unknown): string {
+function refusalMessage(error: unknown): string {
   if (isFabricError(error)) return error.message;
   throw error;
 }

@@ -62,8 +62,8 @@ function entryOf(kind: TableEntry["kind"]): TableEntry {
 
 describe("pathEntries()", () => {
   test("lists the route, the neighbour and the FDB entry of the tunnel, as desired and as Linux has them", () => {
-    const { way, link, entries } = pathEntries(container, table, table);
-    expect({ way, link }).toEqual({ way: "vxlan", link: "heddle0" });
+    const { kind, link, entries } = pathEntries(container, table, table);
+    expect({ kind, link }).toEqual({ kind: "vxlan", link: "heddle0" });
     expect(entries.map(({ kind }) => kind)).toEqual(["route", "neighbour", "fdb"]);
     for (const { desired: text, kernel } of entries) expect(kernel).toBe(text);
     expect(entries[2]?.desired).toBe("fdb 02:00:00:00:02:00 dev heddle0 dst 192.0.2.2 permanent");
@@ -84,6 +84,6 @@ describe("pathEntries()", () => {
   });
 
   test("has no path to an address that no node holds", () => {
-    expect(pathEntries(parseIp("10.1.9.9"), table, table)).toEqual({ way: "none", entries: [] });
+    expect(pathEntries(parseIp("10.1.9.9"), table, table)).toEqual({ kind: "none", entries: [] });
   });
 });

@@ -25,7 +25,7 @@ export interface PathEntry {
 
 export interface EntryPath {
   /** `none`: no node or container of the fabric has the address. */
-  readonly way: "container" | "direct" | "vxlan" | "wireguard" | "none";
+  readonly kind: "container" | "direct" | "vxlan" | "wireguard" | "none";
   /** Link that the packet should leave by. */
   readonly link?: string;
   readonly entries: readonly PathEntry[];
@@ -35,20 +35,20 @@ export interface EntryPath {
 export function pathEntries(ip: Ip, desired: EntryTable, kernel: EntryTable, isEncrypted = false): EntryPath {
   const usual = routeTo(ip, desired, mainTable);
   const route = isEncrypted && usual?.via ? routeTo(ip, desired, encryptedTable) : usual;
-  if (!route?.link) return { way: "none", entries: [] };
+  if (!route?.link) return { kind: "none", entries: [] };
   const { link, via } = route;
   const known = (kind: PathEntry["kind"], entry: TableEntry): PathEntry => {
     const found = kernel.get(entryKey(entry));
     return { kind, desired: entryText(entry), ...(found && { kernel: entryText(found) }) };
   };
   const first = known("route", { kind: "route", route });
-  if (link.startsWith(wireguardPrefix)) return { way: "wireguard", link, entries: [first] };
-  if (link !== vxlanDevice) return { way: via ? "direct" : "container", link, entries: [first] };
+  if (link.startsWith(wireguardPrefix)) return { kind: "wireguard", link, entries: [first] };
+  if (link !== vxlanDevice) return { kind: via ? "direct" : "container", link, entries: [first] };
   const neighbour = desired.get(`neigh ${link} ${via}`);
   const mac = neighbour?.kind === "neighbour" ? neighbour.neighbour.mac : undefined;
   const fdb = mac && desired.get(`fdb ${link} ${mac}`);
   return {
-    way: "vxlan",
+    kind: "vxlan",
     link,
     entries: [
       first,

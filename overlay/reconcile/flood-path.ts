@@ -10,7 +10,7 @@ export function floodPath(
   bridge: string,
   underlay: readonly Ip[],
   { links, desired, kernel }: Comparison,
-): Omit<EntryPath, "way"> | undefined {
+): Omit<EntryPath, "kind"> | undefined {
   const index = links.find(({ name }) => name === bridge)?.index;
   const ports = new Set(links.filter(({ masterIndex = 0 }) => masterIndex === index).map(({ name }) => name));
   for (const [key, entry] of desired) {

@@ -28,7 +28,7 @@ export function publishedPorts(endpoints: readonly Endpoint[]): readonly Publish
   return published;
 }
 
-export interface PortSurroundings {
+export interface PortUsers {
   /** Ports published for containers of other plugins. */
   readonly elsewhere: readonly PublishedPort[];
   readonly isTunnelPort: (port: number) => boolean;
@@ -39,7 +39,7 @@ export interface PortSurroundings {
 export function assertPortsFree(
   request: AttachRequest,
   endpoints: readonly Endpoint[],
-  { elsewhere, isTunnelPort, netnsExists }: PortSurroundings,
+  { elsewhere, isTunnelPort, netnsExists }: PortUsers,
 ): void {
   const refuse = (port: PublishedPort, holder: string) => {
     throw new FabricError(

@@ -19,12 +19,12 @@ export function readFabric(data: FabricData): { readonly fabric: Fabric; readonl
       const items = reads.view<KeyItem>({ kind: "keys", prefix: name }, `key ${name}`);
       const found = items?.find(({ key }) => key === name);
       if (items && !found && fallback === undefined) reads.missing.add(`key ${name}`);
-      return found ? textOf(found) : (fallback ?? "");
+      return found ? decodeValue(found) : (fallback ?? "");
     },
     keys: (prefix) => {
       const items = reads.view<KeyItem>({ kind: "keys", prefix }, `the keys below ${prefix}`) ?? [];
       const sorted = items.filter(({ key }) => key !== prefix).toSorted((a, b) => compare(a.key, b.key));
-      return Object.fromEntries(sorted.map((item) => [item.key.slice(prefix.length), textOf(item)]));
+      return Object.fromEntries(sorted.map((item) => [item.key.slice(prefix.length), decodeValue(item)]));
     },
     nodes: () => {
       const items = reads.view<NodeItem>({ kind: "nodes" }, "the nodes") ?? [];
@@ -41,6 +41,6 @@ function nodeOf({ name, address, alive, meta }: NodeItem): Node {
   return { name, address, alive, meta };
 }
 
-function textOf({ value }: KeyItem): string {
+function decodeValue({ value }: KeyItem): string {
   return losslessText(Buffer.from(value, "base64"));
 }

@@ -4,7 +4,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import type { Instance, Service, ServiceOptions, Status } from "../author.ts";
-import { type LinkedQuery, queryId } from "../fabric/query.ts";
+import { type FederatedQuery, queryId } from "../fabric/query.ts";
 import type { InstanceItem } from "../fabric/view.ts";
 import { renderLimits } from "../limits.ts";
 import { compare, type FabricData, type Reads } from "./reads.ts";
@@ -92,7 +92,7 @@ export class ServiceReader {
       const distinct = new Set(names?.map((name) => name.toLowerCase()));
       return names && [...distinct].flatMap((name) => this.#exported(name, datacenter) ?? []);
     }
-    const query: LinkedQuery = { kind: "linked", datacenter, service };
+    const query: FederatedQuery = { kind: "linked", datacenter, service };
     const { linkedServicesMax: max } = renderLimits;
     if (this.#linked.add(queryId(query)).size <= max) return this.#reads.view(query, what);
     throw new FabricError(

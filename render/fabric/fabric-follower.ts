@@ -10,7 +10,7 @@ import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
 import { followHost, systemLookup } from "./follow-host.ts";
 import { followLink } from "./follow-link.ts";
-import { distinctQueries, type LinkedQuery, type Query } from "./query.ts";
+import { distinctQueries, type FederatedQuery, type Query } from "./query.ts";
 import { Reading, type View } from "./view.ts";
 
 export interface FollowerOptions {
@@ -122,7 +122,7 @@ export class FabricFollower {
     });
   }
 
-  #link(query: LinkedQuery, followed: Followed, onComplete: () => void): Promise<void> {
+  #link(query: FederatedQuery, followed: Followed, onComplete: () => void): Promise<void> {
     const { client, clock } = this.#options;
     return followLink(query, {
       client,

@@ -10,7 +10,7 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { worstStatus } from "../../registry/index.ts";
 import type { Status } from "../author.ts";
 import { renderLimits } from "../limits.ts";
-import type { LinkedQuery } from "./query.ts";
+import type { FederatedQuery } from "./query.ts";
 import type { InstanceItem, Item, View } from "./view.ts";
 
 export interface LinkFollowing {
@@ -39,7 +39,7 @@ interface HealthEntry {
 
 /** Runs until the signal aborts. @throws errors of the local API */
 export async function followLink(
-  query: LinkedQuery,
+  query: FederatedQuery,
   { client, clock, signal, onResult }: LinkFollowing,
 ): Promise<void> {
   let read = new BlockingRead(client, pathOf(query));
@@ -69,12 +69,12 @@ function isLinkDown(error: unknown): boolean {
   return isFabricError(error) && /Remote DC has no server|No path to datacenter/.test(error.message);
 }
 
-function pathOf({ datacenter, service }: LinkedQuery): string {
+function pathOf({ datacenter, service }: FederatedQuery): string {
   const route = service === undefined ? "catalog/services" : `health/service/${encodeURIComponent(service)}`;
   return `/v1/${route}?dc=${encodeURIComponent(datacenter)}`;
 }
 
-function viewOf({ service }: LinkedQuery, text: string): View {
+function viewOf({ service }: FederatedQuery, text: string): View {
   const json = JSON.parse(text);
   const items: readonly Item[] = service === undefined ? Object.keys(json) : json.map(instanceOf);
   return new Map(Object.entries(items));

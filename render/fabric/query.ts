@@ -5,14 +5,14 @@
 import { renderLimits } from "../limits.ts";
 
 /** The names of the services that another datacenter exports, or the instances of one of them. */
-export interface LinkedQuery {
+export interface FederatedQuery {
   readonly kind: "linked";
   readonly datacenter: string;
   readonly service?: string;
 }
 
 export type Query =
-  | LinkedQuery
+  | FederatedQuery
   | { readonly kind: "services" }
   | { readonly kind: "service"; readonly name: string }
   | { readonly kind: "keys"; readonly prefix: string }

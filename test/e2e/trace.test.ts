@@ -377,7 +377,7 @@ describe("a probe of the sender's own host or of the outside", () => {
 
 describe("bad input", () => {
   test.each([
-    [["nobody", "10.90.0.1"], 4, "no container of this node, no node and no DNS name is called so"],
+    [["nobody", "10.90.0.1"], 4, "no local container, node or DNS record has this name"],
     [["192.0.2.1", "10.90.0.1"], 4, "no node of the fabric has the address 192.0.2.1"],
     [["h1", "db:0"], 2, "expected TO or TO:PORT"],
     [["h1", "db:http"], 2, "expected TO or TO:PORT"],

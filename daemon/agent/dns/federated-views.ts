@@ -12,8 +12,8 @@ import {
 } from "../../../control/index.ts";
 import {
   type CatalogChange,
+  type FederatedCatalog,
   failbackDue,
-  type LinkedCatalog,
   type MaybePromise,
   type Remote,
   remoteChange,
@@ -30,7 +30,7 @@ export interface LinkedViewsOptions {
 }
 
 export class LinkedViews {
-  readonly catalog: LinkedCatalog;
+  readonly catalog: FederatedCatalog;
   readonly #options: LinkedViewsOptions;
   #names: readonly string[];
 

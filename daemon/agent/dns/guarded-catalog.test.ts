@@ -16,7 +16,7 @@ const held = {
   reverse: () => [{ kind: "node", name: "n1" }],
   container: () => [parseIp("10.0.0.1")],
   datacenters: () => ["dc1"],
-  linked: {
+  federation: {
     service: () => ({ found: [instance] }),
     node: () => ({ found: { name: "n1" } }),
     lastPolicy: () => "dc2",
@@ -52,10 +52,10 @@ test("entries without read permission do not exist, except containers in their o
 });
 
 test("the same rights apply to linked datacenters and to failover", () => {
-  const read = ({ linked }: GuardedCatalog) => [
-    linked?.service("web", "dc2"),
-    linked?.node("n1", "dc2"),
-    linked?.lastPolicy("web"),
+  const read = ({ federation }: GuardedCatalog) => [
+    federation?.service("web", "dc2"),
+    federation?.node("n1", "dc2"),
+    federation?.lastPolicy("web"),
   ];
   const none = new Rights({ accessor: "", defaultAccess: "deny", rules: [] });
   expect(read(guarded(allRights))).toEqual([{ found: [instance] }, { found: { name: "n1" } }, "dc2"]);

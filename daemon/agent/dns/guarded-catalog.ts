@@ -10,8 +10,8 @@ import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import type {
   CatalogChange,
   CatalogReader,
+  FederatedCatalog,
   KeyTree,
-  LinkedCatalog,
   MaybePromise,
   NodeAnswer,
   QueryAnswer,
@@ -27,14 +27,14 @@ export interface RightsNow {
 }
 
 export class GuardedCatalog implements CatalogReader {
-  readonly linked: LinkedCatalog | undefined;
+  readonly federation: FederatedCatalog | undefined;
   readonly #held: CatalogReader;
   readonly #rights: RightsNow;
 
   constructor(held: CatalogReader, rights: RightsNow) {
     this.#held = held;
     this.#rights = rights;
-    this.linked = held.linked && guardedLinks(held.linked, rights);
+    this.federation = held.federation && guardedLinks(held.federation, rights);
   }
 
   service(name: string, datacenter: string): MaybePromise<readonly ServiceInstance[] | undefined> {
@@ -152,13 +152,13 @@ function mayNotRead(what: string): string {
 }
 
 /** The rules of this datacenter apply to the names of all others. */
-function guardedLinks(linked: LinkedCatalog, current: RightsNow): LinkedCatalog {
+function guardedLinks(federation: FederatedCatalog, current: RightsNow): FederatedCatalog {
   return {
-    ...linked,
+    ...federation,
     service: (name, datacenter) =>
       then(current.own, (rights) =>
         sees(rights, "service", name)
-          ? then(linked.service(name, datacenter), (remote) => ({
+          ? then(federation.service(name, datacenter), (remote) => ({
               ...remote,
               found: instancesFor(rights, remote.found),
             }))
@@ -166,10 +166,10 @@ function guardedLinks(linked: LinkedCatalog, current: RightsNow): LinkedCatalog 
       ),
     node: (name, datacenter) =>
       then(current.own, (rights) =>
-        sees(rights, "node", name) ? linked.node(name, datacenter) : { found: undefined },
+        sees(rights, "node", name) ? federation.node(name, datacenter) : { found: undefined },
       ),
     lastPolicy: (service) => {
-      const policy = linked.lastPolicy(service);
+      const policy = federation.lastPolicy(service);
       // The lookup of the service came first, so the rights are known.
       const rights = policy && current.own;
       return rights instanceof Rights && sees(rights, "service", service) ? policy : undefined;

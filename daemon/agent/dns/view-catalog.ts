@@ -109,7 +109,7 @@ export class ViewCatalog implements CatalogReader {
     return this;
   }
 
-  get linked(): CatalogReader["linked"] {
+  get federation(): CatalogReader["federation"] {
     return this.#links?.catalog;
   }
 

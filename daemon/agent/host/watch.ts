@@ -4,7 +4,7 @@
  */
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
-import type { HostUses, Obstacle } from "../../../host/index.ts";
+import type { HostProblem, HostUses } from "../../../host/index.ts";
 import { type CheckReport, type HostView, inspect, systemHost } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
@@ -59,13 +59,13 @@ export class HostWatch {
     const ageMs = clock.monotonicMs() - (this.#lookedMs ?? Number.NEGATIVE_INFINITY);
     // A known obstacle may have just been fixed.
     if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.look());
-    const obstacles = this.#reports.flatMap((report) => report.obstacles);
+    const obstacles = this.#reports.flatMap((report) => report.problems);
     const [first] = obstacles;
     return {
       name: "host",
       state: first ? "degraded" : this.#lookedMs === undefined ? "starting" : "ok",
       summary: first ? summaryOf(first, obstacles.length) : "nothing is in the way",
-      details: { obstacles: obstacles.map(({ summary, cure }) => ({ summary, cure })), uses: uses() },
+      details: { obstacles: obstacles.map(({ summary, fix: cure }) => ({ summary, cure })), uses: uses() },
     };
   }
 
@@ -88,15 +88,15 @@ export class HostWatch {
     const { host, uses, clock, log } = this.#options;
     this.#reports = await inspect(host, uses());
     this.#lookedMs = clock.monotonicMs();
-    const obstacles = this.#reports.flatMap(({ name, obstacles: found }) =>
-      found.map((obstacle) => ({ key: `${name} ${obstacle.cure}`, obstacle })),
+    const obstacles = this.#reports.flatMap(({ name, problems: found }) =>
+      found.map((obstacle) => ({ key: `${name} ${obstacle.fix}`, obstacle })),
     );
     for (const { key, obstacle } of obstacles)
-      if (!this.#known.has(key)) log.warn({ cure: obstacle.cure }, `host: ${obstacle.summary}`);
+      if (!this.#known.has(key)) log.warn({ cure: obstacle.fix }, `host: ${obstacle.summary}`);
     this.#known = new Set(obstacles.map(({ key }) => key));
   }
 }
 
-function summaryOf({ summary }: Obstacle, count: number): string {
+function summaryOf({ summary }: HostProblem, count: number): string {
   return count === 1 ? summary : `${count} obstacles, first: ${summary}`;
 }

@@ -15,9 +15,9 @@ import {
 import type { NodeBgp } from "../bgp/node-bgp.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 import type { NodePath } from "../dataplane/node-paths.ts";
-import type { RoadFacts, TraceEnd } from "./facts.ts";
+import type { PathFacts, TraceEnd } from "./facts.ts";
 import type { FoundInterface } from "./find-container.ts";
-import { type Road, type RoadSources, readRoad } from "./path.ts";
+import { type PathSources, readPath, type SourcedPath } from "./path.ts";
 
 export interface BackendSources {
   readonly kernel: Kernel;
@@ -28,7 +28,7 @@ export interface BackendSources {
   readonly bgp: Pick<NodeBgp, "components">;
 }
 
-interface RoadQuestion {
+interface PathQuestion {
   readonly own: TraceEnd;
   readonly other: TraceEnd;
   /** The interface of `own`, if that is a container. */
@@ -37,13 +37,13 @@ interface RoadQuestion {
 }
 
 /** Reads the path from one end to the other, whatever the backend of its network. */
-export async function readBackendRoad(
+export async function readBackendPath(
   sources: BackendSources,
-  { own, other, link, compared }: RoadQuestion,
-): Promise<Road> {
+  { own, other, link, compared }: PathQuestion,
+): Promise<SourcedPath> {
   const { kernel, view } = sources;
   const { pools, networks, nodes } = view();
-  const routed = await readRoad(other.address, {
+  const routed = await readPath(other.address, {
     kernel,
     compared,
     pools,
@@ -53,14 +53,14 @@ export async function readBackendRoad(
   if (!network || !compared || other.node === own.node) return routed;
   // The route of a segment covers its whole pool, also the unclaimed addresses.
   if (other.node === undefined)
-    return hasSegment(network) ? { way: "none", entries: [], mtu: routed.mtu } : routed;
-  if (backendOf(network)?.usesBgp && routed.way === "none")
+    return hasSegment(network) ? { kind: "none", entries: [], mtu: routed.mtu } : routed;
+  if (backendOf(network)?.usesBgp && routed.kind === "none")
     return { ...routed, ...(await readLearned(sources, other)) };
   const bridge = own.network === other.network ? link?.segment?.bridge.name : undefined;
   if (bridge === undefined) return { ...routed, ...yieldedBlock(sources, other) };
   const flood = floodPath(bridge, nodes.get(other.node)?.fabric?.underlay ?? [], compared);
   return {
-    ...(flood ? { way: "segment", ...flood } : { way: "none", entries: [] }),
+    ...(flood ? { kind: "segment", ...flood } : { kind: "none", entries: [] }),
     chosen: { link: bridge },
     mtu: fabricMtu(underlayMtu(compared.self, compared), compared.self.underlay),
     ...(routed.uplink !== undefined && { uplink: routed.uplink }),
@@ -70,7 +70,7 @@ export async function readBackendRoad(
 function yieldedBlock(
   { view, keptRanges }: BackendSources,
   { node = "", address }: TraceEnd,
-): Pick<RoadFacts, "yielded"> {
+): Pick<PathFacts, "yielded"> {
   const block = view()
     .prefixes.get(node)
     ?.find(({ cidr }) => cidrContains(cidr, address))?.cidr;
@@ -83,7 +83,7 @@ export function tunnelFacts(
   { view, paths }: BackendSources,
   own: TraceEnd,
   other: TraceEnd,
-): Pick<RoadSources, "isEncrypted" | "probed"> {
+): Pick<PathSources, "isEncrypted" | "probed"> {
   const network = view().networks.get(own.network ?? "");
   const isEncrypted = network !== undefined && backendOf(network)?.encrypts === true;
   return { isEncrypted, probed: paths().find(({ node }) => node === other.node) };
@@ -93,12 +93,12 @@ export function tunnelFacts(
 async function readLearned(
   { kernel, view, bgp }: BackendSources,
   { address }: TraceEnd,
-): Promise<Pick<RoadFacts, "way" | "bgp">> {
+): Promise<Pick<PathFacts, "kind" | "bgp">> {
   const pool = view().pools.find((each) => cidrContains(each, address));
   const routes = await kernel.routes({ table: mainTable, family: familyOf(address) });
   const [route] = routes
     .filter(({ to }) => cidrContains(to, address) && cidrPrefix(to) >= (pool ? cidrPrefix(pool) : 0))
     .toSorted((a, b) => cidrPrefix(b.to) - cidrPrefix(a.to) || (a.metric ?? 0) - (b.metric ?? 0));
   const [sessions] = await bgp.components();
-  return { way: "bgp", bgp: { route, sessions } };
+  return { kind: "bgp", bgp: { route, sessions } };
 }

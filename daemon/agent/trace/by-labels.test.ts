@@ -35,8 +35,8 @@ describe("byLabels()", () => {
     expect(judge(question)).toEqual({ rule: "ingress rule 1 of policy shop/database allows it" });
   });
 
-  test("names the policies that close a container, with a cure", () => {
-    const refused = { rule: expect.stringContaining("shop/database"), cure: expect.any(String) as string };
+  test("names the policies that close a container, with a fix", () => {
+    const refused = { rule: expect.stringContaining("shop/database"), fix: expect.any(String) as string };
     expect(judge({ ...question, port: 80 })).toEqual(refused);
     expect(judge({ ...question, from: party(other, "n1") })).toEqual(refused);
     const { port: _, ...ping } = question;

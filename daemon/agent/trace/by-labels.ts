@@ -40,7 +40,7 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
     if (!endpoint.labels && policies.some(selectsByLabels))
       return {
         rule: `${own.ip} is closed until its labels are known`,
-        cure: "see the row docker of `heddle status`",
+        fix: "see the row docker of `heddle status`",
       };
     const groups = policies
       .filter((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
@@ -67,7 +67,7 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
       case "refused":
         return {
           rule: `no ${direction} rule allows ${other.ip}; ${decision.policies.map(nameOf).join(", ")} close ${own.ip}`,
-          cure:
+          fix:
             other.kind === "node"
               ? `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"`
               : `add a rule for ${other.ip} with \`heddle policy apply\``,
@@ -84,9 +84,9 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
     const decision = judge(question);
     const { name, backend = "" } = question.from.network ?? {};
     const isBridged = name === question.to.network?.name && hasSegment({ backend });
-    if (!decision || decision.cure !== undefined || !isBridged || (await hasBridgeNetfilter(kernel)))
+    if (!decision || decision.fix !== undefined || !isBridged || (await hasBridgeNetfilter(kernel)))
       return decision;
-    return { rule: bridgeNetfilterOff.cause, cure: bridgeNetfilterOff.cure };
+    return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.cure };
   };
 }
 

@@ -12,8 +12,8 @@ export function endAt(address: Ip, { nodes, prefixes, networks }: FabricView): T
   const { name: network } = ofPool;
   // A static address may lie in a block that another node claimed later.
   const [holder] = [...prefixes]
-    .flatMap(([node, held]) =>
-      held.filter(({ cidr }) => cidrContains(cidr, address)).map(({ cidr }) => ({ node, cidr })),
+    .flatMap(([node, claimed]) =>
+      claimed.filter(({ cidr }) => cidrContains(cidr, address)).map(({ cidr }) => ({ node, cidr })),
     )
     .toSorted((a, b) => cidrPrefix(b.cidr) - cidrPrefix(a.cidr));
   return { kind: "container", address, network, ...(holder && { node: holder.node }) };

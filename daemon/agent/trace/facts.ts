@@ -1,6 +1,6 @@
 /**
- * Facts about one half of a connection, as the node of one end reads them. Hops are judged from them (hops.ts). A node
- * judges its own half, so nodes exchange hops and never facts.
+ * Facts about one side of a connection, as the node of that end reads them. Hops are judged from them (hops/). A node
+ * judges its own side, so nodes exchange hops and never facts.
  */
 
 import type { ComponentStatus } from "../../../api/index.ts";
@@ -33,9 +33,9 @@ export interface InterfaceFacts {
 }
 
 /** How a node sends packets to an address. */
-export interface RoadFacts extends Omit<EntryPath, "way"> {
+export interface PathFacts extends Omit<EntryPath, "kind"> {
   /** `outside`: the address is in no pool of the fabric. `segment`: both ends are in one layer-2 network. */
-  readonly way: EntryPath["way"] | "outside" | "segment" | "bgp";
+  readonly kind: EntryPath["kind"] | "outside" | "segment" | "bgp";
   /** The route that containers take to the address, and the node's sessions if it has a peer. */
   readonly bgp?: { readonly route: Route | undefined; readonly sessions: ComponentStatus | undefined };
   /** Link and next hop that Linux chooses; absent without a route. */
@@ -50,7 +50,7 @@ export interface RoadFacts extends Omit<EntryPath, "way"> {
   readonly mtu: number;
   /** The block of the address, if it has no route because the host uses a part of it. */
   readonly yielded?: { readonly block: Cidr; readonly use: string };
-  /** A problem of the reconciler with one of the entries, which names its cure. */
+  /** A problem of the reconciler with one of the entries, which names its fix. */
   readonly problem?: string;
 }
 
@@ -103,7 +103,7 @@ export interface LiveFacts {
   readonly underlay?: { readonly to: Ip; readonly result: ProbeResult };
 }
 
-export interface HalfFacts {
+export interface SideFacts {
   /** `sender` for the node of the first end. */
   readonly side: "sender" | "receiver";
   /** The end on this node. */
@@ -118,7 +118,7 @@ export interface HalfFacts {
   readonly interface?: InterfaceFacts;
   readonly policies: readonly PolicyDecision[];
   /** The path to the other end. */
-  readonly road?: RoadFacts;
+  readonly path?: PathFacts;
   /** The address that the other end sees, if it is not the sender's own. */
   readonly masqueradedAs?: Ip;
   /** The container port behind a published port of this node. */
@@ -126,9 +126,9 @@ export interface HalfFacts {
   /** Read only after silence. */
   readonly firewalls: readonly FirewallFinding[];
   /** ICMP echo from this node to its container, after silence. */
-  readonly near?: ProbeResult;
+  readonly localEcho?: ProbeResult;
   /** No packet was sent, because the caller may not probe the other end. */
-  readonly isWithheld?: true;
+  readonly isProbeForbidden?: true;
   /** Packets from this end to the other one. */
   readonly live?: LiveFacts;
 }

@@ -5,7 +5,7 @@ import type { AttachedEndpoint } from "../../../overlay/index.ts";
 import type { EndpointService, EngineClient } from "../../../plugins/index.ts";
 
 export interface FoundContainer {
-  /** As its runtime names it. */
+  /** The name that its runtime uses. */
   readonly name: string;
   readonly interfaces: readonly FoundInterface[];
 }
@@ -54,7 +54,7 @@ export async function findContainer(
   );
 }
 
-/** By id. */
+/** Returns the interfaces by container id. */
 function containersOf(endpoints: ContainerSources["endpoints"]): Map<string, FoundInterface[]> {
   const all = new Map<string, FoundInterface[]>();
   for (const endpoint of endpoints.list()) {
@@ -83,7 +83,7 @@ interface Inspection {
   };
 }
 
-/** Docker's endpoints have ids of their own, so the addresses lead to them. An engine that is away knows no container. */
+/** Docker's endpoints have ids of their own, so the addresses lead to them. An unreachable engine finds no container. */
 async function inDocker(
   text: string,
   all: readonly FoundInterface[],

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { readNft } from "../../../host/firewalls/filter/nft-rules.ts";
-import type { HalfFacts } from "./facts.ts";
-import { type FilteredHalf, findDrops, passingsOf } from "./firewalls.ts";
+import type { SideFacts } from "./facts.ts";
+import { type FilteredSide, filteredPackets, findDrops } from "./firewalls.ts";
 
 const [web, db] = [parseIp("10.1.1.2"), parseIp("10.1.2.7")];
-const half: FilteredHalf = {
+const facts: FilteredSide = {
   side: "receiver",
   own: { kind: "container", address: db, node: "n2", container: "db" },
   other: { kind: "container", address: web, node: "n1" },
-  road: { way: "vxlan", link: "heddle0", chosen: { link: "heddle0" }, mtu: 1450, entries: [] },
+  path: { kind: "vxlan", link: "heddle0", chosen: { link: "heddle0" }, mtu: 1450, entries: [] },
   port: 5432,
   link: { hostIfname: "hd0123456789ab" },
 };
@@ -25,7 +25,7 @@ const filterOf = (...expr: readonly unknown[]) =>
 
 test("finds the chain that drops the connection, with a command that accepts it", () => {
   const filter = filterOf(match("dport", 5432), { drop: null });
-  expect(findDrops([filter], passingsOf(half))).toEqual([
+  expect(findDrops([filter], filteredPackets(facts))).toEqual([
     {
       table: "inet office",
       chain: "guard",
@@ -35,21 +35,21 @@ test("finds the chain that drops the connection, with a command that accepts it"
 });
 
 test("ignores rules for other ports, and a port's rule for a ping", () => {
-  expect(findDrops([filterOf(match("dport", 80), { drop: null })], passingsOf(half))).toEqual([]);
-  const ping = passingsOf({ ...half, port: undefined });
+  expect(findDrops([filterOf(match("dport", 80), { drop: null })], filteredPackets(facts))).toEqual([]);
+  const ping = filteredPackets({ ...facts, port: undefined });
   expect(findDrops([filterOf(match("dport", 5432), { drop: null })], ping)).toEqual([]);
   expect(findDrops([filterOf(match("daddr", db, "ip"), { drop: null })], ping)).toHaveLength(1);
 });
 
-test.each<[string, HalfFacts["side"], object]>([
+test.each<[string, SideFacts["side"], object]>([
   ["the sender", "sender", { from: db, to: web, inLink: "hd0123456789ab", outLink: "heddle0" }],
   ["the receiver", "receiver", { from: web, to: db, inLink: "heddle0", outLink: "hd0123456789ab" }],
 ])("knows the direction of the packets on the node of %s", (_, side, passing) => {
-  expect(passingsOf({ ...half, side })).toEqual([{ ...passing, port: 5432 }]);
+  expect(filteredPackets({ ...facts, side })).toEqual([{ ...passing, port: 5432 }]);
 });
 
 test("a node's own packets pass no forward chain", () => {
-  const node = { ...half, own: { kind: "node", address: db, node: "n2" }, link: undefined } as const;
-  expect(passingsOf({ ...node, side: "sender" })).toEqual([]);
-  expect(passingsOf(node)).toEqual([{ from: web, to: db, inLink: "heddle0", port: 5432 }]);
+  const node = { ...facts, own: { kind: "node", address: db, node: "n2" }, link: undefined } as const;
+  expect(filteredPackets({ ...node, side: "sender" })).toEqual([]);
+  expect(filteredPackets(node)).toEqual([{ from: web, to: db, inLink: "heddle0", port: 5432 }]);
 });

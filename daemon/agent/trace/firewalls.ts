@@ -4,10 +4,10 @@ import type { HostView } from "../../../host/index.ts";
 import { dropOf, type Packet, type PacketFilter, readFilters } from "../../../host/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 import { nodeEnd } from "./ends.ts";
-import type { FirewallFinding, HalfFacts, RoadFacts, TraceEnd } from "./facts.ts";
+import type { FirewallFinding, PathFacts, SideFacts, TraceEnd } from "./facts.ts";
 
 /** A packet that a filter of this node sees. */
-export interface Passing {
+export interface FilteredPacket {
   readonly from: Ip;
   readonly to: Ip;
   readonly inLink: string;
@@ -18,9 +18,9 @@ export interface Passing {
   readonly isUdp?: boolean;
 }
 
-export interface FilteredHalf extends Pick<HalfFacts, "side" | "own" | "other"> {
+export interface FilteredSide extends Pick<SideFacts, "side" | "own" | "other"> {
   readonly other: TraceEnd;
-  readonly road: RoadFacts;
+  readonly path: PathFacts;
   readonly port: number | undefined;
   readonly link: { readonly hostIfname: string } | undefined;
 }
@@ -31,15 +31,15 @@ export async function readFirewalls(
     view,
     vxlanPort,
   }: { readonly host: HostView; readonly view: () => FabricView; readonly vxlanPort: number },
-  half: FilteredHalf,
+  facts: FilteredSide,
 ): Promise<FirewallFinding[]> {
   const filters = (await readFilters(host)) ?? [];
-  return findDrops(filters, [...passingsOf(half), ...tunnelled(half, view(), vxlanPort)]);
+  return findDrops(filters, [...filteredPackets(facts), ...tunnelled(facts, view(), vxlanPort)]);
 }
 
 /** Packets that a node sends itself pass no filter that is read here. */
-export function passingsOf({ side, own, other, road, port, link }: FilteredHalf): Passing[] {
-  const { chosen } = road;
+export function filteredPackets({ side, own, other, path, port, link }: FilteredSide): FilteredPacket[] {
+  const { chosen } = path;
   if (!chosen || (link === undefined && (side === "sender" || own.kind === "container"))) return [];
   const [from, to] = side === "sender" ? [own.address, other.address] : [other.address, own.address];
   const [inLink = "", outLink] =
@@ -50,15 +50,18 @@ export function passingsOf({ side, own, other, road, port, link }: FilteredHalf)
 }
 
 /** The packets of the tunnel from the other node. */
-function tunnelled({ own, other, road }: FilteredHalf, view: FabricView, port: number): Passing[] {
+function tunnelled({ own, other, path }: FilteredSide, view: FabricView, port: number): FilteredPacket[] {
   const [from, to] = [other, own].map(({ node = "" }) => nodeEnd(node, view)?.address);
-  const isTunnelled = road.way === "vxlan" || road.way === "segment";
-  if (!isTunnelled || !from || !to || road.uplink === undefined) return [];
-  return [{ from, to, inLink: road.uplink, isUdp: true, port }];
+  const isTunnelled = path.kind === "vxlan" || path.kind === "segment";
+  if (!isTunnelled || !from || !to || path.uplink === undefined) return [];
+  return [{ from, to, inLink: path.uplink, isUdp: true, port }];
 }
 
-export function findDrops(filters: readonly PacketFilter[], passings: readonly Passing[]): FirewallFinding[] {
-  return passings.map(packetOf).flatMap((packet) =>
+export function findDrops(
+  filters: readonly PacketFilter[],
+  packets: readonly FilteredPacket[],
+): FirewallFinding[] {
+  return packets.map(packetOf).flatMap((packet) =>
     filters.flatMap((filter) => {
       const trail = dropOf(filter, packet);
       if (!trail) return [];
@@ -68,7 +71,7 @@ export function findDrops(filters: readonly PacketFilter[], passings: readonly P
   );
 }
 
-function packetOf({ from, to, inLink, outLink, port, isUdp = false }: Passing): Packet {
+function packetOf({ from, to, inLink, outLink, port, isUdp = false }: FilteredPacket): Packet {
   const icmp = familyOf(to) === 4 ? "icmp" : "ipv6-icmp";
   return {
     hook: outLink === undefined ? "input" : "forward",

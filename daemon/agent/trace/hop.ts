@@ -1,27 +1,27 @@
-/** What one kind of hop says about its half of a connection, and which hop breaks the whole. Pure. */
+/** The finding of one kind of hop on its side of a connection, and the hop that breaks the connection. Pure. */
 import type { TraceHop } from "../../../api/index.ts";
-import type { HalfFacts } from "./facts.ts";
+import type { SideFacts } from "./facts.ts";
 
 export type Finding = Pick<TraceHop, "state" | "unchecked" | "text" | "cure">;
 
 export interface HopKind {
   readonly hop: string;
-  /** Pure. Returns undefined if this half has no such hop. */
-  readonly judge: (facts: HalfFacts) => Finding | undefined;
+  /** Pure. Returns undefined if this side has no such hop. */
+  readonly judge: (facts: SideFacts) => Finding | undefined;
 }
 
 export const passed = (text: string): Finding => ({ state: "passed", text });
-export const failed = (text: string, cure: string): Finding => ({ state: "failed", text, cure });
+export const failed = (text: string, fix: string): Finding => ({ state: "failed", text, cure: fix });
 /** Explains a probe without an answer. Harmless as long as packets pass. */
-export const warning = (text: string, cure: string): Finding => ({ state: "warning", text, cure });
+export const warning = (text: string, fix: string): Finding => ({ state: "warning", text, cure: fix });
 
 /** A hop that could not be observed. It never counts as passed. */
-export const unchecked = (why: string, cure: string): Finding => ({
-  ...warning(`not checked: ${why}`, cure),
+export const unchecked = (why: string, fix: string): Finding => ({
+  ...warning(`not checked: ${why}`, fix),
   unchecked: true,
 });
 
-export function judgeHops(kinds: readonly HopKind[], node: string, facts: HalfFacts): TraceHop[] {
+export function judgeHops(kinds: readonly HopKind[], node: string, facts: SideFacts): TraceHop[] {
   return kinds.flatMap(({ hop, judge }) => {
     const finding = judge(facts);
     return finding ? [{ node, hop, ...finding }] : [];

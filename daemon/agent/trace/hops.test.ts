@@ -1,15 +1,15 @@
 import { describe, expect, test } from "vitest";
 import type { TraceHop } from "../../../api/index.ts";
 import { parseIp, parseMac } from "../../../base/addr/index.ts";
-import type { HalfFacts, LiveFacts, RoadFacts } from "./facts.ts";
+import type { LiveFacts, PathFacts, SideFacts } from "./facts.ts";
 import { conclude, judgeHops } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
 import { hasAnswer } from "./live.ts";
 
 const [web, db, nodeAddress] = [parseIp("10.1.1.2"), parseIp("10.1.2.7"), parseIp("192.0.2.2")];
 const route = "route 10.1.2.0/26 via 10.1.2.0 dev heddle0 proto 72 scope global metric 0 onlink";
-const road: RoadFacts = {
-  way: "vxlan",
+const path: PathFacts = {
+  kind: "vxlan",
   link: "heddle0",
   chosen: { link: "heddle0" },
   mtu: 1450,
@@ -23,22 +23,22 @@ const live: LiveFacts = {
   result: reply,
   long: { bytes: 1450, result: reply },
 };
-const facts: HalfFacts = {
+const facts: SideFacts = {
   side: "sender",
   own: { kind: "container", address: web, node: "n1", container: "web", network: "shop" },
   other: { kind: "container", address: db, node: "n2", network: "shop" },
   interface: { ifname: "eth0", isGone: false, missing: [], mtu: 1450 },
   policies: [{ rule: "containers of network shop reach each other" }],
-  road,
+  path,
   firewalls: [],
   live,
 };
 
-function hopsOf(change: Partial<HalfFacts>): readonly TraceHop[] {
+function hopsOf(change: Partial<SideFacts>): readonly TraceHop[] {
   return judgeHops([...hopKinds, ...probeKinds], "n1", { ...facts, ...change });
 }
 
-function verdict(change: Partial<HalfFacts>) {
+function verdict(change: Partial<SideFacts>) {
   return conclude(hopsOf(change), !hasAnswer((change.live ?? live).result));
 }
 
@@ -60,7 +60,7 @@ describe("hops", () => {
     expect(verdict({}).broken).toBeUndefined();
   });
 
-  test.each<[string, Partial<HalfFacts>, string]>([
+  test.each<[string, Partial<SideFacts>, string]>([
     ["interface", { interface: { ifname: "eth0", isGone: true, missing: [] } }, "does not run"],
     [
       "interface",
@@ -70,24 +70,24 @@ describe("hops", () => {
     ["interface", { own: { kind: "container", address: web, node: "n1" } }, "no container of this node has"],
     [
       "policy",
-      { policies: [{ rule: "yes" }, { rule: "network shop is internal", cure: "…" }] },
+      { policies: [{ rule: "yes" }, { rule: "network shop is internal", fix: "…" }] },
       "is internal",
     ],
-    ["path", { road: { ...road, way: "none", entries: [] } }, "no path to node n2"],
-    ["path", { road: { ...road, problem: "two routes conflict" } }, "two routes conflict"],
+    ["path", { path: { ...path, kind: "none", entries: [] } }, "no path to node n2"],
+    ["path", { path: { ...path, problem: "two routes conflict" } }, "two routes conflict"],
     [
       "route",
-      { road: { ...road, entries: [{ kind: "route", desired: route }] } },
+      { path: { ...path, entries: [{ kind: "route", desired: route }] } },
       'Linux lacks "10.1.2.0/26 via',
     ],
-    ["route", { road: { ...road, chosen: { link: "eth1" } } }, "over eth1, not over heddle0"],
+    ["route", { path: { ...path, chosen: { link: "eth1" } } }, "over eth1, not over heddle0"],
     [
       "neighbour",
-      { road: { ...road, entries: [{ kind: "neighbour", desired: "neigh a", kernel: "neigh b" }] } },
+      { path: { ...path, entries: [{ kind: "neighbour", desired: "neigh a", kernel: "neigh b" }] } },
       'Linux has "b" instead of "a"',
     ],
-    ["fdb", { road: { ...road, entries: [{ kind: "fdb", desired: "fdb a" }] } }, "bridge monitor fdb"],
-    ["mtu", { road: { ...road, mtu: 1350 } }, "1450 bytes, but the path carries 1350"],
+    ["fdb", { path: { ...path, entries: [{ kind: "fdb", desired: "fdb a" }] } }, "bridge monitor fdb"],
+    ["mtu", { path: { ...path, mtu: 1350 } }, "1450 bytes, but the path carries 1350"],
     ["probe", { live: { ...live, port: 80, result: { kind: "refused", tookMs: 1 } } }, "refuses connections"],
     ["probe", { live: { ...live, port: 80, result: silence, echo: reply } }, "but a ping is answered"],
     [
@@ -108,20 +108,20 @@ describe("hops", () => {
     expect(silent.hops.find(({ hop }) => hop === "firewall")?.state).toBe("failed");
     expect(verdict({ firewalls: [findings] }).broken).toBeUndefined();
     const nextHop = { ip: nodeAddress, link: "eth0" };
-    const unresolved = { ...road, entries: [], nextHop };
-    expect(hopsOf({ road: unresolved })).toContainEqual(
+    const unresolved = { ...path, entries: [], nextHop };
+    expect(hopsOf({ path: unresolved })).toContainEqual(
       expect.objectContaining({ hop: "neighbour", state: "warning" }),
     );
     const resolved = { ...unresolved, nextHop: { ...nextHop, mac: parseMac("02:00:00:00:02:00") } };
-    expect(hopsOf({ road: resolved })).toContainEqual(
+    expect(hopsOf({ path: resolved })).toContainEqual(
       expect.objectContaining({ hop: "neighbour", state: "passed" }),
     );
   });
 
-  test.each<[string, Partial<HalfFacts>]>([
+  test.each<[string, Partial<SideFacts>]>([
     ["size", { live: { from: "container", timeoutMs: 1500, port: 80, result: reply, echo: silence } }],
     ["probe", { live: { ...live, from: "node" } }],
-    ["probe", { isWithheld: true }],
+    ["probe", { isProbeForbidden: true }],
   ])("%s does not pass if it was not observed: %j", (hop, change) => {
     const { hops, broken } = verdict(change);
     expect(hops.filter(({ state }) => state !== "passed")).toMatchObject([

@@ -45,17 +45,19 @@ async function probe(
   { echo, tryConnect }: Probes,
 ): Promise<LiveFacts> {
   const timeoutMs = traceProbeMs;
-  const way = { to, timeoutMs, ...(netns !== undefined && { netns }) };
+  const options = { to, timeoutMs, ...(netns !== undefined && { netns }) };
   const [echoed, connected, balanced] = await Promise.all([
-    echo(way),
-    port === undefined ? undefined : tryConnect({ ...way, port }),
-    service?.port === undefined ? undefined : tryConnect({ ...way, to: service.address, port: service.port }),
+    echo(options),
+    port === undefined ? undefined : tryConnect({ ...options, port }),
+    service?.port === undefined
+      ? undefined
+      : tryConnect({ ...options, to: service.address, port: service.port }),
   ]);
   const result = connected ?? echoed;
-  // A policy that admits one port also drops pings. Those between the nodes take the same way.
+  // A policy that admits one port also drops pings. Those between the nodes take the same path.
   const isTcpOnly = result.kind === "reply" && echoed.kind !== "reply";
   const [long, between, longUnderlay] = await Promise.all([
-    echoed.kind === "reply" && mtu !== undefined ? echo({ ...way, packetBytes: mtu }) : undefined,
+    echoed.kind === "reply" && mtu !== undefined ? echo({ ...options, packetBytes: mtu }) : undefined,
     hasAnswer(result) || underlay === undefined ? undefined : echo({ to: underlay, timeoutMs }),
     isTcpOnly && underlay !== undefined && underlayBytes !== undefined
       ? measure(echo, underlay, underlayBytes)
@@ -75,8 +77,8 @@ async function probe(
 
 /** Returns undefined if even a short ping gets no answer. */
 async function measure(echo: Probes["echo"], to: Ip, bytes: number): Promise<LiveFacts["longUnderlay"]> {
-  const way = { to, timeoutMs: traceProbeMs };
-  const [short, result] = await Promise.all([echo(way), echo({ ...way, packetBytes: bytes })]);
+  const options = { to, timeoutMs: traceProbeMs };
+  const [short, result] = await Promise.all([echo(options), echo({ ...options, packetBytes: bytes })]);
   return short.kind === "reply" ? { bytes, result } : undefined;
 }
 

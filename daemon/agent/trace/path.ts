@@ -5,9 +5,9 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import type { Kernel, Link, RoutePath } from "../../../kernel/index.ts";
 import { type Comparison, fabricMtu, pathEntries, underlayMtu } from "../../../overlay/index.ts";
 import type { NodePath } from "../dataplane/node-paths.ts";
-import type { RoadFacts } from "./facts.ts";
+import type { PathFacts } from "./facts.ts";
 
-export interface RoadSources {
+export interface PathSources {
   readonly kernel: Pick<Kernel, "routeTo" | "links" | "neighbours">;
   /** Undefined before the node has a desired state. */
   readonly compared: Comparison | undefined;
@@ -18,12 +18,12 @@ export interface RoadSources {
   readonly probed?: NodePath | undefined;
 }
 
-export interface Road extends RoadFacts {
+export interface SourcedPath extends PathFacts {
   /** Address that Linux gives to the node's own packets. */
   readonly source?: Ip;
 }
 
-export async function readRoad(ip: Ip, sources: RoadSources): Promise<Road> {
+export async function readPath(ip: Ip, sources: PathSources): Promise<SourcedPath> {
   const { kernel, compared, pools, isEncrypted, probed } = sources;
   const isInside = pools.some((pool) => cidrContains(pool, ip));
   const chosen = await chosenRoute(kernel, ip);
@@ -34,25 +34,25 @@ export async function readRoad(ip: Ip, sources: RoadSources): Promise<Road> {
     ...(chosen && link && { chosen: { link: link.name, ...(chosen.via && { via: chosen.via }) } }),
     ...(source && familyOf(source) === familyOf(ip) && { source }),
   };
-  const path =
+  const planned =
     isInside && compared
       ? pathEntries(ip, compared.desired, compared.kernel, isEncrypted)
-      : { way: "outside" as const, entries: [] };
-  if (path.way === "wireguard" && path.link !== undefined) {
-    const mtu = probed?.wireguard?.mtu ?? links.find(({ name }) => name === path.link)?.mtu ?? 0;
+      : { kind: "outside" as const, entries: [] };
+  if (planned.kind === "wireguard" && planned.link !== undefined) {
+    const mtu = probed?.wireguard?.mtu ?? links.find(({ name }) => name === planned.link)?.mtu ?? 0;
     // Linux was asked without a source, so its choice does not apply to an encrypted network.
     return {
-      ...path,
+      ...planned,
       ...facts,
-      ...(isEncrypted && { chosen: { link: path.link } }),
+      ...(isEncrypted && { chosen: { link: planned.link } }),
       ...(probed && { probed }),
       mtu,
     };
   }
   const nextHop =
-    path.way === "vxlan" || !link ? undefined : await readNextHop(kernel, chosen?.via ?? ip, link);
-  const seen = { ...path, ...facts, ...(nextHop && { nextHop }), ...(probed && { probed }) };
-  if (path.way === "outside" || !compared) return { ...seen, mtu: link?.mtu ?? 0 };
+    planned.kind === "vxlan" || !link ? undefined : await readNextHop(kernel, chosen?.via ?? ip, link);
+  const seen = { ...planned, ...facts, ...(nextHop && { nextHop }), ...(probed && { probed }) };
+  if (planned.kind === "outside" || !compared) return { ...seen, mtu: link?.mtu ?? 0 };
   const underlay = underlayMtu(compared.self, compared);
   const problem = compared.problems.find(({ message }) => isAbout(message, ip));
   const { linkIndex } = compared.addresses.find((each) => compared.self.underlay.includes(each.ip)) ?? {};
@@ -60,13 +60,13 @@ export async function readRoad(ip: Ip, sources: RoadSources): Promise<Road> {
   return {
     ...seen,
     ...(uplink !== undefined && { uplink }),
-    mtu: path.way === "vxlan" ? fabricMtu(underlay, compared.self.underlay) : underlay,
+    mtu: planned.kind === "vxlan" ? fabricMtu(underlay, compared.self.underlay) : underlay,
     ...(problem && { problem: problem.message }),
   };
 }
 
 /** Returns undefined if Linux has no route. */
-export async function chosenRoute(kernel: RoadSources["kernel"], ip: Ip): Promise<RoutePath | undefined> {
+export async function chosenRoute(kernel: PathSources["kernel"], ip: Ip): Promise<RoutePath | undefined> {
   try {
     return await kernel.routeTo(ip);
   } catch (error) {
@@ -77,10 +77,10 @@ export async function chosenRoute(kernel: RoadSources["kernel"], ip: Ip): Promis
 
 /** Returns undefined before Linux had to resolve the neighbour. */
 async function readNextHop(
-  kernel: RoadSources["kernel"],
+  kernel: PathSources["kernel"],
   ip: Ip,
   { index, name: link }: Link,
-): Promise<RoadFacts["nextHop"]> {
+): Promise<PathFacts["nextHop"]> {
   const found = (await kernel.neighbours(index)).find((each) => each.ip === ip && !each.proxy);
   return found && { ip, link, ...(found.mac && { mac: found.mac }) };
 }

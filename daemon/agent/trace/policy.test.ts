@@ -28,6 +28,6 @@ test.each<[string, PolicyParty, PolicyParty, boolean, string]>([
 ])("%s", (_, from, to, isAllowed, text) => {
   const decision = byNetworks({ side: "sender", from, to });
   expect(decision?.rule).toContain(text);
-  expect(decision?.cure === undefined).toBe(isAllowed);
+  expect(decision?.fix === undefined).toBe(isAllowed);
   expect(byNetworks({ side: "receiver", from, to })).toBeUndefined();
 });

@@ -29,7 +29,7 @@ export interface PolicyQuestion {
 export interface PolicyDecision {
   readonly rule: string;
   /** Absent if the rule allows the connection. */
-  readonly cure?: string;
+  readonly fix?: string;
   /** Why the kernel may not have this rule. */
   readonly problem?: string;
 }
@@ -39,7 +39,7 @@ export type PolicyJudge = (question: PolicyQuestion) => PolicyDecision | undefin
 /** A judge that reads the host. */
 export type AsyncPolicyJudge = (question: PolicyQuestion) => Promise<PolicyDecision | undefined>;
 
-const cure = "attach both containers to one network, or use networks with `--policy open`";
+const fix = "attach both containers to one network, or use networks with `--policy open`";
 
 /** The policies of networks. The sending node decides, as the packet filter of overlay/nft/isolation.ts does. Pure. */
 export const byNetworks: PolicyJudge = ({ side, from, to }) => {
@@ -50,14 +50,14 @@ export const byNetworks: PolicyJudge = ({ side, from, to }) => {
   if (own?.policy === "internal")
     return {
       rule: `network ${own.name} is internal: its containers reach only each other`,
-      cure: other ? cure : "use a network with `--policy isolated` or `--policy open`",
+      fix: other ? fix : "use a network with `--policy isolated` or `--policy open`",
     };
   if (!other) return { rule: "containers reach addresses outside of the fabric" };
   const closed = [own, other].find((network) => network && network.policy !== "open");
   if (closed)
     return {
       rule: `network ${closed.name} is ${closed.policy}: containers of ${own?.name ?? "other networks"} do not reach those of ${other.name}`,
-      cure,
+      fix,
     };
   return { rule: `networks ${own?.name} and ${other.name} are open` };
 };

@@ -42,7 +42,7 @@ export function readMessage<T>(shape: z.ZodType<T>, text: string): T {
   } catch (cause) {
     throw new FabricError(
       "CONTROL_PROTOCOL",
-      "read a trace of another node: its release has another form; install the same release on all nodes",
+      "read a trace of another node: its release uses another format; install the same release on all nodes",
       { cause },
     );
   }

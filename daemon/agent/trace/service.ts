@@ -17,7 +17,7 @@ export interface ServiceSources {
 export async function readService(
   { kernel, services }: ServiceSources,
   address: Ip,
-  askedPort: number | undefined,
+  requestedPort: number | undefined,
 ): Promise<ServiceFacts | undefined> {
   if (!services.ranges.some((range) => cidrContains(range, address))) return undefined;
   const [name, service] =
@@ -27,7 +27,7 @@ export async function readService(
     return ip === undefined ? [] : target.ports.map(([front, port]) => ({ front, ip, port }));
   });
   const ports = [...new Set(offers.map(({ front }) => front))].toSorted((a, b) => a - b);
-  const port = askedPort ?? ports[0];
+  const port = requestedPort ?? ports[0];
   return {
     address,
     name,

@@ -1,4 +1,4 @@
-/** Reads one half of a connection on this node: the facts from which hops are judged. */
+/** Reads one side of a connection on this node: the facts from which hops are judged. */
 
 import { familyOf, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { ExplainQuestion, Explanation } from "../../../dns/index.ts";
@@ -13,9 +13,9 @@ import {
 } from "../../../overlay/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 import { isFabricTarget } from "./admission.ts";
-import { type BackendSources, readBackendRoad, tunnelFacts } from "./backend-path.ts";
+import { type BackendSources, readBackendPath, tunnelFacts } from "./backend-path.ts";
 import { endAt, nodeEnd } from "./ends.ts";
-import type { HalfFacts, TraceEnd } from "./facts.ts";
+import type { SideFacts, TraceEnd } from "./facts.ts";
 import { type ContainerSources, type FoundContainer, facing, findContainer } from "./find-container.ts";
 import { readFirewalls } from "./firewalls.ts";
 import { readInterface } from "./interface.ts";
@@ -25,7 +25,7 @@ import { chosenRoute } from "./path.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
 import { readService, type ServiceSources } from "./service.ts";
 
-export interface HalfSources extends ContainerSources, BackendSources, ServiceSources {
+export interface SideSources extends ContainerSources, BackendSources, ServiceSources {
   readonly node: string;
   readonly kernel: Kernel;
   readonly host: HostView;
@@ -47,15 +47,15 @@ export interface Sender {
 
 /** Looks up the target, sends the probes, and reads the path that they took. */
 export async function readSender(
-  sources: HalfSources,
+  sources: SideSources,
   { container, address, mayProbeHosts }: Sender,
   to: string,
-  askedPort: number | undefined,
-): Promise<HalfFacts> {
+  requestedPort: number | undefined,
+): Promise<SideFacts> {
   const { node, kernel, view, probes, reconciler } = sources;
   if (!container && !(await isOwnAddress(kernel, address)))
     return { side: "sender", own: endAt(address, view()), policies: [], firewalls: [] };
-  const target = await behindService(sources, await findTarget(sources, address, to), askedPort);
+  const target = await behindService(sources, await findTarget(sources, address, to), requestedPort);
   const { end: other, port, service } = target;
   const found = container && facing(container, other ?? { address });
   const own: TraceEnd = found
@@ -83,27 +83,27 @@ export async function readSender(
     ? await readLive({ ...question, ...sizesAndUnderlay(sources, own, other, facts?.mtu) }, probes)
     : undefined;
   const compared = await reconciler.compare();
-  const road = await readBackendRoad(sources, { own, other, link: found?.own.link, compared });
+  const path = await readBackendPath(sources, { own, other, link: found?.own.link, compared });
   const isSilent = live !== undefined && !hasAnswer(live.result);
   const { masquerade = false } = view().networks.get(own.network ?? "") ?? {};
-  const isMasqueraded = masquerade && road.way === "outside" && road.source !== undefined;
+  const isMasqueraded = masquerade && path.kind === "outside" && path.source !== undefined;
   return {
     ...common,
     other,
     ...(port !== undefined && { port }),
     policies: await decide(sources, "sender", own, other, port),
-    road,
-    ...(isMasqueraded && { masqueradedAs: road.source }),
+    path,
+    ...(isMasqueraded && { masqueradedAs: path.source }),
     firewalls: isSilent
-      ? await readFirewalls(sources, { side: "sender", own, other, road, port, link: found?.own.link })
+      ? await readFirewalls(sources, { side: "sender", own, other, path, port, link: found?.own.link })
       : [],
-    ...(live ? { live } : { isWithheld: true }),
+    ...(live ? { live } : { isProbeForbidden: true }),
   };
 }
 
 /** Linux chooses the source of a node's own packets by the route. Towards containers it is often an address of a pool. */
 async function sendingNode(
-  { node, kernel, view }: HalfSources,
+  { node, kernel, view }: SideSources,
   named: Ip,
   other: TraceEnd | undefined,
 ): Promise<TraceEnd> {
@@ -113,7 +113,7 @@ async function sendingNode(
 }
 
 function sizesAndUnderlay(
-  sources: HalfSources,
+  sources: SideSources,
   own: TraceEnd,
   other: TraceEnd,
   interfaceMtu: number | undefined,
@@ -140,7 +140,7 @@ export interface ReceiverQuestion {
   readonly isSilent: boolean;
 }
 
-export async function readReceiver(sources: HalfSources, question: ReceiverQuestion): Promise<HalfFacts> {
+export async function readReceiver(sources: SideSources, question: ReceiverQuestion): Promise<SideFacts> {
   const { own: target, other, port, isSilent } = question;
   const { node, kernel, probes, reconciler } = sources;
   const container = await findContainer(target.address, sources);
@@ -157,12 +157,12 @@ export async function readReceiver(sources: HalfSources, question: ReceiverQuest
     : { ...target, kind: isNode ? "node" : target.kind, node };
   const facts = found && (await readInterface(sources, found));
   const compared = await reconciler.compare();
-  const road = await readBackendRoad(sources, { own, other, link: found?.link, compared });
+  const path = await readBackendPath(sources, { own, other, link: found?.link, compared });
   const published =
     own.kind === "node" && port !== undefined
       ? compared?.published.find((each) => isPublished(each, own.address, port))
       : undefined;
-  const near =
+  const localEcho =
     isSilent && found ? await probes.echo({ to: own.address, timeoutMs: traceProbeMs }) : undefined;
   return {
     side: "receiver",
@@ -171,37 +171,37 @@ export async function readReceiver(sources: HalfSources, question: ReceiverQuest
     ...(port !== undefined && { port }),
     ...(facts && { interface: facts }),
     policies: await decide(sources, "receiver", other, own, port),
-    road,
+    path,
     ...(published && { published }),
     firewalls: isSilent
-      ? await readFirewalls(sources, { side: "receiver", own, other, road, port, link: found?.link })
+      ? await readFirewalls(sources, { side: "receiver", own, other, path, port, link: found?.link })
       : [],
-    ...(near && { near }),
+    ...(localEcho && { localEcho }),
   };
 }
 
 interface Target {
   readonly end?: TraceEnd;
   readonly port?: number | undefined;
-  readonly name?: HalfFacts["name"];
-  readonly service?: HalfFacts["service"];
+  readonly name?: SideFacts["name"];
+  readonly service?: SideFacts["service"];
 }
 
 /** Replaces a service address with its first instance, and chooses the port. */
 async function behindService(
-  sources: HalfSources,
+  sources: SideSources,
   target: Target,
-  askedPort: number | undefined,
+  requestedPort: number | undefined,
 ): Promise<Target> {
   const { end, name } = target;
-  const service = end && (await readService(sources, end.address, askedPort));
-  if (!service) return { ...target, port: askedPort ?? target.port };
+  const service = end && (await readService(sources, end.address, requestedPort));
+  if (!service) return { ...target, port: requestedPort ?? target.port };
   const [first] = service.instances;
   return { name, service, ...(first && { end: endAt(first.ip, sources.view()), port: first.port }) };
 }
 
 /** A container of this node, another node, an address, or a name as DNS answers it to the sender. */
-async function findTarget(sources: HalfSources, client: Ip, to: string): Promise<Target> {
+async function findTarget(sources: SideSources, client: Ip, to: string): Promise<Target> {
   const { node, view, explain } = sources;
   const container = await findContainer(to, sources);
   const found = container && facing(container, { address: client, network: endAt(client, view()).network });
@@ -228,12 +228,12 @@ function isPublished({ protocol, hostPort, hostIp, ip }: PublishedPort, address:
 }
 
 async function decide(
-  { judges, view }: HalfSources,
-  side: HalfFacts["side"],
+  { judges, view }: SideSources,
+  side: SideFacts["side"],
   from: TraceEnd,
   to: TraceEnd,
   port: number | undefined,
-): Promise<HalfFacts["policies"]> {
+): Promise<SideFacts["policies"]> {
   const party = ({ kind, address: ip, node, network = "" }: TraceEnd): PolicyParty => {
     const known = view().networks.get(network);
     return { kind, ip, ...(node !== undefined && { node }), ...(known && { network: known }) };

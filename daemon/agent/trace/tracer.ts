@@ -1,5 +1,5 @@
 /**
- * Follows a connection: the sender's node looks up the target and sends a probe, then the receiver's node checks its half.
+ * Follows a connection: the sender's node looks up the target and sends a probe, then the receiver's node checks its side.
  * Either may be this node. Both judge their own hops, so a node needs no facts of another one.
  */
 
@@ -25,11 +25,11 @@ import {
   type SendAnswer,
   sendAnswer,
 } from "./questions.ts";
-import { type HalfSources, readReceiver, readSender } from "./side.ts";
+import { readReceiver, readSender, type SideSources } from "./side.ts";
 
 const loopback = parseIp("127.0.0.1");
 
-export interface TracerOptions extends HalfSources {
+export interface TracerOptions extends SideSources {
   readonly clock: Clock;
   readonly log: Log;
   /** Asks the agent of another node. @throws CONTROL_* */
@@ -110,7 +110,7 @@ export class Tracer {
     throw new FabricError(
       "DAEMON_TRACE_END",
       ip === undefined
-        ? `trace from ${JSON.stringify(from)}: no container of this node, no node and no DNS name is called so (${name?.meaning}); use the container's address`
+        ? `trace from ${JSON.stringify(from)}: no local container, node or DNS record has this name (${name?.meaning}); use the container's address`
         : `trace from ${from}: no node of the fabric has the address ${ip}; use the address of a container or node`,
     );
   }
@@ -183,8 +183,8 @@ export class Tracer {
       return await this.#options.ask(node, JSON.stringify(question));
     } catch (error) {
       if (!isFabricError(error) || !error.code.startsWith("CONTROL_")) throw error;
-      const [text = "", cure = "see `heddle status`"] = error.message.split("; ");
-      return { node, hop: agentHop, ...unchecked(text, cure) };
+      const [text = "", fix = "see `heddle status`"] = error.message.split("; ");
+      return { node, hop: agentHop, ...unchecked(text, fix) };
     }
   }
 

@@ -10,7 +10,7 @@ import { drawServiceRanges } from "../../../registry/index.ts";
 import { type SharedRange, serviceRangesName } from "../../ranges/shared-ranges.ts";
 import { uniqueLocalBlock } from "../../ranges/unique-local.ts";
 import { usedRanges } from "../../ranges/used-ranges.ts";
-import { type Check, type Obstacle, shellLine } from "../check.ts";
+import { type Check, type HostProblem, shellLine } from "../check.ts";
 
 export const addressRange: Check<readonly UsedRange[]> = {
   name: "address range",
@@ -18,7 +18,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
     sharedRanges.length === 0 ? [] : usedRanges({ read: (path) => host.read(path) ?? "", env: process.env }),
   judge: (used, { pools, sharedRanges }) => {
     const networks = new Set(sharedRanges.map(({ network }) => network));
-    return [...networks].flatMap((network): Obstacle[] => {
+    return [...networks].flatMap((network): HostProblem[] => {
       if (network === serviceRangesName) return [serviceRange(sharedRanges, used)];
       const shared = sharedRanges.filter((range) => range.network === network);
       const [first] = shared;
@@ -31,7 +31,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
       return [
         {
           summary: `pool ${first.pool} of network "${network}" overlaps ${first.use}${more}: this host cannot reach containers there`,
-          cure: shellLine([
+          fix: shellLine([
             ["heddle", "network", "rm", network],
             ["heddle", "network", "create", network, "--pool", ...free],
           ]),
@@ -42,12 +42,12 @@ export const addressRange: Check<readonly UsedRange[]> = {
 };
 
 /** The option replaces all ranges, so it repeats those without a conflict. */
-function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): Obstacle {
+function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): HostProblem {
   const shared = sharedRanges.filter(({ network }) => network === serviceRangesName);
   const taken = [...new Set(shared.map(({ pool }) => pool))];
   return {
     summary: `range ${taken.join(" and ")} of service addresses overlaps ${shared[0]?.use}: this host does not balance them`,
-    cure: shellLine([["heddle", "server", "--service-range", ...otherServiceRanges(taken, used)]]),
+    fix: shellLine([["heddle", "server", "--service-range", ...otherServiceRanges(taken, used)]]),
   };
 }
 

@@ -49,17 +49,17 @@ function hostOf({ files = {}, outputs = {}, more = {} }: Described): HostView {
   };
 }
 
-async function obstacles(described: Described) {
+async function problems(described: Described) {
   const uses = { ...defaultUses("/var/lib/heddle"), ...healthy.uses, ...described.uses };
   const reports = await inspect(hostOf(described), uses);
-  return reports.flatMap(({ name, obstacles: found }) =>
-    found.map(({ summary, cure }) => `${name}: ${summary} | ${cure}`),
+  return reports.flatMap(({ name, problems: found }) =>
+    found.map(({ summary, fix }) => `${name}: ${summary} | ${fix}`),
   );
 }
 
 describe("the checks", () => {
   test("find nothing on a healthy host", async () => {
-    expect(await obstacles({})).toEqual([]);
+    expect(await problems({})).toEqual([]);
   });
 
   test.each<readonly [name: string, host: Described, expected: RegExp]>([
@@ -171,7 +171,7 @@ describe("the checks", () => {
       /^open files: process 7 .* \| prlimit --pid=7 --nofile=16:16$/,
     ],
   ])("name %s", async (_, host, expected) => {
-    expect(await obstacles(host)).toEqual([expect.stringMatching(expected)]);
+    expect(await problems(host)).toEqual([expect.stringMatching(expected)]);
   });
 
   test("ignore Heddle's own resources", async () => {
@@ -183,7 +183,7 @@ describe("the checks", () => {
     const outputs = { "ip -N -j -4": JSON.stringify(own), "ss ": listens };
     // A container connected to the host.
     const files = { "/proc/net/tcp": "sl\n 0: 080200C0:0016 0401480A:D431 01 0:0\n" };
-    expect(await obstacles({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
+    expect(await problems({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
   });
 
   test("name the package to install when ports cannot be checked", async () => {
@@ -202,7 +202,7 @@ describe("the checks", () => {
     const reports = await inspect(hostOf({ more: { isRoot: false, run } }), defaultUses("/var/lib/heddle"));
     expect(reports.find(({ name }) => name === "firewall")).toMatchObject({
       state: "unknown",
-      reason: "only root may look",
+      reason: "only root can read it",
     });
     expect(reports.find(({ name }) => name === "disk")).toMatchObject({ state: "ok" });
   });

@@ -5,9 +5,10 @@
  */
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
-import { type Check, curedBy } from "../check.ts";
+import { type Check, fixedBy } from "../check.ts";
 
-const [issuedBeforeMs, differenceMaxMs] = [5 * 60_000, 60_000];
+const issuedBeforeMs = 5 * 60_000;
+const differenceMaxMs = 60_000;
 
 /** The fact is how far this host's clock is ahead of the server's. */
 export const clock: Check<number> = {
@@ -26,6 +27,6 @@ export const clock: Check<number> = {
     const minutes = Math.round(Math.abs(aheadMs) / 60_000);
     const summary = `the clock is ${minutes} min ${aheadMs > 0 ? "ahead of" : "behind"} the server's, and certificates may be refused`;
     const set = (on: boolean) => [["timedatectl", "set-ntp", `${on}`]];
-    return [curedBy(summary, { commands: set(true), reverse: set(false) })];
+    return [fixedBy(summary, { commands: set(true), reverse: set(false) })];
   },
 };

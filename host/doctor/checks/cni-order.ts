@@ -1,5 +1,5 @@
 /** Container runtimes use the first network list by file name, so Heddle's is ignored when another one sorts before it. */
-import { type Check, curedBy } from "../check.ts";
+import { type Check, shellLine } from "../check.ts";
 
 const folder = "/etc/cni/net.d";
 
@@ -12,12 +12,11 @@ export const cniOrder: Check<readonly string[]> = {
     if (own <= 0) return [];
     const others = names.slice(0, own).map((name) => `${folder}/${name}`);
     const moves = others.map((path) => ["mv", path, `${path}.off`]);
-    const back = others.map((path) => ["mv", `${path}.off`, path]);
-    const { cure } = curedBy("", { commands: moves, reverse: back });
+    const fix = shellLine(moves);
     return [
       {
         summary: `container runtimes use ${others.join(", ")} instead of Heddle's network, which sorts later`,
-        cure,
+        fix,
       },
     ];
   },

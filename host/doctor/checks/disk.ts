@@ -25,7 +25,7 @@ export const disk: Check<DiskFacts> = {
     return [
       {
         summary: `the disk of ${directory} is full: ${freeMib} MiB are free, and Heddle cannot store addresses and keys`,
-        cure: "journalctl --vacuum-size=100M && apt-get clean",
+        fix: "journalctl --vacuum-size=100M && apt-get clean",
       },
     ];
   },

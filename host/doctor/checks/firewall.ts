@@ -5,13 +5,13 @@
 
 import { dropOf, type PacketFilter } from "../../firewalls/filter/packet-filter.ts";
 import { readFilters } from "../../firewalls/filter/read-filters.ts";
-import { passagesOf } from "../../firewalls/filter/required-flows.ts";
+import { requiredFlows } from "../../firewalls/filter/required-flows.ts";
 import type { Blocked, Firewall } from "../../firewalls/firewall.ts";
 import { firewalld } from "../../firewalls/firewalld.ts";
 import { iptables } from "../../firewalls/iptables.ts";
 import { nftables } from "../../firewalls/nftables.ts";
 import { ufw } from "../../firewalls/ufw.ts";
-import { type Check, curedBy, type Obstacle, shellLine } from "../check.ts";
+import { type Check, fixedBy, type HostProblem, shellLine } from "../check.ts";
 import { uplinkOf } from "../uplink.ts";
 import type { HostUses } from "../uses.ts";
 
@@ -31,17 +31,17 @@ export const firewall: Check<FirewallFacts> = {
     return filters && { filters, uplink: uplinkOf(host) };
   },
   judge: ({ filters, uplink }, uses) => {
-    const blocked = passagesOf(uses, uplink).flatMap((passage): Blocked[] =>
+    const blocked = requiredFlows(uses, uplink).flatMap((flow): Blocked[] =>
       filters.flatMap((filter) => {
-        const trail = isOpenedByHeddle(filter, passage.packet.hook, uses)
+        const trail = isOpenedByHeddle(filter, flow.packet.hook, uses)
           ? undefined
-          : dropOf(filter, passage.packet);
-        return trail ? [{ passage, filter, trail }] : [];
+          : dropOf(filter, flow.packet);
+        return trail ? [{ flow, filter, trail }] : [];
       }),
     );
-    return firewalls.flatMap((each): Obstacle[] => {
+    return firewalls.flatMap((each): HostProblem[] => {
       const own = blocked.filter(({ filter }) => firewalls.find(({ owns }) => owns(filter)) === each);
-      return own.length === 0 ? [] : [obstacle(each, own)];
+      return own.length === 0 ? [] : [problem(each, own)];
     });
   },
 };
@@ -55,9 +55,9 @@ function isOpenedByHeddle(
   return !isRunning && hook === "forward" && by === "iptables" && chains.has("DOCKER-USER");
 }
 
-function obstacle(by: Firewall, blocked: readonly Blocked[]): Obstacle {
-  const purposes = [...new Set(blocked.map(({ passage }) => passage.purpose))];
+function problem(by: Firewall, blocked: readonly Blocked[]): HostProblem {
+  const purposes = [...new Set(blocked.map(({ flow }) => flow.purpose))];
   const summary = `${by.name} blocks ${purposes.join(", ")}`;
-  const { isSafe, ...fix } = by.open(blocked);
-  return isSafe ? curedBy(summary, fix) : { summary, cure: shellLine(fix.commands) };
+  const { isSafe, ...safeFix } = by.open(blocked);
+  return isSafe ? fixedBy(summary, safeFix) : { summary, fix: shellLine(safeFix.commands) };
 }

@@ -3,7 +3,7 @@
  * installation or boot disables it again. If several files have the setting, the one with the last file name applies,
  * whatever its folder.
  */
-import { type Check, curedBy } from "../check.ts";
+import { type Check, fixedBy } from "../check.ts";
 
 /** A file in an earlier folder hides files with the same name in later ones. */
 const folders = ["/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d"];
@@ -35,7 +35,7 @@ export const forwarding: Check<readonly SysctlFile[]> = {
     if (last === undefined || valueIn(last.text) !== "0") return [];
     const write = `echo 'net.ipv4.ip_forward = 1' > ${ownFile}`;
     return [
-      curedBy(`${last.path} switches forwarding off, which containers need to reach anything`, {
+      fixedBy(`${last.path} switches forwarding off, which containers need to reach anything`, {
         commands: [["sh", "-c", write]],
         reverse: [["rm", ownFile]],
       }),

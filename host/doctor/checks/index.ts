@@ -1,4 +1,4 @@
-/** All checks, in the order in which obstacles are shown: the most fundamental ones first. */
+/** All checks, in the order in which problems are shown: the most fundamental ones first. */
 import type { Check } from "../check.ts";
 import { addressRange } from "./address-range.ts";
 import { clock } from "./clock.ts";

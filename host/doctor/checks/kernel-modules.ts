@@ -2,12 +2,12 @@
  * Kernels without a required driver. The check reads the same lists as modprobe(8). On a host without these lists, such
  * as a container, the state is unknown. Ubuntu for the Raspberry Pi has VXLAN in a separate package.
  */
-import type { Check, Obstacle } from "../check.ts";
+import type { Check, HostProblem } from "../check.ts";
 import { installCommand } from "../packages.ts";
 
 const needed = [
   { module: "veth", purpose: "links of containers" },
-  { module: "vxlan", purpose: "the way to containers of other nodes" },
+  { module: "vxlan", purpose: "traffic to containers of other nodes" },
 ] as const;
 
 export interface KernelFacts {
@@ -33,9 +33,9 @@ export const kernelModules: Check<KernelFacts> = {
     needed
       .filter(({ module }) => missing.includes(module))
       .map(
-        ({ module, purpose }): Obstacle => ({
+        ({ module, purpose }): HostProblem => ({
           summary: `the kernel ${release} has no driver ${module}, needed for ${purpose}`,
-          cure: installCommand(osRelease, {
+          fix: installCommand(osRelease, {
             debian: `linux-modules-extra-${release}`,
             redhat: "kernel-modules-core",
           }),

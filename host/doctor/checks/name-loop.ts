@@ -29,9 +29,8 @@ export const nameLoop: Check<ResolverFacts> = {
     if (!asksItself || upstream.some((ip) => !isLoopback(ip))) return [];
     return [
       {
-        summary:
-          "systemd-resolved knows no name server but this host itself, and names of the outside fail slowly",
-        cure: `resolvectl dns ${uplink} ADDRESS-OF-A-NAME-SERVER`,
+        summary: "systemd-resolved has no name server but this host itself, so external names time out",
+        fix: `resolvectl dns ${uplink} ADDRESS-OF-A-NAME-SERVER`,
       },
     ];
   },

@@ -18,12 +18,12 @@ export const nftProgram: Check<NftFacts> = {
     return { ...(version !== undefined && { version }), osRelease: host.read("/etc/os-release") ?? "" };
   },
   judge: ({ version, osRelease }) => {
-    const cure = installCommand(osRelease, { debian: "nftables", redhat: "nftables" });
+    const fix = installCommand(osRelease, { debian: "nftables", redhat: "nftables" });
     if (version === undefined)
-      return [{ summary: "the program nft is missing, which Heddle loads its packet filter with", cure }];
+      return [{ summary: "the program nft is missing, and Heddle needs it to load its packet filter", fix }];
     if (!isOlder(version.split(".").map(Number))) return [];
     const needed = oldest.join(".");
-    return [{ summary: `nft ${version} is too old for Heddle's packet filter, which needs ${needed}`, cure }];
+    return [{ summary: `nft ${version} is too old for Heddle's packet filter, which needs ${needed}`, fix }];
   },
 };
 

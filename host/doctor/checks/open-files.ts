@@ -1,5 +1,5 @@
 /** A process without free file descriptors cannot accept connections or start programs. */
-import { type Check, curedBy, type Obstacle } from "../check.ts";
+import { type Check, fixedBy, type HostProblem } from "../check.ts";
 
 const shareMax = 0.9;
 
@@ -21,9 +21,9 @@ export const openFiles: Check<readonly ProcessFiles[]> = {
   judge: (processes) =>
     processes
       .filter(({ open, limit }) => open > limit * shareMax)
-      .map(({ pid, open, limit }): Obstacle => {
+      .map(({ pid, open, limit }): HostProblem => {
         const set = (value: number) => [["prlimit", `--pid=${pid}`, `--nofile=${value}:${value}`]];
-        return curedBy(`process ${pid} of Heddle has ${open} of at most ${limit} files open`, {
+        return fixedBy(`process ${pid} of Heddle has ${open} of at most ${limit} files open`, {
           commands: set(limit * 4),
           reverse: set(limit),
         });

@@ -1,6 +1,6 @@
 /** A port on which Heddle listens is used by another program. ss(8) shows which one, but only to root. */
 import { isIp, parseIp } from "../../../base/addr/index.ts";
-import type { Check, Obstacle } from "../check.ts";
+import type { Check, HostProblem } from "../check.ts";
 import { installCommand } from "../packages.ts";
 import { containerDns, type HostUses, type ListenAddress } from "../uses.ts";
 
@@ -31,9 +31,9 @@ export const ports: Check<readonly Listener[]> = {
   },
   judge: (listeners, uses) => {
     const others = listeners.filter(({ pid }) => pid === undefined || !uses.pids.includes(pid));
-    return wanted(uses).flatMap((each): Obstacle[] => {
-      const other = others.find((listener) => isInTheWay(listener, each));
-      return other ? [obstacle(each, other)] : [];
+    return requiredPorts(uses).flatMap((each): HostProblem[] => {
+      const other = others.find((listener) => conflicts(listener, each));
+      return other ? [portProblem(each, other)] : [];
     });
   },
 };
@@ -41,30 +41,30 @@ export const ports: Check<readonly Listener[]> = {
 const anyAddress = "0.0.0.0";
 
 /** Returns the ports that must be free. The kernel shares the VXLAN port among devices, but not with a program. */
-function wanted({ listens, vxlanPort, wireguard }: HostUses): readonly ListenAddress[] {
+function requiredPorts({ listens, vxlanPort, wireguard }: HostUses): readonly ListenAddress[] {
   const tunnel = (option: string, port: number | undefined): ListenAddress[] =>
     port === undefined ? [] : [{ ip: parseIp(anyAddress), port, protocols: ["udp"], option }];
   return [...listens, ...tunnel("--vxlan-port", vxlanPort), ...tunnel("--wireguard-port", wireguard?.port)];
 }
 
-function isInTheWay({ protocol, address, port, program }: Listener, wish: ListenAddress): boolean {
-  if (port !== wish.port || !wish.protocols.includes(protocol)) return false;
-  if (wish.option === "--vxlan-port") return program !== undefined;
-  if (wish.option === "--wireguard-port") return program?.startsWith("wireguard") === false;
-  return address === "*" || address === wish.ip || wish.ip === anyAddress;
+function conflicts({ protocol, address, port, program }: Listener, required: ListenAddress): boolean {
+  if (port !== required.port || !required.protocols.includes(protocol)) return false;
+  if (required.option === "--vxlan-port") return program !== undefined;
+  if (required.option === "--wireguard-port") return program?.startsWith("wireguard") === false;
+  return address === "*" || address === required.ip || required.ip === anyAddress;
 }
 
-function obstacle({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): Obstacle {
+function portProblem({ ip, port, option }: ListenAddress, { program, pid, address }: Listener): HostProblem {
   const who = program === undefined ? "another program" : `${program} (process ${pid})`;
   if (ip === containerDns.ip && port === containerDns.port)
     return {
       summary: `${who} listens on port 53 of all addresses, and containers have no DNS`,
-      cure: listenElsewhere(program ?? ""),
+      fix: listenElsewhere(program ?? ""),
     };
   const where = address === "*" ? `port ${port}` : `${address}:${port}`;
   return {
     summary: `${who} has ${where}, which Heddle listens on`,
-    cure: option ? `heddle up ${option} ${suggestion(option, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
+    fix: option ? `heddle up ${option} ${suggestion(option, port + 10)}` : `kill ${pid ?? "PROCESS"}`,
   };
 }
 

@@ -2,7 +2,7 @@
  * Packets between nodes are encapsulated, which reduces the MTU. IPv6 in containers needs 1280 bytes (RFC 8200 section
  * 5) of the rest.
  */
-import type { Check, Obstacle } from "../check.ts";
+import type { Check, HostProblem } from "../check.ts";
 
 /** 1280 bytes and the 50 bytes of VXLAN over IPv4. */
 const mtuMin = 1330;
@@ -29,9 +29,9 @@ export const underlayMtu: Check<readonly LinkMtu[]> = {
       : links
           .filter(({ mtu }) => mtu < mtuMin)
           .map(
-            ({ link, mtu }): Obstacle => ({
+            ({ link, mtu }): HostProblem => ({
               summary: `${link} carries packets of at most ${mtu} bytes; containers of two nodes need ${mtuMin}`,
-              cure: `ip link set dev ${link} mtu ${usualMtu}`,
+              fix: `ip link set dev ${link} mtu ${usualMtu}`,
             }),
           ),
 };

@@ -50,7 +50,7 @@ const targets: Readonly<Record<string, Verdict["kind"] & ("accept" | "drop" | "r
   RETURN: "return",
 };
 /** Targets after which the packet continues. They are in upper case, unlike most user-defined chains. */
-const passing = new Set([
+const nonTerminating = new Set([
   "LOG",
   "NFLOG",
   "ULOG",
@@ -88,7 +88,7 @@ function ruleOf(words: readonly string[]): FilterRule {
 }
 
 function verdictOf(target: string, isGoto: boolean): Verdict {
-  const kind = targets[target] ?? (passing.has(target) ? "none" : undefined);
+  const kind = targets[target] ?? (nonTerminating.has(target) ? "none" : undefined);
   return kind ? { kind } : { kind: isGoto ? "goto" : "jump", chain: target };
 }
 
@@ -100,7 +100,7 @@ function conditionOf(option: string, value: string): Condition | undefined {
       return undefined;
     case "-i":
     case "-o":
-      return { kind: "link", way: option === "-i" ? "in" : "out", names: [value.replace(/\+$/, "*")] };
+      return { kind: "link", direction: option === "-i" ? "in" : "out", names: [value.replace(/\+$/, "*")] };
     case "-s":
     case "-d":
       return addressOf(option === "-s" ? "from" : "to", value);
@@ -120,10 +120,10 @@ function conditionOf(option: string, value: string): Condition | undefined {
 }
 
 /** Parses an address condition; a non-contiguous mask is not a CIDR block. */
-function addressOf(way: "from" | "to", text: string): Condition {
+function addressOf(direction: "from" | "to", text: string): Condition {
   if (!/^[0-9a-f.:]+\/\d+$/i.test(text)) return { kind: "unknown" };
   const { ip, prefix } = parseIpWithPrefix(text);
-  return { kind: "address", way, blocks: [cidrFromIp(ip, prefix)] };
+  return { kind: "address", direction, blocks: [cidrFromIp(ip, prefix)] };
 }
 
 function rangeOf(text: string): PortRange {

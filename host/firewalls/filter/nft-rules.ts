@@ -75,8 +75,8 @@ function conditionOf(left: Json, values: readonly unknown[]): Condition {
     ct?: { key?: string };
   };
   const names = values.map(String);
-  if (meta?.key === "iifname" || meta?.key === "iif") return { kind: "link", way: "in", names };
-  if (meta?.key === "oifname" || meta?.key === "oif") return { kind: "link", way: "out", names };
+  if (meta?.key === "iifname" || meta?.key === "iif") return { kind: "link", direction: "in", names };
+  if (meta?.key === "oifname" || meta?.key === "oif") return { kind: "link", direction: "out", names };
   if (meta?.key === "l4proto") return { kind: "protocol", names };
   if (meta?.key === "nfproto") return { kind: "family", family: names[0] === "ipv4" ? 4 : 6 };
   if (ct?.key === "state") return { kind: "state", names };
@@ -86,7 +86,7 @@ function conditionOf(left: Json, values: readonly unknown[]): Condition {
   return { kind: "unknown" };
 }
 
-function addressOf(way: "from" | "to", values: readonly unknown[]): Condition {
+function addressOf(direction: "from" | "to", values: readonly unknown[]): Condition {
   const blocks = values.flatMap((value) => {
     const { prefix } = (typeof value === "object" && value !== null ? value : {}) as {
       prefix?: { addr: string; len: number };
@@ -96,7 +96,7 @@ function addressOf(way: "from" | "to", values: readonly unknown[]): Condition {
     const ip = parseIp(value);
     return [cidrFromIp(ip, familyBits(familyOf(ip)))];
   });
-  return blocks.length === values.length ? { kind: "address", way, blocks } : { kind: "unknown" };
+  return blocks.length === values.length ? { kind: "address", direction, blocks } : { kind: "unknown" };
 }
 
 function portOf(protocol: string, values: readonly unknown[]): Condition {

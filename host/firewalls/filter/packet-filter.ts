@@ -23,8 +23,8 @@ export interface Packet {
 
 export type Condition =
   /** `name` may end in `*`. */
-  | { readonly kind: "link"; readonly way: "in" | "out"; readonly names: readonly string[] }
-  | { readonly kind: "address"; readonly way: "from" | "to"; readonly blocks: readonly Cidr[] }
+  | { readonly kind: "link"; readonly direction: "in" | "out"; readonly names: readonly string[] }
+  | { readonly kind: "address"; readonly direction: "from" | "to"; readonly blocks: readonly Cidr[] }
   | { readonly kind: "family"; readonly family: Family }
   | { readonly kind: "protocol"; readonly names: readonly string[] }
   /** Destination ports, including both ends, of one protocol or of all. */
@@ -121,11 +121,11 @@ function isMet({ condition, isNegated }: Match, packet: Packet): boolean {
 function holds(condition: Exclude<Condition, { kind: "unknown" }>, packet: Packet): boolean {
   switch (condition.kind) {
     case "link": {
-      const link = condition.way === "in" ? packet.inLink : packet.outLink;
+      const link = condition.direction === "in" ? packet.inLink : packet.outLink;
       return link !== undefined && condition.names.some((name) => isCalled(link, name));
     }
     case "address": {
-      const ip = packet[condition.way];
+      const ip = packet[condition.direction];
       return condition.blocks.some((block) => cidrContains(block, ip));
     }
     case "family":

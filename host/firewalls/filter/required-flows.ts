@@ -12,7 +12,7 @@ import { hostPrefix, vxlanDevice } from "../../../overlay/index.ts";
 import { containerDns, type HostUses } from "../../doctor/uses.ts";
 import type { Packet } from "./packet-filter.ts";
 
-export interface Passage {
+export interface RequiredFlow {
   readonly kind: "containers" | "outside" | "tunnel" | "names" | "vxlan" | "wireguard" | "control";
   /** Purpose of the traffic. */
   readonly purpose: string;
@@ -22,26 +22,26 @@ export interface Passage {
 /** Examples of container interfaces and of a port; any other would do. */
 const [one, another, port] = [`${hostPrefix}0123456789ab`, `${hostPrefix}ba9876543210`, 8080];
 /** Documentation addresses (RFC 5737, RFC 3849) that represent any external host. */
-const outsideOf: Readonly<Record<Family, Ip>> = { 4: parseIp("192.0.2.1"), 6: parseIp("2001:db8::1") };
+const externalHosts: Readonly<Record<Family, Ip>> = { 4: parseIp("192.0.2.1"), 6: parseIp("2001:db8::1") };
 
 /** Used while no pool is known; no rule refers to them. */
 const assumedPools = [parseCidr("10.72.0.0/16"), parseCidr("fd72::/64")];
 
 /** @param uplink link of the default route, if any */
-export function passagesOf(uses: HostUses, uplink: string | undefined): readonly Passage[] {
+export function requiredFlows(uses: HostUses, uplink: string | undefined): readonly RequiredFlow[] {
   return [
-    ...([4, 6] as const).flatMap((family) => ofContainers(uses, family, uplink)),
-    ...(uplink === undefined ? [] : ofNode(uses, uplink)),
+    ...([4, 6] as const).flatMap((family) => containerFlows(uses, family, uplink)),
+    ...(uplink === undefined ? [] : nodeFlows(uses, uplink)),
   ];
 }
 
-function ofContainers(uses: HostUses, family: Family, uplink: string | undefined): readonly Passage[] {
+function containerFlows(uses: HostUses, family: Family, uplink: string | undefined): readonly RequiredFlow[] {
   const pools = uses.pools.length > 0 ? uses.pools.map(({ cidr }) => cidr) : assumedPools;
   const pool = pools.find((cidr) => cidrFamily(cidr) === family);
   if (!pool) return [];
   const [from, to] = [cidrNth(pool, 2), cidrNth(pool, 3)];
   const forwarded = { hook: "forward", protocol: "tcp", port, from, to } as const;
-  const passages: Passage[] = [
+  const flows: RequiredFlow[] = [
     {
       kind: "containers",
       purpose: "traffic between containers",
@@ -49,13 +49,13 @@ function ofContainers(uses: HostUses, family: Family, uplink: string | undefined
     },
   ];
   if (uplink !== undefined)
-    passages.push({
+    flows.push({
       kind: "outside",
-      purpose: "containers calling out",
-      packet: { ...forwarded, to: outsideOf[family], inLink: one, outLink: uplink },
+      purpose: "outgoing connections of containers",
+      packet: { ...forwarded, to: externalHosts[family], inLink: one, outLink: uplink },
     });
   if (uses.vxlanPort !== undefined)
-    passages.push({
+    flows.push({
       kind: "tunnel",
       purpose: "traffic from other nodes",
       packet: { ...forwarded, inLink: vxlanDevice, outLink: one },
@@ -63,45 +63,45 @@ function ofContainers(uses: HostUses, family: Family, uplink: string | undefined
   if (uses.wireguard) {
     const { link, isRelay } = uses.wireguard;
     for (const outLink of isRelay ? [one, link] : [one])
-      passages.push({
+      flows.push({
         kind: "tunnel",
         purpose: "traffic from WireGuard",
         packet: { ...forwarded, inLink: link, outLink },
       });
   }
   if (family === 4)
-    passages.push({
+    flows.push({
       kind: "names",
       purpose: "DNS of containers",
       packet: { hook: "input", protocol: "udp", port: 53, from, to: containerDns.ip, inLink: one },
     });
-  return passages;
+  return flows;
 }
 
-function ofNode(uses: HostUses, inLink: string): readonly Passage[] {
+function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
   const { underlay, peers, vxlanPort, controlPort, wireguard } = uses;
-  const [to = outsideOf[4]] = underlay;
+  const [to = externalHosts[4]] = underlay;
   // A neighbour represents unknown peers, for firewalls that accept only the local network.
   const from = peers.find((peer) => familyOf(peer) === familyOf(to)) ?? to;
   const packet = { hook: "input", from, to, inLink } as const;
-  const passages: Passage[] = [];
+  const flows: RequiredFlow[] = [];
   if (vxlanPort !== undefined)
-    passages.push({
+    flows.push({
       kind: "vxlan",
       purpose: `VXLAN (UDP ${vxlanPort})`,
       packet: { ...packet, protocol: "udp", port: vxlanPort },
     });
   if (wireguard)
-    passages.push({
+    flows.push({
       kind: "wireguard",
       purpose: `WireGuard (UDP ${wireguard.port})`,
       packet: { ...packet, protocol: "udp", port: wireguard.port },
     });
   if (controlPort !== undefined)
-    passages.push({
+    flows.push({
       kind: "control",
       purpose: `agents joining (TCP ${controlPort})`,
       packet: { ...packet, protocol: "tcp", port: controlPort },
     });
-  return passages;
+  return flows;
 }

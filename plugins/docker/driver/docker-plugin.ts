@@ -85,7 +85,7 @@ export class DockerPlugin {
       return { status: 200, body: await this.#run(method, handler, body) };
     } catch (thrown) {
       error = thrown;
-      return failure(error instanceof z.ZodError ? 400 : 200, textOf(method, error));
+      return failure(error instanceof z.ZodError ? 400 : 200, errorText(method, error));
     } finally {
       onAnswer?.({ method, durationMs: clock.monotonicMs() - startMs, error });
     }
@@ -203,7 +203,7 @@ function failure(status: number, text: string): PluginAnswer {
   return { status, body: { Err: text, Error: text } };
 }
 
-function textOf(method: string, error: unknown): string {
+function errorText(method: string, error: unknown): string {
   if (error instanceof z.ZodError)
     return `DOCKER_UNDECODABLE: read the call ${method}: ${z.prettifyError(error)}`;
   if (error instanceof FabricError) return `${error.code}: ${error.message}`;

@@ -4,9 +4,9 @@ import { failed, type HopKind, passed, warning } from "../hop.ts";
 
 export const bgp: HopKind = {
   hop: "bgp",
-  judge: ({ road }) => {
-    if (!road?.bgp) return undefined;
-    const { sessions, route } = road.bgp;
+  judge: ({ path }) => {
+    if (!path?.bgp) return undefined;
+    const { sessions, route } = path.bgp;
     if (sessions?.state === "ok") return passed(sessions.summary);
     const finding = route ? warning : failed;
     return sessions
@@ -17,9 +17,9 @@ export const bgp: HopKind = {
 
 export const learnedRoute: HopKind = {
   hop: "route",
-  judge: ({ road, other }) => {
-    if (!road?.bgp || !other) return undefined;
-    const { route } = road.bgp;
+  judge: ({ path, other }) => {
+    if (!path?.bgp || !other) return undefined;
+    const { route } = path.bgp;
     if (!route)
       return failed(
         `no BGP peer announces a usable route to ${other.address}`,
@@ -30,11 +30,11 @@ export const learnedRoute: HopKind = {
         `the route ${route.to} of another program applies, not one from BGP`,
         "check it with `ip route`, or delete it",
       );
-    if (route.type !== "unicast" || !road.chosen)
+    if (route.type !== "unicast" || !path.chosen)
       return failed(
         `the next hop of the learned route ${route.to} is unreachable`,
         "add a route to it, or let the router announce itself as the next hop",
       );
-    return passed(`${route.to} via ${road.chosen.via} dev ${road.chosen.link}, learned by BGP`);
+    return passed(`${route.to} via ${path.chosen.via} dev ${path.chosen.link}, learned by BGP`);
   },
 };

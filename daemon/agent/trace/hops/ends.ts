@@ -36,15 +36,15 @@ export const name: HopKind = {
   hop: "name",
   judge: ({ name: facts }) => {
     if (!facts) return undefined;
-    const { name: asked, addresses, instances, meaning } = facts;
-    if (addresses.length > 0) return passed(`${asked} is ${addresses.join(", ")}`);
-    if (instances.length > 0) return passed(`${asked} has ${count(instances.length)}`);
-    return failed(`${asked}: ${meaning}`, `see \`heddle explain ${asked}\``);
+    const { name: dnsName, addresses, instances, meaning } = facts;
+    if (addresses.length > 0) return passed(`${dnsName} is ${addresses.join(", ")}`);
+    if (instances.length > 0) return passed(`${dnsName} has ${count(instances.length)}`);
+    return failed(`${dnsName}: ${meaning}`, `see \`heddle explain ${dnsName}\``);
   },
 };
 
-/** Cures by the reason for which DNS leaves an instance out. */
-const cures: Readonly<Partial<Record<ExplainedInstance["verdict"], string>>> = {
+/** Fixes, by the reason for which DNS leaves an instance out. */
+const fixes: Readonly<Partial<Record<ExplainedInstance["verdict"], string>>> = {
   critical: "repair the service, or the check itself",
   warning: "repair the service, or the check itself",
   "node-down": "start the node and its agent",
@@ -58,16 +58,16 @@ export const health: HopKind = {
   hop: "health",
   judge: ({ name: facts }) => {
     if (!facts || facts.instances.length === 0) return undefined;
-    const { name: asked, addresses, instances } = facts;
-    const [worst] = instances.filter(({ verdict }) => verdict in cures);
+    const { name: dnsName, addresses, instances } = facts;
+    const [worst] = instances.filter(({ verdict }) => verdict in fixes);
     if (addresses.length > 0 || !worst) {
-      const named = instances.filter(({ verdict }) => !(verdict in cures));
+      const named = instances.filter(({ verdict }) => !(verdict in fixes));
       return passed(`${named.length} of ${instances.length} instances available`);
     }
     const checks = worst.failing.map(({ name: check, status }) => `check "${check}" is ${status}`).join(", ");
     return failed(
-      `no instance of ${asked} is available: ${worst.id} on ${worst.node} (${checks || worst.verdict})`,
-      cures[worst.verdict] ?? `see \`heddle explain ${asked}\``,
+      `no instance of ${dnsName} is available: ${worst.id} on ${worst.node} (${checks || worst.verdict})`,
+      fixes[worst.verdict] ?? `see \`heddle explain ${dnsName}\``,
     );
   },
 };
@@ -76,7 +76,7 @@ export const policy: HopKind = {
   hop: "policy",
   judge: ({ policies }) => {
     if (policies.length === 0) return undefined;
-    for (const { rule, cure } of policies) if (cure !== undefined) return failed(rule, cure);
+    for (const { rule, fix } of policies) if (fix !== undefined) return failed(rule, fix);
     const doubt = policies.find(({ problem }) => problem !== undefined);
     if (doubt)
       return warning(

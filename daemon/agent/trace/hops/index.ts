@@ -6,7 +6,7 @@ import type { HopKind } from "../hop.ts";
 import { bgp, learnedRoute } from "./bgp.ts";
 import { health, interfaceHop, name, policy } from "./ends.ts";
 import { answer, container, firewall, size, underlay } from "./packets.ts";
-import { fdb, mtu, nat, neighbour, path, route } from "./path.ts";
+import { fdb, mtu, nat, neighbour, pathHop, route } from "./path.ts";
 import { service, serviceAnswer } from "./service.ts";
 
 export const hopKinds: readonly HopKind[] = [
@@ -15,7 +15,7 @@ export const hopKinds: readonly HopKind[] = [
   health,
   service,
   policy,
-  path,
+  pathHop,
   bgp,
   learnedRoute,
   route,

@@ -28,12 +28,12 @@ export const underlay: HopKind = {
 
 export const container: HopKind = {
   hop: "container",
-  judge: ({ near, own }) => {
-    if (!near) return undefined;
-    return near.kind === "reply"
+  judge: ({ localEcho, own }) => {
+    if (!localEcho) return undefined;
+    return localEcho.kind === "reply"
       ? passed(`${own.container} answers its own node`)
       : warning(
-          `${own.container} does not answer its own node${reasonOf(near)}`,
+          `${own.container} does not answer its own node${reasonOf(localEcho)}`,
           "look at the routes and packet filters inside the container",
         );
   },
@@ -41,8 +41,8 @@ export const container: HopKind = {
 
 export const answer: HopKind = {
   hop: probeHop,
-  judge: ({ live, own, other, isWithheld }) => {
-    if (isWithheld)
+  judge: ({ live, own, other, isProbeForbidden }) => {
+    if (isProbeForbidden)
       return unchecked(
         `${other?.address} is neither a container nor another node, so no packet was sent`,
         `run the trace on node ${own.node}, as root or with a token that has agent = "write"`,
@@ -79,7 +79,7 @@ export const answer: HopKind = {
   },
 };
 
-const sizeCure =
+const sizeFix =
   "raise the MTU of the links and switches between the nodes, or create the network with a smaller --mtu";
 
 export const size: HopKind = {
@@ -92,13 +92,13 @@ export const size: HopKind = {
         ? passed(`a packet of ${long.bytes} bytes arrives, too`)
         : failed(
             `packets of ${long.bytes} bytes do not arrive, but small ones do${reasonOf(long.result)}`,
-            sizeCure,
+            sizeFix,
           );
     if (result.kind !== "reply") return undefined;
     if (longUnderlay && longUnderlay.result.kind !== "reply")
       return failed(
         `packets of ${longUnderlay.bytes} bytes do not pass between the nodes, but small ones do${reasonOf(longUnderlay.result)}`,
-        sizeCure,
+        sizeFix,
       );
     if (own.kind !== "container" || live.echo?.kind === "reply" || live.port === undefined)
       return unchecked(

@@ -1,19 +1,19 @@
 /** Hops of the path between two nodes: desired entries beside those of Linux, packet sizes and address translation. */
 
 import type { PathEntry } from "../../../../overlay/index.ts";
-import type { HalfFacts } from "../facts.ts";
+import type { SideFacts } from "../facts.ts";
 import { type Finding, failed, type HopKind, passed, warning } from "../hop.ts";
 import { showEnd } from "./ends.ts";
 import { showChoice, throughWireguard } from "./probed-path.ts";
 
-export const path: HopKind = {
+export const pathHop: HopKind = {
   hop: "path",
-  judge: ({ own, other, road }) => {
-    if (!road || !other) return undefined;
-    const { way, chosen, link, problem } = road;
+  judge: ({ own, other, path }) => {
+    if (!path || !other) return undefined;
+    const { kind, chosen, link, problem } = path;
     if (problem !== undefined) return failed(problem, "see `heddle status`");
-    const why = road.probed?.way === way ? showChoice(road.probed) : "";
-    switch (way) {
+    const why = path.probed?.way === kind ? showChoice(path.probed) : "";
+    switch (kind) {
       case "container":
         return passed(`${showEnd(other)} is on this node`);
       case "direct":
@@ -21,7 +21,7 @@ export const path: HopKind = {
       case "vxlan":
         return passed(`to node ${other.node} through the VXLAN tunnel ${link}${why}`);
       case "wireguard":
-        return throughWireguard(other.node, road);
+        return throughWireguard(other.node, path);
       case "outside": {
         if (!chosen) return failed(`this node has no route to ${other.address}`, "add a route");
         const via = chosen.via === undefined ? "" : ` via ${chosen.via}`;
@@ -32,18 +32,18 @@ export const path: HopKind = {
       case "bgp":
         return passed(`to node ${other.node} by a BGP route, without a tunnel`);
       case "none":
-        if (!road.yielded) return pathless({ own, other });
+        if (!path.yielded) return pathless({ own, other });
         return failed(
-          `block ${road.yielded.block} of node ${other.node} overlaps ${road.yielded.use}, which takes precedence on this host`,
+          `block ${path.yielded.block} of node ${other.node} overlaps ${path.yielded.use}, which takes precedence on this host`,
           "free that range on this host, or give the network another pool; `heddle status` suggests one",
         );
       default:
-        return way satisfies never;
+        return kind satisfies never;
     }
   },
 };
 
-function pathless({ own, other }: Pick<HalfFacts, "own"> & Required<Pick<HalfFacts, "other">>): Finding {
+function pathless({ own, other }: Pick<SideFacts, "own"> & Required<Pick<SideFacts, "other">>): Finding {
   if (other.node === undefined)
     return failed(`no node has the address ${other.address}`, "look up the current address of the container");
   if (other.node === own.node)
@@ -57,13 +57,13 @@ function pathless({ own, other }: Pick<HalfFacts, "own"> & Required<Pick<HalfFac
 export const route: HopKind = {
   hop: "route",
   judge: (facts) => {
-    const { road, other } = facts;
+    const { path, other } = facts;
     const entry = entryOf(facts, "route");
-    if (!road || !other || !entry || entry.state === "failed") return entry;
-    if (road.chosen?.link === road.link) return entry;
-    const instead = road.chosen ? `over ${road.chosen.link}` : "nowhere";
+    if (!path || !other || !entry || entry.state === "failed") return entry;
+    if (path.chosen?.link === path.link) return entry;
+    const instead = path.chosen ? `over ${path.chosen.link}` : "nowhere";
     return failed(
-      `a route or rule of another program sends packets to ${other.address} ${instead}, not over ${road.link}`,
+      `a route or rule of another program sends packets to ${other.address} ${instead}, not over ${path.link}`,
       `find it with \`ip route get ${other.address}\` and delete it`,
     );
   },
@@ -73,7 +73,7 @@ export const neighbour: HopKind = {
   hop: "neighbour",
   judge: (facts) => {
     const entry = entryOf(facts, "neighbour");
-    const nextHop = facts.road?.nextHop;
+    const nextHop = facts.path?.nextHop;
     if (entry || !nextHop) return entry;
     const { ip, link, mac } = nextHop;
     return mac === undefined
@@ -90,8 +90,8 @@ const monitors = {
   fdb: "bridge monitor fdb",
 } as const;
 
-function entryOf({ road }: HalfFacts, kind: PathEntry["kind"]): Finding | undefined {
-  const entry = road?.entries.find((each) => each.kind === kind);
+function entryOf({ path }: SideFacts, kind: PathEntry["kind"]): Finding | undefined {
+  const entry = path?.entries.find((each) => each.kind === kind);
   if (!entry) return undefined;
   const [desired = "", kernel] = [entry.desired, entry.kernel].map((text) => text?.replace(/^\w+ /, ""));
   if (kernel === desired) return passed(desired);
@@ -103,17 +103,17 @@ function entryOf({ road }: HalfFacts, kind: PathEntry["kind"]): Finding | undefi
 
 export const mtu: HopKind = {
   hop: "mtu",
-  judge: ({ interface: own, road }) => {
-    if (!road || own?.mtu === undefined || road.way === "none") return undefined;
-    if (road.way === "container" || own.mtu <= road.mtu)
+  judge: ({ interface: own, path }) => {
+    if (!path || own?.mtu === undefined || path.kind === "none") return undefined;
+    if (path.kind === "container" || own.mtu <= path.mtu)
       return passed(`the links of this node carry packets of ${own.mtu} bytes`);
-    if (road.way === "wireguard")
+    if (path.kind === "wireguard")
       return passed(
-        `the path carries ${road.mtu} bytes; TCP gets a lower MSS, and larger packets an ICMP error`,
+        `the path carries ${path.mtu} bytes; TCP gets a lower MSS, and larger packets an ICMP error`,
       );
-    const tooMuch = own.mtu - road.mtu;
+    const tooMuch = own.mtu - path.mtu;
     return failed(
-      `${own.ifname} sends packets of up to ${own.mtu} bytes, but the path carries ${road.mtu}`,
+      `${own.ifname} sends packets of up to ${own.mtu} bytes, but the path carries ${path.mtu}`,
       `raise the MTU of this node's uplink by ${tooMuch}, or recreate the container`,
     );
   },

@@ -1,16 +1,16 @@
 /** Describes a path that probes have chosen, with its reason and the previous path. */
 import type { PathWithHistory } from "../../../../overlay/index.ts";
 import { silentPathCure } from "../../wireguard/status.ts";
-import type { RoadFacts } from "../facts.ts";
+import type { PathFacts } from "../facts.ts";
 import { type Finding, passed, warning } from "../hop.ts";
 
-export function throughWireguard(node: string | undefined, { link, probed }: RoadFacts): Finding {
+export function throughWireguard(node: string | undefined, { link, probed }: PathFacts): Finding {
   const tunnel = `to node ${node} through the WireGuard tunnel ${link}`;
-  const path = probed?.wireguard;
-  if (!path) return passed(tunnel);
-  if (path.way === "silent") return warning(`${tunnel}${showChoice(path)}`, silentPathCure);
-  const hop = path.relay === undefined ? `at ${path.endpoint}` : `by relay ${path.relay}`;
-  return passed(`${tunnel} ${hop}${showChoice(path)}`);
+  const choice = probed?.wireguard;
+  if (!choice) return passed(tunnel);
+  if (choice.way === "silent") return warning(`${tunnel}${showChoice(choice)}`, silentPathCure);
+  const hop = choice.relay === undefined ? `at ${choice.endpoint}` : `by relay ${choice.relay}`;
+  return passed(`${tunnel} ${hop}${showChoice(choice)}`);
 }
 
 export function showChoice({ reason, sinceMs, history: [previous] }: PathWithHistory): string {

@@ -3,9 +3,9 @@
  * Only the names of the underlay's links are remembered, so a changed MTU applies at once. All links are listed again
  * when those no longer have the node's addresses.
  */
-import type { Kernel } from "../../kernel/index.ts";
-import type { FabricSelf } from "../desired.ts";
-import { type Tables, underlayLinks, underlayMtu } from "../underlay.ts";
+import type { Kernel } from "../kernel/index.ts";
+import type { FabricSelf } from "./desired.ts";
+import { type Tables, underlayLinks, underlayMtu } from "./underlay.ts";
 
 export class UnderlayMtu {
   readonly #kernel: Kernel;

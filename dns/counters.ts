@@ -3,6 +3,7 @@ import { Durations } from "../base/clock/index.ts";
 import type { ForwarderStats } from "./forward/index.ts";
 import { rcodeName } from "./wire/index.ts";
 
+/** The keys appear in `heddle status --json` and are released; `ready` means cached. */
 export interface DnsStats {
   /** Queries received per transport, including those answered from the cache. */
   readonly udp: number;
@@ -10,7 +11,7 @@ export interface DnsStats {
   /** Queries answered from the cached responses. */
   readonly ready: number;
   /** The part of `ready` that the fast threads answered without the main thread. */
-  readonly cachedInThreads: number;
+  readonly readyInThreads: number;
   /** Replies of the general path by response code. */
   readonly replies: Readonly<Record<string, number>>;
   /** Queries or connections dropped because of a limit. */
@@ -18,7 +19,7 @@ export interface DnsStats {
   /** Replies truncated or dropped because a network of clients that are not exempt got too many equal ones. */
   readonly limited: number;
   readonly tcpConnections: number;
-  readonly cachedEntries: number;
+  readonly readyEntries: number;
   readonly forward: ForwarderStats;
 }
 

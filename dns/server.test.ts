@@ -427,7 +427,7 @@ describe("catalog", () => {
     expect(server.stats().ready).toBeGreaterThan(150);
     expect(server.stats().udp).toBe(451);
     expect(server.durations.count).toBe(451 - server.stats().ready);
-    if (udpMode === "worker") expect(server.stats().cachedInThreads).toBeGreaterThan(150);
+    if (udpMode === "worker") expect(server.stats().readyInThreads).toBeGreaterThan(150);
   });
 
   test("the reply comes from the queried address, on each of several", async () => {
@@ -461,11 +461,11 @@ describe("catalog", () => {
     await expect(once(other, "listening")).rejects.toMatchObject({ code: "EADDRINUSE" });
     other.close();
     let asked = 0;
-    for (; server.stats().cachedInThreads === 0 && asked < 100_000; asked++) {
+    for (; server.stats().readyInThreads === 0 && asked < 100_000; asked++) {
       const { message } = await udp(port, query("web.service.consul", typeNumbers.A));
       expect(message.answers).toHaveLength(2);
     }
-    expect(server.stats().cachedInThreads).toBeGreaterThan(0);
+    expect(server.stats().readyInThreads).toBeGreaterThan(0);
     await expect.poll(() => server.stats().udp).toBe(asked);
   });
 

@@ -172,12 +172,12 @@ class Server implements DnsServer {
       udp: udp + threadsReady,
       tcp,
       ready: ready + threadsReady,
-      cachedInThreads: threadsReady,
+      readyInThreads: threadsReady,
       dropped: threads.reduce((sum, each) => sum + each.dropped, dropped),
       limited: threads.reduce((sum, each) => sum + each.limited, this.#gate.slipped + this.#gate.dropped),
       replies: this.#counters.replies(),
       tcpConnections: this.#tcp.reduce((sum, listener) => sum + listener.connections, 0),
-      cachedEntries: this.#ready.size,
+      readyEntries: this.#ready.size,
       forward: this.#forwarder?.stats() ?? none,
     };
   }

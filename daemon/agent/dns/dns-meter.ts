@@ -60,7 +60,7 @@ export function dnsMetrics(listeners: MeasuredListeners): readonly Metric[] {
     gauge(
       "heddle.dns.cached",
       "Cached DNS replies",
-      each(({ cachedEntries }) => cachedEntries),
+      each(({ readyEntries }) => readyEntries),
     ),
   ];
 }

@@ -32,7 +32,7 @@ function api(options: Partial<ApiOptions> = {}) {
 
 describe("routing of requests", () => {
   test("an agent answers for itself and forwards the rest, including the query", async () => {
-    const asked: string[] = [];
+    const calls: string[] = [];
     const { state } = await startApi();
     const handle = api({
       agent: {
@@ -46,7 +46,7 @@ describe("routing of requests", () => {
         setCheck: async () => undefined,
       },
       forward: async ({ method, target }) => {
-        asked.push(`${method} ${target}`);
+        calls.push(`${method} ${target}`);
         return { status: 200, headers: {}, body: "from the server" };
       },
     });
@@ -54,7 +54,7 @@ describe("routing of requests", () => {
     expect((await handle(request("GET /v1/agent/self"))).status).toBe(200);
     for (const line of ["GET /v1/kv/a?index=5", "GET /v1/agent/members", "POST /v1/heddle/networks"])
       expect((await handle(request(line))).body).toBe("from the server");
-    expect(asked).toEqual(["GET /v1/kv/a?index=5", "GET /v1/agent/members", "POST /v1/heddle/networks"]);
+    expect(calls).toEqual(["GET /v1/kv/a?index=5", "GET /v1/agent/members", "POST /v1/heddle/networks"]);
     expect((await handle(request("GET /v1/agent/nothing"))).status).toBe(404);
   });
 
@@ -113,21 +113,21 @@ describe("/v1/heddle", () => {
     policy: "isolated",
     createdAtMs: 0,
   };
-  const asked: unknown[] = [];
+  const calls: unknown[] = [];
   const fabric: FabricBackend = {
     networks: async () => [network],
     createNetwork: async (spec: NetworkSpec) => {
-      asked.push(spec);
+      calls.push(spec);
       return network;
     },
     labelNetwork: async () => network,
     deleteNetwork: async (name, options) => {
-      asked.push([name, options]);
+      calls.push([name, options]);
       throw new FabricError("IPAM_NETWORK_IN_USE", "in use", { details: { name } });
     },
     poolUse: async () => [],
     nodes: async () => [],
-    forgetNode: async (name, options) => void asked.push([name, options]),
+    forgetNode: async (name, options) => void calls.push([name, options]),
   };
 
   async function start() {
@@ -155,14 +155,14 @@ describe("/v1/heddle", () => {
     const { client, http } = await start();
     const spec = { name: "blue", pools: [{ cidr: "10.1.0.0/16" }] };
     expect(await client.createNetwork(spec)).toEqual(network);
-    expect(asked.at(-1)).toEqual(spec);
+    expect(calls.at(-1)).toEqual(spec);
     expect(await client.networks()).toEqual([network]);
     expect(await client.poolUse("blue")).toEqual([]);
     expect(await client.nodes()).toEqual([]);
     expect(await client.leases()).toEqual([]);
     expect(await client.status()).toMatchObject({ mode: "up" });
     await client.forgetNode("n/1", { force: true });
-    expect(asked.at(-1)).toEqual(["n/1", { force: true }]);
+    expect(calls.at(-1)).toEqual(["n/1", { force: true }]);
     await expect(client.deleteNetwork("blue")).rejects.toMatchObject({
       code: "IPAM_NETWORK_IN_USE",
       details: { name: "blue" },

@@ -57,7 +57,7 @@ import { agentMetrics } from "./metrics/agent-meter.ts";
 
 type Router = Instance<HTTPVersion.V1>;
 
-const nobody = () => noRights;
+const withoutRights = () => noRights;
 
 /** The returned promise rejects only if the request's signal aborts. */
 export function createApi(options: ApiOptions): ApiHandler {
@@ -82,7 +82,7 @@ export function createApi(options: ApiOptions): ApiHandler {
     const rest = found.params["*"] ?? "";
     const confirming = route.confirmation?.before(request, query);
     if (rightsOf === everybody || route.ignoresToken) {
-      const call = { request, query, rest, node, rights: rightsOf === everybody ? everybody : nobody };
+      const call = { request, query, rest, node, rights: rightsOf === everybody ? everybody : withoutRights };
       return confirming ? confirming.then(() => handler(call)) : handler(call);
     }
     const secret = secretOf(request, query);

@@ -45,7 +45,8 @@ describe("join", () => {
 
   test("a goodbye ends liveness immediately, a broken stream leaves it to the TTL", async () => {
     const server = await fabric.server({ limits: { liveTtlMs: 1500 } });
-    const [polite, rude] = [await joined(server), await joined(server)];
+    const polite = await joined(server);
+    const rude = await joined(server);
     await polite.client.close({ goodbye: true });
     await vi.waitFor(() => expect(server.registry.isLive(polite.client.node.name)).toBe(false));
     await rude.client.close();
@@ -76,7 +77,8 @@ describe("join", () => {
   });
 
   test("refuses a second live agent with the same name and another id, on this and on another server", async () => {
-    const [one, two] = [await fabric.server(), await fabric.server()];
+    const one = await fabric.server();
+    const two = await fabric.server();
     const first = await joined(one);
     for (const server of [one, two]) {
       const impostor = fabric.agent([server.address], { node: fabric.identity(first.client.node.name) });
@@ -112,14 +114,14 @@ describe("join", () => {
   test("waits for onJoined before anything else uses the connection", async () => {
     const server = await fabric.server();
     let release = () => {};
-    const held = new Promise<void>((resolve) => {
+    const blocked = new Promise<void>((resolve) => {
       release = resolve;
     });
     const epochs: number[] = [];
     const agent = fabric.agent([server.address], {
       onJoined: async ({ epoch }) => {
         epochs.push(epoch);
-        await held;
+        await blocked;
       },
     });
     await vi.waitFor(() => expect(epochs).toHaveLength(1));
@@ -276,7 +278,8 @@ describe("views", () => {
   test("of one name share a subscription, which ends with the last handle", async () => {
     const server = await fabric.server();
     const agent = await joined(server);
-    const [one, two] = [agent.client.subscribe("service/web"), agent.client.subscribe("service/web")];
+    const one = agent.client.subscribe("service/web");
+    const two = agent.client.subscribe("service/web");
     await Promise.all([one.whenReady(), two.whenReady()]);
     expect(server.server.status().views).toBe(1);
     one.close();
@@ -537,7 +540,7 @@ describe("calls", () => {
     const agent = await joined(server, { limits: { callsMax: 3 } });
     const request = { method: "GET", target: "/", headers: [], body: new Uint8Array() };
     const holding = new AbortController();
-    const held = [1, 2].map(() =>
+    const pending = [1, 2].map(() =>
       agent.client.http(request, { signal: holding.signal }).catch(() => undefined),
     );
     const refused = await Promise.allSettled([agent.client.http(request), agent.client.http(request)]);
@@ -546,7 +549,7 @@ describe("calls", () => {
       "CONTROL_LIMIT",
     ]);
     holding.abort();
-    await Promise.all(held);
+    await Promise.all(pending);
     await expect(agent.client.http({ ...request, body: new Uint8Array(20_000) })).rejects.toMatchObject({
       code: "CONTROL_LIMIT",
     });
@@ -569,17 +572,18 @@ describe("calls", () => {
 
   test("ask agents for empty blocks", async () => {
     const server = await fabric.server({ limits: { emptyBlocksWaitMs: 10 } });
-    const wanted: unknown[] = [];
-    await joined(server, { onEmptyBlocksWanted: (request) => void wanted.push(request) });
+    const requests: unknown[] = [];
+    await joined(server, { onEmptyBlocksWanted: (request) => void requests.push(request) });
     await server.server.askForEmptyBlocks({ network: "web", deleting: true });
-    await vi.waitFor(() => expect(wanted).toEqual([{ network: "web", deleting: true }]));
+    await vi.waitFor(() => expect(requests).toEqual([{ network: "web", deleting: true }]));
   });
 });
 
 // The fabric's clock ignores pauses: the bounds limit the delays of the protocol, not the speed of the machine.
 describe("failover", () => {
   test("reaches another server within a second, and views continue without a snapshot", async () => {
-    const [one, two] = [await fabric.server(), await fabric.server()];
+    const one = await fabric.server();
+    const two = await fabric.server();
     const agent = fabric.agent([one.address, two.address]);
     await connected(agent);
     const view = agent.client.subscribe("service/web");
@@ -630,7 +634,7 @@ describe("failover", () => {
     const port = Number(server.address.split(":")[1]);
     // While frozen, the proxy hides each side's close from the other, so both have to detect the silence by themselves.
     let frozen = false;
-    const whole = new AbortController();
+    const overall = new AbortController();
     const proxy = createServer((socket) => {
       const far = connectTcp(port, "127.0.0.1");
       socket.on("data", (bytes) => frozen || far.write(bytes));
@@ -638,7 +642,7 @@ describe("failover", () => {
       const ends = [socket, far];
       for (const end of ends) end.on("error", () => undefined);
       for (const end of ends) end.on("close", () => frozen || ends.forEach((each) => void each.destroy()));
-      whole.signal.addEventListener("abort", () => ends.forEach((each) => void each.destroy()));
+      overall.signal.addEventListener("abort", () => ends.forEach((each) => void each.destroy()));
     }).listen(0, "127.0.0.1");
     await new Promise((resolve) => proxy.once("listening", resolve));
     const agent = fabric.agent([`127.0.0.1:${(proxy.address() as { port: number }).port}`]);
@@ -652,7 +656,7 @@ describe("failover", () => {
         error: expect.objectContaining({ code: "CONTROL_TIMEOUT" }),
       }),
     );
-    whole.abort();
+    overall.abort();
     proxy.close();
   });
 });

@@ -5,7 +5,8 @@
  */
 
 /** Field 2, length-delimited, which contains field 1, a varint. */
-const [messageTag, sequenceTag] = [0x12, 0x08];
+const messageTag = 0x12;
+const sequenceTag = 0x08;
 /** A varint of 7 bytes is below 2^53, so a plain number can hold it. */
 const varintBytesMax = 7;
 const sequenceMax = 2n ** 49n;

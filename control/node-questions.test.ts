@@ -15,7 +15,7 @@ async function node(name: string, servers: readonly string[], options: Partial<C
   return client;
 }
 
-const unreached = (reason: string) =>
+const nodeUnreachable = (reason: string) =>
   expect.objectContaining({ code: "CONTROL_NODE_UNREACHED", details: expect.objectContaining({ reason }) });
 
 test("a node asks another one through their server", async () => {
@@ -27,12 +27,13 @@ test("a node asks another one through their server", async () => {
 });
 
 test("a node is found at another server of the same store", async () => {
-  const [first, second] = [await fabric.server(), await fabric.server()];
+  const first = await fabric.server();
+  const second = await fabric.server();
   const servers = [first.address, second.address];
   const h1 = await node("h1", servers);
   await node("h2", [second.address], { onQuestion: async () => "here" });
   await expect(askOtherNode(h1, { servers: [first.address] }, { target: "h2", json: "" })).rejects.toEqual(
-    unreached("absent"),
+    nodeUnreachable("absent"),
   );
   await expect(askOtherNode(h1, { servers }, { target: "h2", json: "" })).resolves.toBe("here");
 });
@@ -42,7 +43,7 @@ test("an agent of an earlier release is not asked", async () => {
   const h1 = await node("h1", [address]);
   await node("h2", [address]);
   await expect(askOtherNode(h1, { servers: [address] }, { target: "h2", json: "" })).rejects.toEqual(
-    unreached("older"),
+    nodeUnreachable("older"),
   );
 });
 

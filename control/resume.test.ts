@@ -103,7 +103,8 @@ test("a reconnect sends only the missed changes, if any", async () => {
 });
 
 test("another server continues a view that it has not sent before", async () => {
-  const [one, two] = [await fabric.server(), await fabric.server()];
+  const one = await fabric.server();
+  const two = await fabric.server();
   const path = await link(one.address);
   const agent = fabric.agent([path.address, two.address]);
   const view = agent.client.subscribe("service/web");
@@ -127,7 +128,8 @@ const action = fc.oneof(
 test("an agent's view converges with the server's and never goes back when connections are cut at random", {
   timeout: 60_000,
 }, async () => {
-  const [one, two] = [await fabric.server(), await fabric.server()];
+  const one = await fabric.server();
+  const two = await fabric.server();
   const owner = fabric.agent([one.address]);
   await vi.waitFor(() => expect(owner.client.state.connected).toBe(true));
   const node = owner.client.node.name;

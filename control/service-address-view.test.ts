@@ -22,7 +22,10 @@ test("contain services with an address and their healthy instances, one item eac
   const { address, registry, writer } = await fabric.server();
   const { store, clock } = fabric;
   assigner = new AddressAssigner({
-    ...{ store, registry, clock, onFailure: () => undefined },
+    store,
+    registry,
+    clock,
+    onFailure: () => undefined,
     rangesAfter: async () => ranges,
   });
   const { client } = fabric.agent([address]);
@@ -34,8 +37,18 @@ test("contain services with an address and their healthy instances, one item eac
   const node = { name: "n1", id: "", address: parseIp("10.0.0.1"), datacenter: "dc1", meta: {} };
   await writer.upsertNode({ ...node, taggedAddresses: {} });
   const check = (serviceId: string, status: "passing" | "critical") => ({
-    ...{ node: "n1", id: `c-${serviceId}`, name: "c", status, notes: "", output: "" },
-    ...{ serviceId, serviceName: "web", serviceTags: [], type: "", interval: "", timeout: "" },
+    node: "n1",
+    id: `c-${serviceId}`,
+    name: "c",
+    status,
+    notes: "",
+    output: "",
+    serviceId,
+    serviceName: "web",
+    serviceTags: [],
+    type: "",
+    interval: "",
+    timeout: "",
   });
   for (const id of ["a", "b"])
     await writer.registerService(

@@ -5,12 +5,31 @@ import { planService } from "./catalog/plan-registration.ts";
 import { decodeCheck, decodeService, encodeCheck, encodeService } from "./codec.ts";
 
 const service = {
-  ...{ node: "n1", id: "web", name: "web", kind: "", tags: [], address: "", port: 0, meta: {} },
-  ...{ weights: { passing: 1, warning: 1 }, enableTagOverride: false, taggedAddresses: {} },
+  node: "n1",
+  id: "web",
+  name: "web",
+  kind: "",
+  tags: [],
+  address: "",
+  port: 0,
+  meta: {},
+  weights: { passing: 1, warning: 1 },
+  enableTagOverride: false,
+  taggedAddresses: {},
 };
 const check = {
-  ...{ node: "n1", id: "up", name: "up", status: "critical" as const, notes: "", output: "" },
-  ...{ serviceId: "web", serviceName: "web", serviceTags: [], type: "ttl", interval: "", timeout: "" },
+  node: "n1",
+  id: "up",
+  name: "up",
+  status: "critical" as const,
+  notes: "",
+  output: "",
+  serviceId: "web",
+  serviceName: "web",
+  serviceTags: [],
+  type: "ttl",
+  interval: "",
+  timeout: "",
 };
 
 test("a registration without newer fields has the records and bytes of the first release", () => {

@@ -42,10 +42,10 @@ export class ExpiryWorker {
     this.#options = options;
     this.#kind = kind;
     this.#unsubscribe = options.registry.onChange(({ topics }) => {
-      for (const topic of topics) this.#look(kind.touchedBy(topic));
+      for (const topic of topics) this.#collectDue(kind.touchedBy(topic));
       this.#pump();
     });
-    this.#lookAtAll();
+    this.#checkAll();
   }
 
   /** Resolves when no operation is running. */
@@ -56,12 +56,12 @@ export class ExpiryWorker {
     await Promise.all(this.#ending.values());
   }
 
-  #lookAtAll(): void {
-    this.#look(this.#kind.all());
+  #checkAll(): void {
+    this.#collectDue(this.#kind.all());
     this.#pump();
   }
 
-  #look(ids: Iterable<string>): void {
+  #collectDue(ids: Iterable<string>): void {
     for (const id of ids) if (this.#kind.isDue(id)) this.#due.add(id);
   }
 
@@ -81,7 +81,7 @@ export class ExpiryWorker {
       this.#options.onFailure(error);
       this.#retry ??= this.#options.clock.setTimer(retryMs, () => {
         this.#retry = undefined;
-        this.#lookAtAll();
+        this.#checkAll();
       });
     } finally {
       this.#ending.delete(id);

@@ -133,11 +133,11 @@ export interface RegistryReads {
   /** Versions of keys that have a history rule. */
   readonly history: HistoryReads;
   /** Returns the key that has this lease, and whether its TTL still runs. */
-  keyTime(lease: string): { readonly key: string | undefined; readonly lasts: boolean };
+  keyTtl(lease: string): { readonly key: string | undefined; readonly lasts: boolean };
   /** Leases of all keys with a TTL, and leases that have lost their key. */
   keyLeases(): Iterable<string>;
   /** Keys that the session has locked, sorted. */
-  kvHeldBy(session: string): readonly KvEntry[];
+  kvLockedBy(session: string): readonly KvEntry[];
   /** Whether the key is still in the lock delay after its last holder's session ended. */
   isLockDelayed(key: string): boolean;
   /** Includes sessions that are ending. */
@@ -146,7 +146,7 @@ export interface RegistryReads {
   sessions(): readonly SessionEntry[];
   sessionsOfNode(node: string): readonly SessionEntry[];
   /** Whether the TTL of the session still runs. */
-  sessionHasTime(id: string): boolean;
+  hasSessionTtl(id: string): boolean;
   /** User events, oldest first. */
   events(): readonly EventEntry[];
   /** Prepared queries, oldest first. */

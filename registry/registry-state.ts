@@ -7,6 +7,7 @@
  */
 import type { StoreEvent, StoreItem } from "../store/index.ts";
 import { AclState } from "./acl/acl-state.ts";
+import type { BatchChanges, MarkedTopic } from "./batch-changes.ts";
 import { CatalogState, fold } from "./catalog/catalog-state.ts";
 import { EntryList } from "./catalog/entry-list.ts";
 import { ChangeRecorder } from "./change/change-recorder.ts";
@@ -39,7 +40,6 @@ import {
 import { decodeKv } from "./kv/kv-codec.ts";
 import { KvIndex } from "./kv/kv-index.ts";
 import type { EventEntry } from "./model.ts";
-import type { MarkedTopic, Moved } from "./moved.ts";
 import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./policy/network-policy-codec.ts";
 import { QueryIndex } from "./query/query-index.ts";
 import { ServerState } from "./servers/server-state.ts";
@@ -64,12 +64,12 @@ export class RegistryState {
   #topics = new Map<string, MarkedTopic>();
   #kvKeys: string[] = [];
   #delayed: { key: string; lockDelayMs: number }[] = [];
-  #partedLeases: string[] = [];
+  #releasedLeases: string[] = [];
   #damaged = 0;
 
   constructor() {
     const mark = (topic: MarkedTopic) => this.#topics.set(topicKey(topic), topic);
-    this.kv = new KvIndex((lease) => this.#partedLeases.push(lease));
+    this.kv = new KvIndex((lease) => this.#releasedLeases.push(lease));
     this.catalog = new CatalogState(mark);
     this.servers = new ServerState(this.catalog, mark);
     this.sessions = new SessionState(mark);
@@ -77,7 +77,7 @@ export class RegistryState {
     this.queries = new QueryIndex(() => mark({ kind: "queries" }));
     this.acl = new AclState(() => mark({ kind: "acl" }));
     this.coordinates = new CoordinateState(mark);
-    this.addresses = new AddressState((service) => this.catalog.serviceMoved(service));
+    this.addresses = new AddressState((service) => this.catalog.serviceChanged(service));
     this.#recorder = new ChangeRecorder(this.catalog, this.kv);
   }
 
@@ -99,7 +99,7 @@ export class RegistryState {
   }
 
   #put(parts: KeyParts, item: StoreItem): void {
-    if (item.modRevision <= this.#heldRevision(parts)) return;
+    if (item.modRevision <= this.#storedRevision(parts)) return;
     if (!this.#decodeAndPut(parts, item)) {
       this.#damaged++;
       this.#remove(parts, item.modRevision);
@@ -112,34 +112,34 @@ export class RegistryState {
   }
 
   #delete(parts: KeyParts, revision: number): void {
-    if (revision >= this.#heldRevision(parts)) this.#remove(parts, revision);
+    if (revision >= this.#storedRevision(parts)) this.#remove(parts, revision);
   }
 
   /** Marks sessions that are missing from a load as ending, since their end released their keys. */
-  foresee(missing: ReadonlySet<string>): void {
+  markEnding(missing: ReadonlySet<string>): void {
     for (const session of this.sessions.list())
       if (missing.has(sessionKey(session.id))) this.sessions.put({ ...session, ending: true });
   }
 
   /** Returns the changes since the last call. */
-  takeMoved(): Moved {
+  takeChanges(): BatchChanges {
     const changes = this.#recorder.take(this.#topics.size > 0 ? this.servers.settle() : []);
-    const moved = {
+    const batch = {
       topics: this.#topics,
       kvKeys: this.#kvKeys,
       delayed: this.#delayed,
-      partedLeases: this.#partedLeases,
+      releasedLeases: this.#releasedLeases,
       changes,
     };
     this.#topics = new Map();
     this.#kvKeys = [];
     this.#delayed = [];
-    this.#partedLeases = [];
-    return moved;
+    this.#releasedLeases = [];
+    return batch;
   }
 
   /** Store keys of all current entries. */
-  *heldKeys(): Generator<string> {
+  *storedKeys(): Generator<string> {
     yield* this.catalog.keys();
     yield* this.servers.keys();
     for (const key of this.kv.keys()) yield kvKey(key);
@@ -196,7 +196,7 @@ export class RegistryState {
       case "kv": {
         const record = decodeKv(parts.key, item.value);
         if (!record) return false;
-        this.#letGo(parts.key, record.session);
+        this.#release(parts.key, record.session);
         this.kv.put(Object.assign(record, indexes));
         this.#kvKeys.push(parts.key);
         return true;
@@ -226,7 +226,7 @@ export class RegistryState {
         this.kv.times.start(parts.id, item.modRevision);
         return true;
       case "sessionTtl":
-        this.sessions.startTime(parts.id, item.modRevision);
+        this.sessions.startTtl(parts.id, item.modRevision);
         return true;
       case "event": {
         const event = decodeEvent(item.value);
@@ -246,10 +246,10 @@ export class RegistryState {
         return policy !== undefined;
       }
       case "coordinate": {
-        const held = decodeCoordinate(item.value);
+        const record = decodeCoordinate(item.value);
         const { node, segment } = parts;
-        if (held) this.coordinates.put({ ...held, node, segment, ...indexes });
-        return held !== undefined;
+        if (record) this.coordinates.put({ ...record, node, segment, ...indexes });
+        return record !== undefined;
       }
       case "serviceRanges":
       case "serviceAddress":
@@ -277,7 +277,7 @@ export class RegistryState {
         this.catalog.deleteCheck(parts.node, parts.id);
         break;
       case "kv":
-        this.#letGo(parts.key, undefined);
+        this.#release(parts.key, undefined);
         if (this.kv.delete(parts.key, revision)) this.#kvKeys.push(parts.key);
         break;
       case "session":
@@ -296,7 +296,7 @@ export class RegistryState {
         this.kv.times.end(parts.id);
         break;
       case "sessionTtl":
-        this.sessions.endTime(parts.id);
+        this.sessions.endTtl(parts.id);
         break;
       case "event":
         this.events.delete(parts.id);
@@ -323,7 +323,7 @@ export class RegistryState {
   }
 
   /** Handles a key that an ending session has released. In a transaction, the keys precede their session. */
-  #letGo(key: string, nextSession: string | undefined): void {
+  #release(key: string, nextSession: string | undefined): void {
     const holder = this.kv.get(key)?.session;
     if (holder === undefined || holder === nextSession) return;
     const session = this.sessions.get(holder);
@@ -331,7 +331,7 @@ export class RegistryState {
       this.#delayed.push({ key, lockDelayMs: session.lockDelayMs });
   }
 
-  #heldRevision(parts: KeyParts): number {
+  #storedRevision(parts: KeyParts): number {
     switch (parts.kind) {
       case "node":
         return this.catalog.nodes.get(fold(parts.node))?.modifyIndex ?? 0;
@@ -356,7 +356,7 @@ export class RegistryState {
       case "kvTtl":
         return this.kv.times.revisionOf(parts.id);
       case "sessionTtl":
-        return this.sessions.timeRevision(parts.id);
+        return this.sessions.ttlRevision(parts.id);
       case "event":
         return this.events.get(parts.id)?.modifyIndex ?? 0;
       case "query":

@@ -103,15 +103,15 @@ export class RegistryWriter implements RegistryWrites {
 
   async syncNode(node: string, epoch: number, sync: NodeSync): Promise<WriteResult> {
     return this.#perNode.run(node, async () => {
-      const held = sync.full ? await this.#storedBytes(node) : this.#rememberedBytes(node, sync);
-      const wanted = wantedBytes(node, sync);
+      const stored = sync.full ? await this.#storedBytes(node) : this.#rememberedBytes(node, sync);
+      const desired = desiredBytes(node, sync);
       const writes: Write[] = [];
-      for (const [key, value] of wanted)
-        if (!same(held.get(key), value)) writes.push({ op: "put", key, value });
-      const removed = sync.full ? [...held.keys()] : removedKeys(node, sync);
+      for (const [key, value] of desired)
+        if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
+      const removed = sync.full ? [...stored.keys()] : removedKeys(node, sync);
       // Checks sort before services, so that no check refers to a deleted service.
       for (const key of removed.sort())
-        if (!wanted.has(key) && held.has(key)) writes.push({ op: "delete", key });
+        if (!desired.has(key) && stored.has(key)) writes.push({ op: "delete", key });
       return this.#seen(await this.#catalog.writeBelow(node, epoch, writes));
     });
   }
@@ -138,9 +138,9 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async updateCheck(node: string, id: string, status: CheckStatus, output: string): Promise<WriteResult> {
-    const held = this.#registry.checkOfNode(node, id);
-    if (!held) throw notFound("REGISTRY_CHECK_NOT_FOUND", "update check", node, id);
-    return this.#put(node, { full: false, services: [], checks: [{ ...held, status, output }] });
+    const stored = this.#registry.checkOfNode(node, id);
+    if (!stored) throw notFound("REGISTRY_CHECK_NOT_FOUND", "update check", node, id);
+    return this.#put(node, { full: false, services: [], checks: [{ ...stored, status, output }] });
   }
 
   async setLive(node: string, lease: string): Promise<WriteResult> {
@@ -174,8 +174,8 @@ export class RegistryWriter implements RegistryWrites {
     return this.#seen({ revision: await this.#history.delete(prefix), changed: true });
   }
 
-  async endKeyTime(lease: string): Promise<void> {
-    await this.#seen({ revision: (await this.#kv.endTime(lease)) ?? 0 });
+  async expireKey(lease: string): Promise<void> {
+    await this.#seen({ revision: (await this.#kv.endTtl(lease)) ?? 0 });
   }
 
   async kvDeleteTree(prefix: string): Promise<KvWriteResult> {
@@ -227,10 +227,10 @@ export class RegistryWriter implements RegistryWrites {
 
   async #put(node: string, sync: NodeSync): Promise<WriteResult> {
     return this.#perNode.run(node, async () => {
-      const held = this.#rememberedBytes(node, sync);
+      const stored = this.#rememberedBytes(node, sync);
       const writes: Write[] = [];
-      for (const [key, value] of wantedBytes(node, sync))
-        if (!same(held.get(key), value)) writes.push({ op: "put", key, value });
+      for (const [key, value] of desiredBytes(node, sync))
+        if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
       return this.#seen(await this.#catalog.writeBelow(node, undefined, writes));
     });
   }
@@ -242,16 +242,16 @@ export class RegistryWriter implements RegistryWrites {
 
   /** Includes only entries that the change names, because a node may have thousands of others. */
   #rememberedBytes(node: string, { services, checks, removedServices = [], removedChecks = [] }: NodeSync) {
-    const held = new Map<string, Uint8Array>();
+    const stored = new Map<string, Uint8Array>();
     for (const id of [...services.map((service) => service.id), ...removedServices]) {
       const service = this.#registry.serviceOfNode(node, id);
-      if (service) held.set(serviceKey(node, id), encodeService(service));
+      if (service) stored.set(serviceKey(node, id), encodeService(service));
     }
     for (const id of [...checks.map((check) => check.id), ...removedChecks]) {
       const check = this.#registry.checkOfNode(node, id);
-      if (check) held.set(checkKey(node, id), encodeCheck(check));
+      if (check) stored.set(checkKey(node, id), encodeCheck(check));
     }
-    return held;
+    return stored;
   }
 
   async #storedBytes(node: string): Promise<Map<string, Uint8Array>> {
@@ -264,12 +264,12 @@ export class RegistryWriter implements RegistryWrites {
 }
 
 /** Services precede checks, so that a check never enters the catalog before its service. */
-function wantedBytes(node: string, sync: NodeSync): Map<string, Uint8Array> {
-  const wanted = new Map<string, Uint8Array>();
+function desiredBytes(node: string, sync: NodeSync): Map<string, Uint8Array> {
+  const desired = new Map<string, Uint8Array>();
   for (const service of sync.services)
-    wanted.set(serviceKey(node, service.id), encodeService({ ...service, node }));
-  for (const check of sync.checks) wanted.set(checkKey(node, check.id), encodeCheck({ ...check, node }));
-  return wanted;
+    desired.set(serviceKey(node, service.id), encodeService({ ...service, node }));
+  for (const check of sync.checks) desired.set(checkKey(node, check.id), encodeCheck({ ...check, node }));
+  return desired;
 }
 
 function removedKeys(node: string, sync: NodeSync): string[] {

@@ -15,7 +15,7 @@ import * as catalog from "./catalog/catalog-reads.ts";
 import { fold } from "./catalog/catalog-state.ts";
 import { type ChangeCursor, ChangeLog, type ChangePosition } from "./change/change-log.ts";
 import type { HistoryReads } from "./history/history-index.ts";
-import { partedLeaseTopic } from "./kv/kv-ttls.ts";
+import { releasedLeaseTopic } from "./kv/kv-ttls.ts";
 import { LockDelays } from "./kv/lock-delays.ts";
 import type {
   CheckEntry,
@@ -140,7 +140,7 @@ export class Registry implements RegistryReads {
   park(waiter: Waiter): void {
     this.#ending.signal.throwIfAborted();
     if (waiter.needsStore) this.storeLoss.throwIfAborted();
-    if (this.indexOf(waiter.topic) > waiter.index) waiter.moved();
+    if (this.indexOf(waiter.topic) > waiter.index) waiter.changed();
     else this.#waiters.park(waiter);
   }
 
@@ -284,7 +284,7 @@ export class Registry implements RegistryReads {
     return this.#state.history;
   }
 
-  keyTime(lease: string): { readonly key: string | undefined; readonly lasts: boolean } {
+  keyTtl(lease: string): { readonly key: string | undefined; readonly lasts: boolean } {
     const { times } = this.#state.kv;
     return { key: times.keyOf(lease), lasts: times.lasts(lease) };
   }
@@ -293,8 +293,8 @@ export class Registry implements RegistryReads {
     return this.#state.kv.times.leases();
   }
 
-  kvHeldBy(session: string): readonly KvEntry[] {
-    return this.#state.kv.heldBy(session);
+  kvLockedBy(session: string): readonly KvEntry[] {
+    return this.#state.kv.lockedBy(session);
   }
 
   isLockDelayed(key: string): boolean {
@@ -314,8 +314,8 @@ export class Registry implements RegistryReads {
     return this.#state.sessions.ofNode(node);
   }
 
-  sessionHasTime(id: string): boolean {
-    return this.#state.sessions.hasTime(id);
+  hasSessionTtl(id: string): boolean {
+    return this.#state.sessions.hasTtl(id);
   }
 
   events(): readonly EventEntry[] {
@@ -349,15 +349,15 @@ export class Registry implements RegistryReads {
   /** Entries in memory that are missing from the load were deleted unnoticed, at its revision at the latest. */
   #load(items: readonly StoreItem[], revision: number, until: number): void {
     const first = this.#freshness.revision === 0;
-    const missing = new Set(this.#state.heldKeys());
+    const missing = new Set(this.#state.storedKeys());
     for (const { key } of items) missing.delete(key);
-    this.#state.foresee(missing);
+    this.#state.markEnding(missing);
     for (const item of items) this.#state.put(item);
     for (const key of missing) this.#state.delete(key, revision);
     if (first) {
       this.#topicIndexes.raiseFloor(revision);
       this.#state.kv.raiseFloor(revision);
-      this.#state.takeMoved();
+      this.#state.takeChanges();
       this.#freshness.reached(revision);
     } else this.#finish(revision);
     this.#lockDelays.load(items);
@@ -376,21 +376,22 @@ export class Registry implements RegistryReads {
 
   #finish(revision: number): void {
     this.#freshness.reached(revision);
-    const { topics, kvKeys, delayed, partedLeases, changes } = this.#state.takeMoved();
+    const { topics, kvKeys, delayed, releasedLeases, changes } = this.#state.takeChanges();
     this.#changes.append(revision, changes);
     for (const { key, lockDelayMs } of delayed) this.#lockDelays.set(key, lockDelayMs);
     for (const [key, topic] of topics) {
-      this.#topicIndexes.moved(key, revision, this.#state.exists(topic));
+      this.#topicIndexes.changed(key, revision, this.#state.exists(topic));
       this.#waiters.wake(key, revision);
     }
-    const moved = new Set(topics.keys());
-    for (const lease of partedLeases) moved.add(`${partedLeaseTopic}${lease}`);
+    const changedTopics = new Set(topics.keys());
+    for (const lease of releasedLeases) changedTopics.add(`${releasedLeaseTopic}${lease}`);
     for (const key of kvKeys) {
       const topic = topicKey({ kind: "kv", key });
-      moved.add(topic);
+      changedTopics.add(topic);
       this.#waiters.wake(topic, revision);
       this.#waiters.wakePrefixesOf(key, revision);
     }
-    if (moved.size > 0) for (const listener of this.#listeners) listener({ revision, topics: moved });
+    if (changedTopics.size > 0)
+      for (const listener of this.#listeners) listener({ revision, topics: changedTopics });
   }
 }

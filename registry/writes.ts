@@ -99,7 +99,7 @@ export interface RegistryWrites {
    * Cleans up after a lease and its key have separated: deletes the key if its TTL is over, or the lease if no key
    * uses it. Does nothing while they belong together.
    */
-  endKeyTime(lease: string): Promise<void>;
+  expireKey(lease: string): Promise<void>;
   kvDeleteTree(prefix: string): Promise<KvWriteResult>;
   /**
    * Runs all operations in order, or none. @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID,

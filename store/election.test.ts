@@ -53,7 +53,9 @@ function cutOff(store: Store): { store: Store; cut: () => void } {
 
 test("one of three servers works, and the next starts as soon as it ends", async () => {
   const { clock, log, stand, put } = setup();
-  const [a, b, c] = [stand("a"), stand("b"), stand("c")];
+  const a = stand("a");
+  const b = stand("b");
+  const c = stand("c");
   await clock.advance(60_000);
   expect(log).toEqual(["a begins"]);
   expect([a.leading, b.leading, c.leading]).toEqual([true, false, false]);

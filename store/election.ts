@@ -57,8 +57,8 @@ export class Election {
     const { signal } = this.#ending;
     while (!signal.aborted) {
       try {
-        await this.#vacant(signal);
-        if (!signal.aborted) await this.#stand(signal);
+        await this.#untilVacant(signal);
+        if (!signal.aborted) await this.#campaign(signal);
       } catch (error) {
         if (signal.aborted) return;
         onFailure(error);
@@ -68,7 +68,7 @@ export class Election {
   }
 
   /** Resolves when no server holds the key. */
-  async #vacant(signal: AbortSignal): Promise<void> {
+  async #untilVacant(signal: AbortSignal): Promise<void> {
     const { store, key } = this.#options;
     const { revision, items } = await store.range(key);
     if (!items.some((item) => item.key === key)) return;
@@ -76,7 +76,7 @@ export class Election {
       if (events.some((event) => event.kind === "delete" && event.key === key)) return;
   }
 
-  async #stand(signal: AbortSignal): Promise<void> {
+  async #campaign(signal: AbortSignal): Promise<void> {
     const { store, key, name, clock, ttlMs, work } = this.#options;
     const grantedAtMs = clock.monotonicMs();
     const lease = await store.grantLease(ttlMs);
@@ -103,18 +103,18 @@ export class Election {
   /** Resolves when the lease has ended, or could have. */
   async #hold(lease: Lease, grantedAtMs: number, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#options;
-    const beatMs = lease.ttlMs / 6;
-    let goodUntilMs = grantedAtMs + lease.ttlMs;
+    const heartbeatMs = lease.ttlMs / 6;
+    let validUntilMs = grantedAtMs + lease.ttlMs;
     // A round takes one heartbeat of sleep and at most one for the request.
-    while (!signal.aborted && clock.monotonicMs() + 2 * beatMs < goodUntilMs) {
-      await clock.sleep(beatMs, signal).catch(() => undefined);
+    while (!signal.aborted && clock.monotonicMs() + 2 * heartbeatMs < validUntilMs) {
+      await clock.sleep(heartbeatMs, signal).catch(() => undefined);
       if (signal.aborted) return;
-      const askedAtMs = clock.monotonicMs();
+      const sentAtMs = clock.monotonicMs();
       try {
         // A lease that has ended fails here with its own error. If the store does not answer, the remaining time still
         // counts.
-        await withTimeLimit(clock, beatMs, store.keepAlive(lease.id));
-        goodUntilMs = askedAtMs + lease.ttlMs;
+        await withTimeLimit(clock, heartbeatMs, store.keepAlive(lease.id));
+        validUntilMs = sentAtMs + lease.ttlMs;
       } catch (error) {
         if (isFabricError(error, "STORE_LEASE_NOT_FOUND")) return;
       }

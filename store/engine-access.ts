@@ -25,7 +25,7 @@ export interface Endpoints {
   readonly tls: boolean;
 }
 
-export interface Proof {
+export interface Credentials {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
   readonly key?: Buffer;
@@ -56,15 +56,13 @@ export function parseEndpoints(spec: string, urls: string, defaultPort: number):
 }
 
 /** @throws STORE_DENIED when a file cannot be read */
-export function readProof({ caFile, certFile, keyFile, secretFile }: EngineAccess): Proof {
+export function readCredentials({ caFile, certFile, keyFile, secretFile }: EngineAccess): Credentials {
   const secret = readIf("--store-secret", secretFile, readValue);
   const pem = (kind: "certificate" | "key") => (option: string, path: string) =>
     Buffer.from(readPem(option, path, kind));
-  const [ca, cert, key] = [
-    readIf("--store-ca", caFile, pem("certificate")),
-    readIf("--store-cert", certFile, pem("certificate")),
-    readIf("--store-key", keyFile, pem("key")),
-  ];
+  const ca = readIf("--store-ca", caFile, pem("certificate"));
+  const cert = readIf("--store-cert", certFile, pem("certificate"));
+  const key = readIf("--store-key", keyFile, pem("key"));
   if ((cert === undefined) !== (key === undefined)) {
     throw new FabricError(
       "STORE_DENIED",

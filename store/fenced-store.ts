@@ -16,9 +16,9 @@ export interface Fence {
 /** Calls `onLost` once a write found that the lock is lost. Such writes throw STORE_FENCED. */
 export function fencedStore(store: Store, fence: Fence, onLost: () => void): Store {
   const { key, createRevision } = fence;
-  const txn = async (asked: Txn): Promise<TxnResult> => {
-    if (isReadOnly(asked)) return store.txn(asked);
-    const failure = asked.failure ?? [];
+  const txn = async (request: Txn): Promise<TxnResult> => {
+    if (isReadOnly(request)) return store.txn(request);
+    const failure = request.failure ?? [];
     if (!isReadOnly({ success: failure })) {
       throw new FabricError(
         "STORE_FENCED",
@@ -27,13 +27,13 @@ export function fencedStore(store: Store, fence: Fence, onLost: () => void): Sto
       );
     }
     const { results, ...answer } = await store.txn({
-      compare: [...(asked.compare ?? []), { key, createRevision }],
-      success: asked.success,
+      compare: [...(request.compare ?? []), { key, createRevision }],
+      success: request.success,
       failure: [{ op: "get", key }, ...failure],
     });
     if (answer.succeeded) return { ...answer, results };
-    const [held, ...others] = results;
-    const item = held?.op === "get" ? held.item : undefined;
+    const [lock, ...others] = results;
+    const item = lock?.op === "get" ? lock.item : undefined;
     if (item?.createRevision === createRevision) return { ...answer, results: others };
     onLost();
     throw new FabricError(

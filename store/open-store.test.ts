@@ -57,8 +57,8 @@ describe("openStore()", () => {
   test("refuses an unreadable file, and a certificate without its key", async () => {
     const missing = openStore("etcd:https://127.0.0.1:1", { access: { caFile: "/none/ca.pem" } });
     await expect(missing).rejects.toMatchObject({ code: "STORE_DENIED", details: { path: "/none/ca.pem" } });
-    const half = openStore("etcd:https://127.0.0.1:1", { access: { certFile: import.meta.filename } });
-    await expect(half).rejects.toMatchObject({ code: "STORE_DENIED" });
+    const withoutKey = openStore("etcd:https://127.0.0.1:1", { access: { certFile: import.meta.filename } });
+    await expect(withoutKey).rejects.toMatchObject({ code: "STORE_DENIED" });
   });
 
   test.each(["heddle", "/heddle/", "", "a b/"])("refuses the prefix %j", async (prefix) => {

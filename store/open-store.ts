@@ -5,7 +5,7 @@
  */
 import { FabricError } from "../base/errors/index.ts";
 import type { StoreOptions } from "./core/options.ts";
-import { defaultStorePrefix, type EngineAccess, parseEndpoints, readProof } from "./engine-access.ts";
+import { defaultStorePrefix, type EngineAccess, parseEndpoints, readCredentials } from "./engine-access.ts";
 import { MemoryStore } from "./memory/memory-store.ts";
 import { SqliteStore } from "./sqlite/sqlite-store.ts";
 import type { Store } from "./store.ts";
@@ -26,26 +26,26 @@ export async function openStore(
   if (engine === "sqlite") return SqliteStore.open(place, options);
   if (engine === "etcd") {
     const { addresses, tls } = parseEndpoints(spec, place, 2379);
-    const { secret = "", ...proof } = readProof(access);
+    const { secret = "", ...pems } = readCredentials(access);
     const { user, prefix = defaultStorePrefix } = access;
     const { EtcdStore } = await import("./etcd/etcd-store.ts");
     return EtcdStore.open({
       ...options,
       addresses,
       prefix,
-      ...(tls && { tls: proof }),
+      ...(tls && { tls: pems }),
       ...(user !== undefined && { user: { name: user, password: secret } }),
     });
   }
   if (engine === "consul") {
     const { addresses, tls } = parseEndpoints(spec, place, 8500);
-    const { secret, ...proof } = readProof(access);
+    const { secret, ...pems } = readCredentials(access);
     const { ConsulStore } = await import("./consul/consul-store.ts");
     return ConsulStore.open({
       ...options,
       addresses,
       prefix: access.prefix ?? defaultStorePrefix,
-      ...(tls && { tls: proof }),
+      ...(tls && { tls: pems }),
       ...(secret !== undefined && { token: secret }),
     });
   }

@@ -69,8 +69,8 @@ export function secretOfRequest(request: Pick<ApiRequest, "headers" | "target">)
 
 /** Reads the secret in Consul's order: `?token=`, `X-Consul-Token`, `Authorization: Bearer`; "" if there is none. */
 export function secretOf({ headers }: Pick<ApiRequest, "headers">, query: Query): string {
-  const asked = query.text === "" ? "" : query.get("token");
-  if (asked !== "") return asked;
+  const inQuery = query.text === "" ? "" : query.get("token");
+  if (inQuery !== "") return inQuery;
   const header = headers["x-consul-token"];
   if (typeof header === "string" && header !== "") return header;
   const { authorization } = headers;

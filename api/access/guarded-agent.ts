@@ -45,22 +45,22 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
     hasFiltered ||= !isAllowed;
     return isAllowed;
   };
-  const assertHeldCheck = (id: string) => {
-    const held = agent.checks().find((check) => check.id === id);
-    if (held) rights.assertAll(subjectsOfCheck(held, agent.services()), "write");
+  const assertRegisteredCheck = (id: string) => {
+    const registered = agent.checks().find((check) => check.id === id);
+    if (registered) rights.assertAll(subjectsOfCheck(registered, agent.services()), "write");
   };
   const assertNewCheck = ({ id, serviceId }: CheckOwner, services = agent.services()) => {
     rights.assertAll(subjectsOfCheck({ node, id, serviceId }, services), "write");
-    assertHeldCheck(id);
+    assertRegisteredCheck(id);
   };
   return {
     get hasFiltered() {
       return hasFiltered;
     },
     service(id) {
-      const held = open.service(id);
-      if (held) rights.assert("service", held.name, "read");
-      return held;
+      const registered = open.service(id);
+      if (registered) rights.assert("service", registered.name, "read");
+      return registered;
     },
     // No client gets the names of containers in a list, so leaving them out is not reported.
     services: () =>
@@ -87,8 +87,8 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
       return agent.registerService(definition, options);
     },
     async deregisterService(id) {
-      const held = open.service(id);
-      if (held) rights.assert("service", held.name, "write");
+      const registered = open.service(id);
+      if (registered) rights.assert("service", registered.name, "write");
       return agent.deregisterService(id);
     },
     async registerCheck(definition, serviceId) {
@@ -97,11 +97,11 @@ export function guardedAgent(agent: AgentBackend, node: string, rights: Rights):
       return agent.registerCheck(definition, serviceId);
     },
     async deregisterCheck(id) {
-      assertHeldCheck(id);
+      assertRegisteredCheck(id);
       return agent.deregisterCheck(id);
     },
     async setCheck(id, status, output) {
-      assertHeldCheck(id);
+      assertRegisteredCheck(id);
       return agent.setCheck(id, status, output);
     },
   };

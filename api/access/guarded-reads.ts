@@ -47,11 +47,11 @@ export interface ContentReads
     | "status"
     | "serviceOfNode"
     | "checkOfNode"
-    | "keyTime"
+    | "keyTtl"
     | "keyLeases"
-    | "kvHeldBy"
+    | "kvLockedBy"
     | "isLockDelayed"
-    | "sessionHasTime"
+    | "hasSessionTtl"
     | "acl"
     | "networkPolicies"
     | "history"
@@ -62,12 +62,12 @@ export interface ContentReads
 }
 
 export class GuardedReads implements ContentReads {
-  readonly #held: RegistryReads;
+  readonly #registry: RegistryReads;
   readonly #rights: Rights;
   #hasFiltered = false;
 
-  constructor(held: RegistryReads, rights: Rights) {
-    this.#held = held;
+  constructor(registry: RegistryReads, rights: Rights) {
+    this.#registry = registry;
     this.#rights = rights;
   }
 
@@ -77,77 +77,77 @@ export class GuardedReads implements ContentReads {
   }
 
   get datacenter(): string {
-    return this.#held.datacenter;
+    return this.#registry.datacenter;
   }
 
   get index(): number {
-    return this.#held.index;
+    return this.#registry.index;
   }
 
   indexOf(topic: Parameters<RegistryReads["indexOf"]>[0]): number {
-    return this.#held.indexOf(topic);
+    return this.#registry.indexOf(topic);
   }
 
   nodes(): readonly NodeEntry[] {
-    return this.#only(this.#held.nodes(), ({ name }) => this.#seesNode(name));
+    return this.#only(this.#registry.nodes(), ({ name }) => this.#seesNode(name));
   }
 
   node(nameOrId: string): NodeEntry | undefined {
-    const found = this.#held.node(nameOrId);
+    const found = this.#registry.node(nameOrId);
     return found && this.#only([found], ({ name }) => this.#seesNode(name))[0];
   }
 
   isLive(node: string): boolean {
-    return this.#held.isLive(node);
+    return this.#registry.isLive(node);
   }
 
   liveLease(node: string): string | undefined {
-    return this.#held.liveLease(node);
+    return this.#registry.liveLease(node);
   }
 
   serviceNames(): ReadonlyMap<string, readonly string[]> {
-    const all = this.#held.serviceNames();
+    const all = this.#registry.serviceNames();
     const seen = this.#only([...all], ([name]) => this.#seesService(name));
     return seen.length === all.size ? all : new Map(seen);
   }
 
   service(name: string): readonly ServiceInstance[] {
-    return this.#instances(this.#held.service(name));
+    return this.#instances(this.#registry.service(name));
   }
 
   connect(name: string): readonly ServiceInstance[] {
-    return this.#instances(this.#held.connect(name));
+    return this.#instances(this.#registry.connect(name));
   }
 
   providersOf(needs: readonly string[]): readonly ServiceInstance[] {
-    return this.#instances(this.#held.providersOf(needs));
+    return this.#instances(this.#registry.providersOf(needs));
   }
 
   serviceAddresses(name: string): readonly Ip[] {
-    return this.#only(this.#held.serviceAddresses(name), () => this.#seesService(name));
+    return this.#only(this.#registry.serviceAddresses(name), () => this.#seesService(name));
   }
 
   servicesOfNode(node: string): readonly ServiceEntry[] {
     return this.#only(
-      this.#held.servicesOfNode(node),
+      this.#registry.servicesOfNode(node),
       (one) => this.#seesNode(one.node) && this.#seesService(one.name),
     );
   }
 
   checksOfNode(node: string, serviceId?: string): readonly CheckEntry[] {
-    return this.#checks(this.#held.checksOfNode(node, serviceId));
+    return this.#checks(this.#registry.checksOfNode(node, serviceId));
   }
 
   checksOfService(name: string): readonly CheckEntry[] {
-    return this.#checks(this.#held.checksOfService(name));
+    return this.#checks(this.#registry.checksOfService(name));
   }
 
   checksInState(state: CheckStatus | "any"): readonly CheckEntry[] {
-    return this.#checks(this.#held.checksInState(state));
+    return this.#checks(this.#registry.checksInState(state));
   }
 
   atAddress(ip: Ip) {
-    const { nodes, services } = this.#held.atAddress(ip);
+    const { nodes, services } = this.#registry.atAddress(ip);
     return {
       nodes: this.#only(nodes, ({ name }) => this.#seesNode(name)),
       services: this.#instances(services),
@@ -157,17 +157,17 @@ export class GuardedReads implements ContentReads {
   /** @throws REGISTRY_PERMISSION_DENIED, whether or not the key exists */
   kv(key: string): KvEntry | undefined {
     this.#rights.assert("key", key, "read");
-    return this.#held.kv(key);
+    return this.#registry.kv(key);
   }
 
   kvList(prefix: string, max?: number): readonly KvEntry[] {
-    const seen = this.#only(this.#held.kvList(prefix), ({ key }) => this.#seesKey(key));
+    const seen = this.#only(this.#registry.kvList(prefix), ({ key }) => this.#seesKey(key));
     return max === undefined ? seen : seen.slice(0, max);
   }
 
   /** A folder is listed if it contains a readable key, whatever the rule for its own name. */
   kvKeys(prefix: string, separator = ""): readonly string[] {
-    return this.#only(this.#held.kvKeys(prefix, separator), (name) => {
+    return this.#only(this.#registry.kvKeys(prefix, separator), (name) => {
       const isFolder = separator !== "" && name.includes(separator, prefix.length);
       if (!isFolder) return this.#seesKey(name);
       return this.#rights.allowsReadingUnder(name) || this.kvKeys(name).length > 0;
@@ -175,7 +175,7 @@ export class GuardedReads implements ContentReads {
   }
 
   get history(): ContentReads["history"] {
-    const { history } = this.#held;
+    const { history } = this.#registry;
     return {
       versions: (key) => {
         this.#rights.assert("key", key, "read");
@@ -186,25 +186,25 @@ export class GuardedReads implements ContentReads {
   }
 
   session(id: string): SessionEntry | undefined {
-    const found = this.#held.session(id);
+    const found = this.#registry.session(id);
     return found && this.#sessions([found])[0];
   }
 
   sessions(): readonly SessionEntry[] {
-    return this.#sessions(this.#held.sessions());
+    return this.#sessions(this.#registry.sessions());
   }
 
   sessionsOfNode(node: string): readonly SessionEntry[] {
-    return this.#sessions(this.#held.sessionsOfNode(node));
+    return this.#sessions(this.#registry.sessionsOfNode(node));
   }
 
   events(): readonly EventEntry[] {
-    return this.#only(this.#held.events(), ({ name }) => this.#rights.allows("event", name, "read"));
+    return this.#only(this.#registry.events(), ({ name }) => this.#rights.allows("event", name, "read"));
   }
 
   /** A query without a name is visible to clients that know its id, and to those that may do everything. */
   queries(): readonly QueryEntry[] {
-    return this.#only(this.#held.queries(), (query) =>
+    return this.#only(this.#registry.queries(), (query) =>
       isNamed(query)
         ? this.#rights.allows("query", query.name, "read")
         : this.#rights.allows("acl", "", "write"),
@@ -213,25 +213,25 @@ export class GuardedReads implements ContentReads {
 
   /** @throws REGISTRY_PERMISSION_DENIED */
   query(id: string): QueryEntry | undefined {
-    return this.#readable(this.#held.query(id));
+    return this.#readable(this.#registry.query(id));
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED */
   queryNamed(name: string): QueryEntry | undefined {
-    return this.#readable(this.#held.queryNamed(name));
+    return this.#readable(this.#registry.queryNamed(name));
   }
 
   /** Executing a query requires only the right to read its service. */
   resolveQuery(nameOrId: string): QueryEntry | undefined {
-    return this.#held.resolveQuery(nameOrId);
+    return this.#registry.resolveQuery(nameOrId);
   }
 
   coordinates(): readonly CoordinateEntry[] {
-    return this.#only(this.#held.coordinates(), ({ node }) => this.#seesNode(node));
+    return this.#only(this.#registry.coordinates(), ({ node }) => this.#seesNode(node));
   }
 
   coordinatesOfNode(node: string): readonly CoordinateEntry[] {
-    return this.#only(this.#held.coordinatesOfNode(node), (one) => this.#seesNode(one.node));
+    return this.#only(this.#registry.coordinatesOfNode(node), (one) => this.#seesNode(one.node));
   }
 
   #readable(query: QueryEntry | undefined): QueryEntry | undefined {

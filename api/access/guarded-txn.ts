@@ -56,19 +56,19 @@ function subjectsOf(
     }
     case "service": {
       const { record } = operation;
-      const held = registry.serviceOfNode(node, record.id);
-      if (isPut(operation)) return subjectsOfService(record, held);
-      return [...toRead, { resource: "service", name: (held ?? record).name }];
+      const existing = registry.serviceOfNode(node, record.id);
+      if (isPut(operation)) return subjectsOfService(record, existing);
+      return [...toRead, { resource: "service", name: (existing ?? record).name }];
     }
     case "check": {
       const record = { ...operation.record, node };
-      const held = registry.checkOfNode(node, record.id);
+      const existing = registry.checkOfNode(node, record.id);
       const services = registry.servicesOfNode(node);
-      if (!isPut(operation) && held) return [...toRead, ...subjectsOfCheck(held, services)];
+      if (!isPut(operation) && existing) return [...toRead, ...subjectsOfCheck(existing, services)];
       const added = earlier.flatMap((other) =>
         other.kind === "service" && isPut(other) && nodeOf(other, registry) === node ? [other.record] : [],
       );
-      const replaced = held ? subjectsOfCheck(held, services) : [];
+      const replaced = existing ? subjectsOfCheck(existing, services) : [];
       return [...toRead, ...replaced, ...subjectsOfCheck(record, [...services, ...added])];
     }
     default:
@@ -85,7 +85,7 @@ function isPut({ verb }: CatalogOperation): boolean {
 }
 
 /** Registering a service below an existing, unchanged node requires no right over the node. */
-function isUnchanged(held: NodeRecord | undefined, record: NodeRecord): boolean {
+function isUnchanged(existing: NodeRecord | undefined, record: NodeRecord): boolean {
   const shown = ({ name, id, address, datacenter, meta, taggedAddresses }: NodeRecord) =>
     JSON.stringify([
       canonicalNodeName(name),
@@ -95,7 +95,7 @@ function isUnchanged(held: NodeRecord | undefined, record: NodeRecord): boolean 
       Object.entries(meta).sort(),
       Object.entries(taggedAddresses).sort(),
     ]);
-  return held !== undefined && shown(held) === shown(record);
+  return existing !== undefined && shown(existing) === shown(record);
 }
 
 function assertKeyOperation({ verb, key }: Extract<TxnOperation, { kind: "kv" }>, rights: Rights): void {

@@ -38,8 +38,8 @@ type Query = Parameters<RegistryWrites["createQuery"]>[0];
 /** Every function throws REGISTRY_PERMISSION_DENIED if the token does not allow the write. */
 export function guardedWrites(writer: RegistryWrites, registry: RegistryReads, rights: Rights): ApiWrites {
   const assertSession = (id: string) => {
-    const held = registry.session(id);
-    if (held) rights.assert("session", held.node, "write");
+    const session = registry.session(id);
+    if (session) rights.assert("session", session.node, "write");
   };
   const assertKeysUnder = (prefix: string) => {
     if (!rights.allowsWritingUnder(prefix)) throw rights.denied("key", prefix, "write");

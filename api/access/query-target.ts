@@ -19,10 +19,10 @@ export interface QueryTarget {
 export function queryTarget(
   registry: RegistryReads,
   datacenters: Datacenters | undefined,
-  asked: QueryEntry,
+  resolved: QueryEntry,
   rights: Rights,
 ): QueryTarget {
-  const { query, failovers, link } = placeQuery(registry, asked, datacenters);
+  const { query, failovers, link } = placeQuery(registry, resolved, datacenters);
   if (!link?.catalog) return { query, failovers };
   return {
     query,

@@ -197,13 +197,13 @@ describe("the process and its server", () => {
 
   test("an agent forwards unsupported routes to its server, which may support them", async () => {
     const api = await startApi();
-    const asked: string[] = [];
+    const calls: string[] = [];
     const handle = createApi({
       self: { node: "n1", id: "", address: "::1", datacenter: "dc1", version: "1", server: false, meta: {} },
       clock: systemClock,
       agent: agentBackend(api.state, {} as RegistryWriter),
       forward: async ({ target }) => {
-        asked.push(target);
+        calls.push(target);
         return { status: 200, headers: {}, body: "" };
       },
     });
@@ -215,7 +215,7 @@ describe("the process and its server", () => {
     ];
     for (const target of targets)
       await handle({ method: "PUT", target, headers: {}, body: new Uint8Array(0) });
-    expect(asked).toEqual(targets);
+    expect(calls).toEqual(targets);
     const leave = await handle({
       method: "PUT",
       target: "/v1/agent/leave",

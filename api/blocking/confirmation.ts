@@ -12,14 +12,14 @@ import { isCachedRead } from "../consul/cache-headers.ts";
 import type { Query } from "../http/query.ts";
 import type { ApiRequest } from "../http/request.ts";
 import type { Confirmation, Route } from "../http/route.ts";
-import { isOfLink, isStale, isTooStale } from "./read-mode.ts";
+import { isRemoteRead, isStale, isTooStale } from "./read-mode.ts";
 
 /** Returns the routes of a server with their confirmations. */
 export function confirmed(routes: readonly Route[], { registry, acl }: ServerBackends): readonly Route[] {
   const isNeededToRead = ({ path }: Route, query: Query) => {
     if (query.text === "") return !registry.isAlwaysCurrent;
     // The copy of a linked datacenter has an age of its own.
-    if (isOfLink(query, registry.datacenter)) return false;
+    if (isRemoteRead(query, registry.datacenter)) return false;
     if (isStale(query)) return isTooStale(registry, query);
     return query.has("consistent") || !(registry.isAlwaysCurrent || isCachedRead(path, query));
   };

@@ -7,7 +7,7 @@
  */
 import { Query } from "../http/query.ts";
 import { type ApiHandler, type ApiResponse, pathOf } from "../http/request.ts";
-import { isOfLink } from "./read-mode.ts";
+import { isRemoteRead } from "./read-mode.ts";
 
 /** Forwarded responses have header names in lower case. */
 const header = "x-consul-index";
@@ -26,7 +26,7 @@ function mayRaise(target: string, { status }: ApiResponse, datacenter: string): 
   const path = pathOf(target);
   const query = new Query(target.slice(path.length + 1));
   // The index of events is a hash, and a linked datacenter has its own revisions.
-  if (path === "/v1/event/list" || isOfLink(query, datacenter)) return false;
+  if (path === "/v1/event/list" || isRemoteRead(query, datacenter)) return false;
   // The index of an existing key is its ModifyIndex on every server, and clients use it for `cas`.
   const isOneKey = /^\/v1\/(heddle\/)?kv\//.test(path) && !query.has("recurse") && !query.has("keys");
   return !isOneKey || status === 404;

@@ -48,7 +48,7 @@ export class ListBody implements ByteStream {
     this.#encode = encodeFrom;
   }
 
-  get heldBytes(): number {
+  get retainedBytes(): number {
     return this.#first.bytes.length + this.#count * itemBytes;
   }
 

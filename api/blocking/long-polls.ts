@@ -81,7 +81,7 @@ class WaitingRead implements Waiter, Due {
     this.#dueMs = this.#owner.deadlines.add(this, delayMs);
   }
 
-  moved(): void {
+  changed(): void {
     this.#owner.deadlines.remove(this, this.#dueMs);
     this.#resolve();
   }

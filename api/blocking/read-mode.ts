@@ -36,7 +36,7 @@ export function isStale(query: Query): boolean {
 }
 
 /** Whether the request names another datacenter. */
-export function isOfLink(query: Query, datacenter: string): boolean {
+export function isRemoteRead(query: Query, datacenter: string): boolean {
   const peer = query.get("peer");
   return peer === "" ? !["", datacenter].includes(query.get("dc")) : peer !== "default";
 }
@@ -74,7 +74,7 @@ export function assertDatacenter(query: Query, datacenter: string): void {
 }
 
 /** @throws API_NO_DATACENTER */
-export function assertDatacenterNamed(wanted: string, datacenter: string): void {
-  if (wanted === "" || wanted === datacenter) return;
-  throw new FabricError("API_NO_DATACENTER", "No path to datacenter", { details: { datacenter: wanted } });
+export function assertDatacenterNamed(requested: string, datacenter: string): void {
+  if (requested === "" || requested === datacenter) return;
+  throw new FabricError("API_NO_DATACENTER", "No path to datacenter", { details: { datacenter: requested } });
 }

@@ -8,7 +8,7 @@ import { type ApiRequest, type ApiResponse, type ByteStream, isByteStream } from
 import { fanoutLimits } from "./limits.ts";
 import { turn } from "./turns.ts";
 
-async function textOf({ body }: ApiResponse): Promise<string> {
+async function bodyText({ body }: ApiResponse): Promise<string> {
   return isByteStream(body) ? text(body) : Buffer.from(body).toString();
 }
 
@@ -22,7 +22,7 @@ async function start(options: { readonly acl?: "deny" } = {}) {
   const get = (target: string, more: Partial<ApiRequest> = {}) =>
     api.handle({ method: "GET", target, headers: {}, body: new Uint8Array(0), ...more });
   const put = async (target: string, body: object = {}) =>
-    JSON.parse(await textOf(await get(target, { method: "PUT", body: Buffer.from(JSON.stringify(body)) })));
+    JSON.parse(await bodyText(await get(target, { method: "PUT", body: Buffer.from(JSON.stringify(body)) })));
   return {
     ...api,
     clock,
@@ -45,13 +45,13 @@ describe("blocking queries for one change", () => {
     ["/v1/health/state/any", "checksInState"],
   ] as const)("of %s read the registry once", async (path, method) => {
     const { get, register, registry, waiting } = await start();
-    const polls = times(100, (at) => get(`${path}?index=${registry.index}&wait=${at + 1}s`).then(textOf));
+    const polls = times(100, (at) => get(`${path}?index=${registry.index}&wait=${at + 1}s`).then(bodyText));
     await waiting(100);
     const reads = vi.spyOn(registry, method);
     await register("a");
     const texts = new Set(await Promise.all(polls));
     expect(reads).toHaveBeenCalledTimes(1);
-    expect([...texts]).toEqual([await textOf(await get(path))]);
+    expect([...texts]).toEqual([await bodyText(await get(path))]);
   });
 
   test("are answered in turns, and share an answer while the list keeps changing", async () => {
@@ -66,7 +66,7 @@ describe("blocking queries for one change", () => {
     await write("second");
     await Promise.all(polls);
     expect(reads).toHaveBeenCalledTimes(1);
-    expect(await textOf(await get("/v1/kv/?keys"))).toBe('["first","second"]');
+    expect(await bodyText(await get("/v1/kv/?keys"))).toBe('["first","second"]');
   });
 
   test("get their own answers for other parameters and other locations", async () => {
@@ -74,11 +74,13 @@ describe("blocking queries for one change", () => {
     await register("a", { Tags: ["blue"] });
     await register("b");
     const nodes = async (query: string, node = "n1") => {
-      const found = JSON.parse(await textOf(await get(`/v1/catalog/service/web?index=1&${query}`, { node })));
+      const found = JSON.parse(
+        await bodyText(await get(`/v1/catalog/service/web?index=1&${query}`, { node })),
+      );
       return (found as { Node: string }[]).map(({ Node }) => Node).join("");
     };
-    const asked = [nodes(""), nodes("tag=blue"), nodes("near=_agent", "a"), nodes("near=_agent", "b")];
-    expect(await Promise.all(asked)).toEqual(["ab", "a", "ab", "ba"]);
+    const targets = [nodes(""), nodes("tag=blue"), nodes("near=_agent", "a"), nodes("near=_agent", "b")];
+    expect(await Promise.all(targets)).toEqual(["ab", "a", "ab", "ba"]);
   });
 
   test("share answers and events between tokens only if their rules are equal", async () => {
@@ -97,11 +99,11 @@ describe("blocking queries for one change", () => {
     const before = registry.index;
     const reads = vi.spyOn(registry, "kvKeys");
     await write("a");
-    const texts = await Promise.all((await polls).map(textOf));
+    const texts = await Promise.all((await polls).map(bodyText));
     expect(texts).toEqual(['["a"]', "[]", '["a"]', expect.stringContaining("ACL not found")]);
     expect(reads).toHaveBeenCalledTimes(2);
 
-    const shown = await Promise.all((await byAll("/v1/heddle/acl/rights?")).map(textOf));
+    const shown = await Promise.all((await byAll("/v1/heddle/acl/rights?")).map(bodyText));
     expect(shown.map((each) => JSON.parse(each).accessor)).toEqual(
       tokens.map(({ AccessorID }) => AccessorID),
     );
@@ -152,8 +154,8 @@ describe("a long list", () => {
     const { consul, get, keys } = await withKeys();
     expect(await consul.kv.get({ key: "", recurse: true })).toMatchObject(keys.map((Key) => ({ Key })));
     for (const path of ["/v1/kv/?recurse", "/v1/kv/?keys", "/v1/catalog/nodes?", "/v1/session/list?"]) {
-      const indented = JSON.stringify(JSON.parse(await textOf(await get(path))), undefined, 4);
-      expect(await textOf(await get(`${path}&pretty`))).toBe(`${indented}\n`);
+      const indented = JSON.stringify(JSON.parse(await bodyText(await get(path))), undefined, 4);
+      expect(await bodyText(await get(`${path}&pretty`))).toBe(`${indented}\n`);
     }
   });
 
@@ -171,7 +173,7 @@ describe("a long list", () => {
     const responses = await Promise.all(times(5, () => get("/v1/kv/?recurse")));
     expect(encoded).toBeLessThan(25);
     await writer.kvDeleteTree("");
-    for (const each of await Promise.all(responses.map(textOf))) expect(JSON.parse(each)).toHaveLength(100);
+    for (const each of await Promise.all(responses.map(bodyText))) expect(JSON.parse(each)).toHaveLength(100);
     expect(encoded).toBe(100);
   });
 });
@@ -181,13 +183,14 @@ describe("/v1/catalog/services", () => {
     const { get, register, registry, waiting } = await start();
     await register("a", { Port: 1 });
     const path = `/v1/catalog/services?index=${registry.index}`;
-    const [plain, filtered] = [get(path), get(`${path}&filter=ServicePort==2`)];
+    const plain = get(path);
+    const filtered = get(`${path}&filter=ServicePort==2`);
     await waiting(2);
     await register("a", { Port: 2 });
-    expect(await textOf(await filtered)).toBe('{"web":[]}');
+    expect(await bodyText(await filtered)).toBe('{"web":[]}');
     const reads = vi.spyOn(registry, "service");
     await register("a", { Port: 2, Tags: ["blue"] });
-    expect(await textOf(await plain)).toBe('{"web":["blue"]}');
+    expect(await bodyText(await plain)).toBe('{"web":["blue"]}');
     expect(reads).not.toHaveBeenCalled();
   });
 });
@@ -200,7 +203,7 @@ describe("a lock", () => {
     await api.put(`/v1/kv/lock?acquire=${holder}`);
     const seen: string[] = [];
     const path = `/v1/kv/lock?index=${api.registry.index}`;
-    const all = Promise.all(times(readers, async () => seen.push(await textOf(await api.get(path)))));
+    const all = Promise.all(times(readers, async () => seen.push(await bodyText(await api.get(path)))));
     await api.waiting(readers);
     return { ...api, session, holder, seen, all };
   }

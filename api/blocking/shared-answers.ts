@@ -46,7 +46,7 @@ export class SharedAnswers<Shared extends Answer = Answer> {
     const { body } = built;
     const isLong = typeof body === "string" && body.length > textCharsMax;
     const answer = isLong ? { ...built, body: Buffer.from(body) } : built;
-    if (body instanceof ListBody) this.#answers.set(key, answer, body.heldBytes);
+    if (body instanceof ListBody) this.#answers.set(key, answer, body.retainedBytes);
     else if (!isByteStream(body)) this.#answers.set(key, answer, body.length);
     return answer;
   }

@@ -198,12 +198,12 @@ export class ApiClient {
   async download(path: string, take: (body: IncomingMessage) => Promise<void>): Promise<void> {
     const response = await this.#open("GET", path);
     if (response.statusCode === 200) return take(response);
-    assertDone(await whole(response));
+    assertDone(await readResponse(response));
   }
 
   /** Sends a long body as a stream. @throws as download */
   async upload(method: string, path: string, body: AsyncIterable<Uint8Array>): Promise<ClientResponse> {
-    return assertDone(await whole(await this.#open(method, path, body)));
+    return assertDone(await readResponse(await this.#open(method, path, body)));
   }
 
   /** Resolves when the response headers have arrived. The time limit applies to periods without traffic. */
@@ -277,8 +277,8 @@ export class ApiClient {
 export function parseApiAddress(text: string): ApiAddress {
   if (text.startsWith("unix:")) return { kind: "unix", path: text.slice("unix:".length) };
   const url = URL.parse(text);
-  const isWhole = url?.pathname === "/" && url.search === "";
-  if (isWhole && (url.protocol === "http:" || url.protocol === "https:")) {
+  const isOrigin = url?.pathname === "/" && url.search === "";
+  if (isOrigin && (url.protocol === "http:" || url.protocol === "https:")) {
     const host = url.hostname.replace(/^\[|\]$/g, "");
     return url.protocol === "http:"
       ? { kind: "tcp", host, port: Number(url.port || 80) }
@@ -302,7 +302,7 @@ function parse<T>(response: ClientResponse): T {
   }
 }
 
-async function whole(response: IncomingMessage): Promise<ClientResponse> {
+async function readResponse(response: IncomingMessage): Promise<ClientResponse> {
   const parts: Buffer[] = [];
   for await (const part of response as AsyncIterable<Buffer>) parts.push(part);
   return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };

@@ -96,13 +96,14 @@ describe("tokens", () => {
     const { secret } = await tokenFor('service "web" { policy = "write" }');
     expect((await call("PUT", "/v1/agent/service/register", secret, { Name: "web" })).status).toBe(200);
     expect((await call("PUT", "/v1/agent/service/register", root, { Name: "db" })).status).toBe(200);
-    const asked = [
+    const requests = [
       "service/db",
       "health/service/id/db",
       "health/service/name/db",
       "health/service/name/none",
     ];
-    for (const path of asked) expect((await call("GET", `/v1/agent/${path}`, secret)).status, path).toBe(403);
+    for (const path of requests)
+      expect((await call("GET", `/v1/agent/${path}`, secret)).status, path).toBe(403);
     for (const path of ["service/none", "health/service/id/none"])
       expect((await call("GET", `/v1/agent/${path}`, secret)).status, path).toBe(404);
     expect((await call("GET", "/v1/agent/service/web", secret)).status).toBe(200);

@@ -22,9 +22,9 @@ describe("kv", () => {
     const { consul } = await startApi();
     expect(await consul.kv.set({ key: "lock", value: "1", cas: 0 })).toBe(true);
     expect(await consul.kv.set({ key: "lock", value: "2", cas: 0 })).toBeFalsy();
-    const held = (await consul.kv.get("lock")) as { ModifyIndex: number };
-    expect(await consul.kv.set({ key: "lock", value: "2", cas: held.ModifyIndex })).toBe(true);
-    expect(await consul.kv.set({ key: "lock", value: "3", cas: held.ModifyIndex })).toBeFalsy();
+    const entry = (await consul.kv.get("lock")) as { ModifyIndex: number };
+    expect(await consul.kv.set({ key: "lock", value: "2", cas: entry.ModifyIndex })).toBe(true);
+    expect(await consul.kv.set({ key: "lock", value: "3", cas: entry.ModifyIndex })).toBeFalsy();
   });
 
   test("keys with special characters are unchanged after a round trip", async () => {

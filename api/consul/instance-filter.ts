@@ -14,13 +14,13 @@ export function nodeMetaOf(query: Query): readonly (readonly [string, string])[]
 
 export function matchesMeta(
   node: Pick<NodeRecord, "meta" | "fabric">,
-  wanted: readonly (readonly [string, string])[],
+  required: readonly (readonly [string, string])[],
 ): boolean {
-  return wanted.every(([key, value]) => consulNodeMeta(node)[key] === value);
+  return required.every(([key, value]) => consulNodeMeta(node)[key] === value);
 }
 
-export function hasTags(service: { readonly tags: readonly string[] }, wanted: readonly string[]): boolean {
-  if (wanted.length === 0) return true;
+export function hasTags(service: { readonly tags: readonly string[] }, required: readonly string[]): boolean {
+  if (required.length === 0) return true;
   const tags = service.tags.map((tag) => tag.toLowerCase());
-  return wanted.every((tag) => tags.includes(tag.toLowerCase()));
+  return required.every((tag) => tags.includes(tag.toLowerCase()));
 }

@@ -264,10 +264,10 @@ describe("definitions", () => {
       Array.from({ length: 5 }, () => create(api, {}, { Name: "same" })),
     );
     expect(created.filter(({ status }) => status === "fulfilled")).toHaveLength(1);
-    const [held] = api.registry.queries();
+    const [stored] = api.registry.queries();
     const taken = await call(api, "POST /v1/query", { Name: "SAME", Service: { Service: "web" } });
     expect(taken).toMatchObject({ status: 400, text: "name 'SAME' aliases an existing query name" });
-    await call(api, `DELETE /v1/query/${held?.id}`);
+    await call(api, `DELETE /v1/query/${stored?.id}`);
     await create(api, {}, { Name: "same" });
   });
 

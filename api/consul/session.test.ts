@@ -80,7 +80,8 @@ describe("sessions", () => {
   test("end after twice their TTL without renewal, and stay with it", async () => {
     const clock = new ManualClock();
     const api = await startApi({ clock });
-    const [kept, lost] = [await create(api, { TTL: "10s" }), await create(api, { TTL: "10s" })];
+    const kept = await create(api, { TTL: "10s" });
+    const lost = await create(api, { TTL: "10s" });
     await clock.advance(19_000);
     expect((await call(api, `PUT /v1/session/renew/${kept}`)).status).toBe(200);
     expect(api.registry.session(lost)).toBeDefined();
@@ -95,7 +96,8 @@ describe("sessions", () => {
 
   test("end when their node is no longer alive, unless created with `checks: []`", async () => {
     const api = await startApi();
-    const [bound, free] = [await create(api), await create(api, { checks: [] })];
+    const bound = await create(api);
+    const free = await create(api, { checks: [] });
     await api.store.revokeLease(api.lease);
     await until(() => !api.registry.session(bound));
     expect(api.registry.session(free)).toBeDefined();
@@ -137,25 +139,26 @@ describe("sessions", () => {
 describe("locks", () => {
   test("a key has one holder at a time; LockIndex counts holders; a plain put keeps the lock", async () => {
     const api = await startApi();
-    const [a, b] = [await create(api, { LockDelay: "0s" }), await create(api)];
+    const a = await create(api, { LockDelay: "0s" });
+    const b = await create(api);
     const put = async (query: string, body: string) => (await call(api, `PUT /v1/kv/k?${query}`, body)).text;
-    const held = async () => {
+    const holder = async () => {
       const [{ LockIndex, Session, Value }] = await parsed(api, "GET /v1/kv/k");
       return [LockIndex, Session, Buffer.from(Value, "base64").toString()];
     };
     expect(await put(`acquire=${a}`, "1")).toBe("true");
-    expect(await held()).toEqual([1, a, "1"]);
+    expect(await holder()).toEqual([1, a, "1"]);
     expect(await put(`acquire=${b}`, "2")).toBe("false");
     expect(await put(`release=${b}`, "2")).toBe("false");
     expect(await put(`acquire=${a}`, "3")).toBe("true");
-    expect(await held()).toEqual([1, a, "3"]);
+    expect(await holder()).toEqual([1, a, "3"]);
     expect(await put("", "4")).toBe("true");
-    expect(await held()).toEqual([1, a, "4"]);
+    expect(await holder()).toEqual([1, a, "4"]);
     expect(await put(`release=${a}`, "5")).toBe("true");
-    expect(await held()).toEqual([1, undefined, "5"]);
+    expect(await holder()).toEqual([1, undefined, "5"]);
     expect(await put(`release=${a}`, "6")).toBe("false");
     expect(await put(`acquire=${b}`, "7")).toBe("true");
-    expect(await held()).toEqual([2, b, "7"]);
+    expect(await holder()).toEqual([2, b, "7"]);
     expect((await call(api, "DELETE /v1/kv/k")).text).toBe("true");
     expect(await put(`release=${b}`, "8")).toBe("false");
   });
@@ -217,7 +220,8 @@ describe("locks", () => {
   test("nobody can lock the key during the lock delay, which does not depend on the wall clock", async () => {
     const clock = new ManualClock();
     const api = await startApi({ clock });
-    const [a, b] = [await create(api, { LockDelay: "5s" }), await create(api)];
+    const a = await create(api, { LockDelay: "5s" });
+    const b = await create(api);
     await call(api, `PUT /v1/kv/k?acquire=${a}`, "1");
     await call(api, `PUT /v1/session/destroy/${a}`);
     expect(await call(api, `PUT /v1/kv/k?acquire=${b}`, "2")).toMatchObject({ status: 200, text: "false" });
@@ -229,7 +233,8 @@ describe("locks", () => {
 
   test("an explicit unlock causes no delay", async () => {
     const api = await startApi();
-    const [a, b] = [await create(api), await create(api)];
+    const a = await create(api);
+    const b = await create(api);
     await call(api, `PUT /v1/kv/k?acquire=${a}`, "1");
     await call(api, `PUT /v1/kv/k?release=${a}`, "1");
     expect((await call(api, `PUT /v1/kv/k?acquire=${b}`, "2")).text).toBe("true");

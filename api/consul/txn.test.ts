@@ -83,10 +83,11 @@ describe("keys", () => {
 
   test("lock, unlock and check-session depend on the holder", async () => {
     const api = await startApi();
-    const [mine, other] = [await session(api), await session(api, "1m")];
-    const held = { Session: mine };
+    const mine = await session(api);
+    const other = await session(api, "1m");
+    const locked = { Session: mine };
     expect(
-      (await txn(api, [kv("lock", "k", held), kv("check-session", "k", held)])).json.Results,
+      (await txn(api, [kv("lock", "k", locked), kv("check-session", "k", locked)])).json.Results,
     ).toMatchObject([{ KV: { Session: mine, LockIndex: 1 } }, { KV: { Session: mine } }]);
     const refused = await txn(api, [
       kv("lock", "k", { Session: other }),
@@ -101,9 +102,11 @@ describe("keys", () => {
       `failed session check for key "k", current session "${mine}" != "${other}"`,
       'invalid session "gone"',
     ]);
-    expect((await txn(api, [kv("unlock", "k", held), kv("lock", "k", { Session: other })])).status).toBe(200);
+    expect((await txn(api, [kv("unlock", "k", locked), kv("lock", "k", { Session: other })])).status).toBe(
+      200,
+    );
     await api.writer.endSession(other);
-    expect((await txn(api, [kv("lock", "k", held)])).json.Errors).toEqual([
+    expect((await txn(api, [kv("lock", "k", locked)])).json.Errors).toEqual([
       { OpIndex: 0, What: 'failed to lock key "k" due to lock delay' },
     ]);
   });
@@ -216,8 +219,8 @@ test("readers see transactions that move a token between keys completely or not 
   const api = await startApi();
   await put(api, "t/0");
   const move = async (from: number, to: number) => {
-    const held = api.registry.kv(`t/${from}`);
-    const index = { Index: held?.modifyIndex ?? 1 };
+    const entry = api.registry.kv(`t/${from}`);
+    const index = { Index: entry?.modifyIndex ?? 1 };
     return txn(api, [
       kv("check-index", `t/${from}`, index),
       kv("delete", `t/${from}`),

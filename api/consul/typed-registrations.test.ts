@@ -96,8 +96,8 @@ test("a transaction warns about the services that it writes", async () => {
 });
 
 test("the log contains each warning once", () => {
-  const said: string[] = [];
-  const warnings = new Warnings((warning) => said.push(warning));
+  const logged: string[] = [];
+  const warnings = new Warnings((warning) => logged.push(warning));
   for (const each of [[], ["first"], ["first", "second"]]) warnings.headers(each);
-  expect(said).toEqual(["first", "second"]);
+  expect(logged).toEqual(["first", "second"]);
 });

@@ -9,7 +9,7 @@ export const warningsMax = 1000;
 
 export class Warnings {
   readonly #log: (warning: string) => void;
-  readonly #said = new Set<string>();
+  readonly #logged = new Set<string>();
 
   constructor(log: (warning: string) => void = () => undefined) {
     this.#log = log;
@@ -17,7 +17,7 @@ export class Warnings {
 
   /** Returns the headers for the response to a registration with these warnings. */
   headers(warnings: readonly string[]): Readonly<Record<string, string>> {
-    for (const warning of warnings) this.#say(warning);
+    for (const warning of warnings) this.#logOnce(warning);
     return warnings.length === 0 ? {} : { "X-Heddle-Warning": asciiOf(warnings.join("; ").slice(0, 1000)) };
   }
 
@@ -32,10 +32,10 @@ export class Warnings {
     );
   }
 
-  #say(warning: string): void {
-    if (this.#said.has(warning)) return;
-    if (this.#said.size >= warningsMax) this.#said.clear();
-    this.#said.add(warning);
+  #logOnce(warning: string): void {
+    if (this.#logged.has(warning)) return;
+    if (this.#logged.size >= warningsMax) this.#logged.clear();
+    this.#logged.add(warning);
     this.#log(warning);
   }
 }

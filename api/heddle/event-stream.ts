@@ -113,7 +113,7 @@ async function* generate(
       await registry.applied(registry.changesFrom - 1, signal);
     else await reach(registry, position.revision);
     const start = position === undefined || position === "now" ? { revision: registry.index } : position;
-    const state = position === undefined ? [look(source, followed, call)] : [];
+    const state = position === undefined ? [currentAnswer(source, followed, call)] : [];
     const cursor = registry.changesAfter(followed.prefix, start);
     try {
       const first = cursor.take();
@@ -129,7 +129,11 @@ async function* generate(
   }
 }
 
-function look({ registry, reads, events }: EventSource, { now, shape }: Followed, call: Call): Answer {
+function currentAnswer(
+  { registry, reads, events }: EventSource,
+  { now, shape }: Followed,
+  call: Call,
+): Answer {
   const revision = registry.index;
   return events.findOrBuild(call.rights(), `current ${pathOf(call.request.target)}`, revision, () => ({
     revision,
@@ -236,7 +240,7 @@ function readPosition(
   }
   const revision = Number(digits);
   if (history !== undefined && history !== historyOf(registry.storeId))
-    throw elsewhere(revision, "another store");
+    throw foreignRevision(revision, "another store");
   return { revision, ...(seen !== undefined && { seen: Number(seen) }) };
 }
 
@@ -244,10 +248,10 @@ function readPosition(
 async function reach(registry: RegistryProgress, revision: number): Promise<void> {
   if (revision <= registry.index) return;
   await registry.barrier();
-  if (revision > registry.index) throw elsewhere(revision, "a store that had come further");
+  if (revision > registry.index) throw foreignRevision(revision, "a store that had come further");
 }
 
-function elsewhere(since: number, what: string): FabricError {
+function foreignRevision(since: number, what: string): FabricError {
   return new FabricError(
     "REGISTRY_COMPACTED",
     `follow changes after revision ${since}: it is of ${what}; start again without a revision`,

@@ -12,7 +12,7 @@ import { blockingRead, marked, type ReadContext } from "../blocking/blocking.ts"
 import { type ApiResponse, empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
-import { duration, readParameters, uint64, whole } from "./parameters.ts";
+import { duration, readParameters, uint64, wholeNumber } from "./parameters.ts";
 import { kvOf, kvShape, models } from "./shapes.ts";
 
 const written = z.strictObject({ written: z.boolean(), revision: z.int() }).register(models, {
@@ -62,7 +62,7 @@ export function kvOperations(context: ReadContext): readonly Operation[] {
       summary:
         "Reads a key. With `revision`, it returns the key as of that revision, without `createRevision`; this requires a history rule for the key.",
       argument,
-      query: z.strictObject({ ...readParameters, revision: whole }),
+      query: z.strictObject({ ...readParameters, revision: wholeNumber }),
       answers: { 200: { description: "The key.", schema: z.union([kvShape, atRevision]) } },
       handle: async (call, { query }): Promise<ApiResponse> => {
         const { rest: key } = call;
@@ -94,7 +94,7 @@ export function kvOperations(context: ReadContext): readonly Operation[] {
       summary:
         "Writes a key. With `ttl`, the key expires that long after its last write; repeating the write renews it. A write without `ttl` removes the TTL.",
       argument,
-      query: z.strictObject({ ttl: duration, cas: whole, flags: uint64 }),
+      query: z.strictObject({ ttl: duration, cas: wholeNumber, flags: uint64 }),
       body: "bytes",
       answers: { 200: { description: "The write is on disk.", schema: written }, 409: refusedWrite },
       handle: async (call, { query: { ttl, cas, flags } }) => {
@@ -115,7 +115,7 @@ export function kvOperations(context: ReadContext): readonly Operation[] {
       path: "/v1/heddle/kv/{key}",
       summary: "Deletes a key. Deleting a missing key succeeds.",
       argument,
-      query: z.strictObject({ cas: whole }),
+      query: z.strictObject({ cas: wholeNumber }),
       answers: {
         200: { description: "The key does not exist any more.", schema: written },
         409: refusedWrite,
@@ -163,7 +163,9 @@ export function kvOperations(context: ReadContext): readonly Operation[] {
         "Keeps a history of all keys under a prefix from now on. If several rules match a key, the one with the longest prefix applies.",
       argument: { description: "Key prefix; empty for all keys.", mayBeEmpty: true },
       query: z.strictObject({
-        versions: whole.describe(`Number of versions to keep per key. Default: ${historyVersionsDefault}.`),
+        versions: wholeNumber.describe(
+          `Number of versions to keep per key. Default: ${historyVersionsDefault}.`,
+        ),
         age: duration.describe("How long to keep a version after the next one replaced it. Default: 168h."),
       }),
       answers: { 200: { description: "The rule.", schema: ruleShape } },

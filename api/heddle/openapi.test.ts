@@ -48,14 +48,14 @@ const trace: Trace = {
 };
 
 async function start() {
-  const held: { api?: Awaited<ReturnType<typeof startApi>> } = {};
+  const started: { api?: Awaited<ReturnType<typeof startApi>> } = {};
   const fabric = {
     networks: async () => [network],
     createNetwork: async () => network,
     labelNetwork: async () => ({ ...network, labels: { stage: "dev" }, generation: 1 }),
     deleteNetwork: async () => undefined,
     poolUse: async () => [use],
-    nodes: async () => (held.api?.registry.nodes() ?? []).map((node) => nodeOf(node, true)),
+    nodes: async () => (started.api?.registry.nodes() ?? []).map((node) => nodeOf(node, true)),
     forgetNode: async () => undefined,
   } as unknown as FabricBackend;
   const component = { name: "store", state: "ok", summary: "memory", details: { a: 1 } } as const;
@@ -73,7 +73,7 @@ async function start() {
     }),
   };
   const api = await startApi({ fabric, local });
-  held.api = api;
+  started.api = api;
   const document = await api.client.json<Document>("GET", "/v1/heddle/openapi.json");
   const { registry, writer } = api;
   const self = {

@@ -9,7 +9,7 @@ export const flag = z
   .exactOptional();
 
 /** An integer that JSON represents exactly. */
-export const whole = z
+export const wholeNumber = z
   .string()
   .regex(/^\d{1,15}$/, "expected a whole number")
   .transform(Number)
@@ -37,7 +37,7 @@ export const duration = z
 
 /** Parameters of every registry read, with the same meaning as in Consul (parsed in blocking.ts). */
 export const readParameters = {
-  index: whole.describe("Wait until the result is newer than this value of X-Consul-Index."),
+  index: wholeNumber.describe("Wait until the result is newer than this value of X-Consul-Index."),
   wait: duration.describe("Maximum time to wait. Default: 5m; maximum: 10m."),
   consistent: z
     .string()

@@ -49,28 +49,28 @@ describe("a stream of keys", () => {
       fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 8 }), async (steps) => {
         let reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/p/");
         let last = (await reader.until("synced")).at(-1)?.id ?? "";
-        const told: string[] = [];
+        const received: string[] = [];
         const made: string[] = [];
         for (const [at, { keys, read }] of steps.entries()) {
           const set = { kind: "kv", verb: "set", flags: 0n, index: 0, session: "" } as const;
           const value = Buffer.from(`${at}-${Math.random()}`);
           const { revision } = await writer.txn(keys.map((key) => ({ ...set, key: `p/${key}`, value })));
           made.push(...keys.toSorted().map((key) => `${revision} p/${key}`));
-          for (let i = 0; i < read && told.length < made.length; i++) {
+          for (let i = 0; i < read && received.length < made.length; i++) {
             const event = await reader.next();
-            told.push(`${event?.data["revision"]} ${event?.data["key"]}`);
+            received.push(`${event?.data["revision"]} ${event?.data["key"]}`);
             last = event?.id ?? last;
           }
           reader.close();
           reader = await EventReader.open(http.port, "/v1/heddle/watch/kv/p/", last);
           expect(reader.status).toBe(200);
         }
-        while (told.length < made.length) {
+        while (received.length < made.length) {
           const event = await reader.next();
-          told.push(`${event?.data["revision"]} ${event?.data["key"]}`);
+          received.push(`${event?.data["revision"]} ${event?.data["key"]}`);
         }
         reader.close();
-        expect(told).toEqual(made);
+        expect(received).toEqual(made);
       }),
       { numRuns: 20 },
     );
@@ -151,11 +151,12 @@ describe("a stream of keys", () => {
     const events = await reader.until("compacted");
     expect(events.at(-1)).toMatchObject({ event: "compacted", data: { code: "REGISTRY_COMPACTED" } });
     expect(await reader.next()).toBeUndefined();
-    const told = events
+    const received = events
       .filter(({ event }) => event === "modify")
       .map(({ data }) => data["revision"] as number);
-    for (const [at, revision] of told.entries()) if (at > 0) expect(revision).toBe((told[at - 1] ?? 0) + 1);
-    expect(told.length).toBeLessThan(150);
+    for (const [at, revision] of received.entries())
+      if (at > 0) expect(revision).toBe((received[at - 1] ?? 0) + 1);
+    expect(received.length).toBeLessThan(150);
   });
 
   test("counts towards a limit, and makes room when its client disconnects", async () => {
@@ -202,8 +203,8 @@ describe("a stream of the catalog", () => {
     await writer.setLive("n1", (await store.grantLease(60_000)).id);
     expect(await service.reader.next()).toMatchObject({ event: "modify", data: { status: "passing" } });
     expect(await node.reader.next()).toMatchObject({ event: "modify", data: { alive: true } });
-    const told = (await checks.reader.until("expire")).at(-1);
-    expect(told).toMatchObject({ data: { id: "serfHealth", status: "critical" } });
+    const received = (await checks.reader.until("expire")).at(-1);
+    expect(received).toMatchObject({ data: { id: "serfHealth", status: "critical" } });
     await consul.agent.service.deregister("w1");
     const gone = await service.reader.until("delete");
     expect(gone.at(-1)).toMatchObject({ data: { id: "w1" } });

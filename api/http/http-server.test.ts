@@ -93,7 +93,7 @@ describe("the listener", () => {
 
   test("close() waits for a running request, but only for a limited time", async () => {
     let finish = () => {};
-    const held = new Promise<void>((resolve) => {
+    const blocked = new Promise<void>((resolve) => {
       finish = resolve;
     });
     let arrived = () => {};
@@ -102,7 +102,7 @@ describe("the listener", () => {
     });
     const slow: ApiHandler = async (request) => {
       arrived();
-      await held;
+      await blocked;
       return echo(request);
     };
     const { http, client } = await startHttp(slow, { closeGraceMs: 60_000 });

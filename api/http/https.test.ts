@@ -10,7 +10,7 @@ import type { ServingCertificate } from "./certificate-source.ts";
 import { type HttpLimits, HttpServer } from "./index.ts";
 
 /** A certificate source that the test controls. */
-class Told {
+class ManualSource {
   #apply: ((certificate: ServingCertificate) => void) | undefined;
   #now: ServingCertificate | undefined;
   isFollowed = false;
@@ -34,12 +34,12 @@ async function start(
   options: { readonly demands?: boolean; readonly certificate?: ServingCertificate } = {},
 ) {
   const authority = await testAuthority();
-  const certificate = new Told();
+  const certificate = new ManualSource();
   certificate.tell(options.certificate ?? (await authority.serve()));
   return { authority, certificate, ...(await listen(certificate, options.demands)) };
 }
 
-async function listen(certificate: Told, demands = false, limits: Partial<HttpLimits> = {}) {
+async function listen(certificate: ManualSource, demands = false, limits: Partial<HttpLimits> = {}) {
   const { handle } = await startApi();
   const refused: string[] = [];
   const https = await HttpServer.listen({
@@ -144,7 +144,7 @@ describe("HTTPS", () => {
   });
 
   test("occupies the port before a certificate is available", async () => {
-    const certificate = new Told();
+    const certificate = new ManualSource();
     const { port, refused } = await listen(certificate);
     const authority = await testAuthority();
     await expect(clientOf(port, authority.certificate).kvGet("a")).rejects.toEqual(unreachable);
@@ -183,11 +183,11 @@ describe("HTTPS", () => {
   });
 
   test("closes at once despite unfinished handshakes and silent clients", async () => {
-    const certificate = new Told();
+    const certificate = new ManualSource();
     const authority = await testAuthority();
     certificate.tell(await authority.serve());
     const { https, port } = await listen(certificate, false, { handshakeMs: 600_000, closeGraceMs: 600_000 });
-    const strangers = [Buffer.alloc(0), Buffer.from([22, 3, 1])].map((begun) => {
+    const stalledClients = [Buffer.alloc(0), Buffer.from([22, 3, 1])].map((begun) => {
       const socket = connectPlain(port, "127.0.0.1", () => socket.write(begun));
       socket.on("error", () => undefined);
       return new Promise((resolve) => socket.once("close", resolve));
@@ -195,6 +195,6 @@ describe("HTTPS", () => {
     // A later client receives an answer, so both earlier connections were accepted.
     await clientOf(port, authority.certificate).kvGet("a");
     await https.close();
-    await Promise.all(strangers);
+    await Promise.all(stalledClients);
   });
 });

@@ -66,8 +66,8 @@ export function isUpload({ method, target }: Pick<ApiRequest, "method" | "target
 export function isStreamed(request: Pick<ApiRequest, "method" | "target" | "wantsStream">): boolean {
   if (request.wantsStream || isUpload(request)) return true;
   const path = pathOf(request.target);
-  const whole = ["/v1/snapshot", "/v1/heddle/backup"];
-  return request.method === "GET" && (whole.includes(path) || path.startsWith("/v1/heddle/watch/"));
+  const downloads = ["/v1/snapshot", "/v1/heddle/backup"];
+  return request.method === "GET" && (downloads.includes(path) || path.startsWith("/v1/heddle/watch/"));
 }
 
 export function isByteStream(body: ApiResponse["body"]): body is ByteStream {

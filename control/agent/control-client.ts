@@ -67,7 +67,7 @@ export class ControlClient {
   /** Ends the current session. */
   #lose: (error: FabricError) => void = noop;
   #moveTo: string | undefined;
-  #isLooking = false;
+  #isSearching = false;
   #waiting = new AbortController();
 
   constructor(options: ControlClientOptions) {
@@ -204,7 +204,10 @@ export class ControlClient {
     const attempts: Attempts<Connection> = {
       begin: (address) => this.#begin(address),
       failed: (address, error) => this.#refused(address, joinFailure(error)),
-      ...{ clock: this.#clock, random: this.#random, limits: this.#limits, signal },
+      clock: this.#clock,
+      random: this.#random,
+      limits: this.#limits,
+      signal,
     };
     let choice: ServerChoice = firstChoice;
     while (!signal.aborted) {
@@ -262,19 +265,19 @@ export class ControlClient {
 
   /** While the servers recover the address plan, sends them this node's inventory; they admit the node later. */
   async #reportInventory(address: string): Promise<void> {
-    const statement = this.#options.inventory?.();
-    const channel = statement && (await this.#channelTo(address));
+    const inventory = this.#options.inventory?.();
+    const channel = inventory && (await this.#channelTo(address));
     if (!channel) return;
-    const report = { node: this.node.name, hello: this.#hello(), statement };
+    const report = { node: this.node.name, hello: this.#hello(), statement: inventory };
     await reportInventory(channel, report, this.#limits, this.#ending.signal).then(
       () => this.#log({ kind: "restated", address }),
       (error: unknown) => this.#log({ kind: "failed", action: reportAction, error }),
     );
   }
 
-  async #lookElsewhere(connection: Connection): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  async #searchOtherServer(connection: Connection): Promise<void> {
+    if (this.#isSearching) return;
+    this.#isSearching = true;
     const isOver = () => connection.lost !== undefined || this.#connection !== connection;
     const found = await serverThatTakes({
       servers: this.#options.servers.filter((address) => address !== connection.server),
@@ -282,7 +285,7 @@ export class ControlClient {
       hello: () => this.#hello(),
       isOver,
     });
-    this.#isLooking = false;
+    this.#isSearching = false;
     if (found === undefined || isOver()) return;
     this.#moveTo = found;
     const why = `server ${connection.server} has lost its store; server ${found} still has it`;
@@ -319,7 +322,7 @@ export class ControlClient {
     this.#connected = true;
     this.#error = undefined;
     this.#sinceMs = this.#clock.monotonicMs();
-    this.#views.heard();
+    this.#views.recordContact();
     this.#views.connected(welcome, (request) => connection.send(viewMessageOf(request)));
     this.#sync?.connected((sequence, body) => {
       connection.send({
@@ -328,7 +331,7 @@ export class ControlClient {
       });
     });
     this.#log({ kind: "connected", address: connection.server, welcome });
-    this.#tell();
+    this.#notify();
   }
 
   #hello(): Hello {
@@ -336,7 +339,7 @@ export class ControlClient {
   }
 
   #receive(connection: Connection, kind: ServerMessage["kind"]): void {
-    this.#views.heard();
+    this.#views.recordContact();
     switch (kind.case) {
       case "view":
         this.#views.receive(kind.value);
@@ -358,11 +361,11 @@ export class ControlClient {
         void answerQuestion(kind.value, this.#options.onQuestion).then((answer) => connection.send(answer));
         return;
       case "storeLost":
-        if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected) this.#tell();
-        void this.#lookElsewhere(connection);
+        if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected) this.#notify();
+        void this.#searchOtherServer(connection);
         return;
       case "heartbeat":
-        if (this.#store.heartbeat()) this.#tell();
+        if (this.#store.heartbeat()) this.#notify();
         return;
       case "welcome":
       case undefined:
@@ -380,10 +383,10 @@ export class ControlClient {
     this.#views.disconnected();
     this.#sync?.disconnected(error);
     this.#log({ kind: "disconnected", address, error });
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener(this.state);
   }
 

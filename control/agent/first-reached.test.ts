@@ -22,7 +22,11 @@ function fixture(answersMs: Readonly<Record<string, number | undefined>>) {
     };
   };
   const found = firstReached(Object.keys(answersMs), {
-    ...{ begin, clock, random: () => 0, limits: { hedgeMs: 200 }, signal: ending.signal },
+    begin,
+    clock,
+    random: () => 0,
+    limits: { hedgeMs: 200 },
+    signal: ending.signal,
     failed: (server) => say(`failed ${server}`),
   });
   return { clock, ending, events, index: found.then((reached) => reached?.index) };

@@ -63,9 +63,9 @@ export async function firstReached<Candidate extends Reachable>(
       },
     );
     attempts.push(attempt);
-    const patience = Promise.withResolvers<void>();
-    const timer = clock.setTimer(limits.hedgeMs * (1 + random()), patience.resolve);
-    await Promise.race([over.promise, attempt, patience.promise]);
+    const hedgeDelay = Promise.withResolvers<void>();
+    const timer = clock.setTimer(limits.hedgeMs * (1 + random()), hedgeDelay.resolve);
+    await Promise.race([over.promise, attempt, hedgeDelay.promise]);
     timer.cancel();
   }
   await Promise.race([over.promise, Promise.all(attempts)]);

@@ -24,7 +24,10 @@ export async function forwardHttp(
   limits: { readonly signal?: AbortSignal; readonly timeoutMs: number },
 ): Promise<ForwardedResponse> {
   const message = create(HttpRequestSchema, {
-    ...{ node: client.node.name, method, target, body },
+    node: client.node.name,
+    method,
+    target,
+    body,
     headers: filterHeaders(headers, requestHeaders),
   });
   const action = `forward ${method} ${target.slice(0, 200)}`;

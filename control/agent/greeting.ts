@@ -11,7 +11,7 @@ export function helloOf(
   { node, knownNodeLease, onQuestion }: Pick<ControlClientOptions, "node" | "knownNodeLease" | "onQuestion">,
   welcome: ServerWelcome | undefined,
 ): Hello {
-  const held = knownNodeLease?.() ?? welcome;
+  const previous = knownNodeLease?.() ?? welcome;
   const { name, underlay, meta, taggedAddresses, ...rest } = node;
   return create(HelloSchema, {
     ...rest,
@@ -22,8 +22,8 @@ export function helloOf(
     underlay: [...underlay],
     meta: { ...meta },
     taggedAddresses: { ...taggedAddresses },
-    storeId: held?.storeId ?? "",
-    epoch: BigInt(held?.epoch ?? 0),
+    storeId: previous?.storeId ?? "",
+    epoch: BigInt(previous?.epoch ?? 0),
   });
 }
 

@@ -229,15 +229,15 @@ export class RegistrationSync {
 
 function textsOf({ services, checks }: RegistrationRecords): Pick<InFlight, "services" | "checks"> {
   return {
-    services: new Map(services.map((service) => [service.id, textOf(service)])),
-    checks: new Map(checks.map((check) => [check.id, textOf(check)])),
+    services: new Map(services.map((service) => [service.id, comparableJson(service)])),
+    checks: new Map(checks.map((check) => [check.id, comparableJson(check)])),
   };
 }
 
 /** Caches each record's JSON: records are immutable, and of thousands usually one is new. */
 const writtenTexts = new WeakMap<object, string>();
 
-function textOf(record: ServiceRecord | CheckRecord): string {
+function comparableJson(record: ServiceRecord | CheckRecord): string {
   const known = writtenTexts.get(record);
   if (known !== undefined) return known;
   const text = canonicalJson(record);

@@ -14,13 +14,13 @@ export const reportAction = "state what this node holds";
 /** Closes the channel. @throws the server's error, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, the signal's reason */
 export async function reportInventory(
   channel: Channel,
-  statement: Statement,
+  report: Statement,
   { callTimeoutMs, handshakeTimeoutMs }: ControlClientLimits,
   signal: AbortSignal,
 ): Promise<void> {
   try {
     await channel.reached(handshakeTimeoutMs);
-    const request = create(RestateRequestSchema, statement);
+    const request = create(RestateRequestSchema, report);
     await channel.call("restate", request, { action: reportAction, timeoutMs: callTimeoutMs, signal });
   } finally {
     channel.close();

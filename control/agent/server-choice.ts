@@ -36,8 +36,8 @@ export function afterSession(
 ): ServerChoice {
   if (!ended || ended.lastedMs < stableAfterMs || ended.code === "CONTROL_REPLACED")
     return afterFailure(choice, servers);
-  const isWell = ended.code === "IPAM_STALE_EPOCH";
-  return { next: isWell ? choice.next : (choice.next + 1) % servers, failures: 0 };
+  const isHealthy = ended.code === "IPAM_STALE_EPOCH";
+  return { next: isHealthy ? choice.next : (choice.next + 1) % servers, failures: 0 };
 }
 
 /** Returns this choice and those that may follow it without a delay. */

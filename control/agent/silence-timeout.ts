@@ -15,24 +15,24 @@ import type { StoreContact } from "./store-contact.ts";
 export type SilenceLimits = Pick<ControlClientLimits, "silenceMinMs" | "calmAfterMs">;
 
 /** In heartbeat intervals: one heartbeat is lost whenever a server goes silent, and the next response needs time. */
-const beatsBorne = 1.5;
+const toleratedIntervals = 1.5;
 
 export class SilenceTimeout {
   readonly #limits: SilenceLimits;
-  readonly #isBound: boolean;
+  readonly #hasOneServer: boolean;
   #losses = 0;
 
   /** @param servers number of known servers */
   constructor(limits: SilenceLimits, servers: number) {
     this.#limits = limits;
-    this.#isBound = servers < 2;
+    this.#hasOneServer = servers < 2;
   }
 
   /** Returns the timeout for a connection with the intervals that its server requested. */
   ms(heartbeatIntervalMs: number, deadAfterMs: number, store?: Pick<StoreContact, "silentMs">): number {
-    if (this.#isBound || store?.silentMs !== undefined) return deadAfterMs;
-    const leastMs = Math.max(this.#limits.silenceMinMs, beatsBorne * heartbeatIntervalMs);
-    return Math.min(deadAfterMs / 2, leastMs * 2 ** this.#losses);
+    if (this.#hasOneServer || store?.silentMs !== undefined) return deadAfterMs;
+    const minMs = Math.max(this.#limits.silenceMinMs, toleratedIntervals * heartbeatIntervalMs);
+    return Math.min(deadAfterMs / 2, minMs * 2 ** this.#losses);
   }
 
   /** Records the end of a connection that lasted `lastedMs`. */

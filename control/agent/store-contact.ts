@@ -9,7 +9,7 @@ export class StoreContact {
   readonly #clock: Clock;
   /** Monotonic time. */
   #lostAtMs: number | undefined;
-  #isSaid = false;
+  #isReported = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -23,22 +23,22 @@ export class StoreContact {
   /** Returns true if the loss was not known yet. */
   lost(silentMs: number): boolean {
     const isNew = this.#lostAtMs === undefined;
-    this.#isSaid = true;
+    this.#isReported = true;
     this.#lostAtMs ??= this.#clock.monotonicMs() - silentMs;
     return isNew;
   }
 
   /** Returns true if the server has just regained its store. */
   heartbeat(): boolean {
-    const isBack = this.#lostAtMs !== undefined && !this.#isSaid;
+    const isBack = this.#lostAtMs !== undefined && !this.#isReported;
     if (isBack) this.#lostAtMs = undefined;
-    this.#isSaid = false;
+    this.#isReported = false;
     return isBack;
   }
 
   /** Forgets the state, because it does not apply to another connection. */
   reset(): void {
     this.#lostAtMs = undefined;
-    this.#isSaid = false;
+    this.#isReported = false;
   }
 }

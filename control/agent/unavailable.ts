@@ -1,7 +1,7 @@
 /** Errors for callers while no server is connected. */
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 
-/** Left out of a quoted reason, because the quoting error ends with the same cure. */
+/** Left out of a quoted reason, because the quoting error ends with the same advice. */
 const automaticRetry = /; the agent (?:retries|reconnects) automatically/g;
 
 /** `last` is the reason for the missing connection. */

@@ -32,12 +32,12 @@ test("keeps views with content for the next run, marks them as cached, and remov
   await first.client.close();
   expect(await cache.list()).toEqual(["service/web-2", "service/web"]);
 
-  const headless = fabric.agent(["127.0.0.1:1"], { cache, node });
-  const view = headless.client.subscribe("service/web");
+  const disconnected = fabric.agent(["127.0.0.1:1"], { cache, node });
+  const view = disconnected.client.subscribe("service/web");
   await view.whenReady();
   expect([view.confirmed, [...view.items.keys()].length]).toEqual([false, 1]);
   expect(view.ageMs()).toBeLessThan(60_000);
-  await headless.client.close();
+  await disconnected.client.close();
   const back = fabric.agent([server.address], { cache, node });
   const again = back.client.subscribe("service/web");
   await again.whenConfirmed();
@@ -48,7 +48,7 @@ test("reports its age since the last contact with a server, not since the last c
   const clock = new ManualClock();
   const cache = storeViewCache(new MemoryStore({ clock }));
   await cache.save("service/web", { puts: new Map([["a", "1"]]), deletes: [] }, stampAt(1000));
-  await cache.heard(9000);
+  await cache.recordContact(9000);
   expect((await cache.load("service/web"))?.savedWallMs).toBe(9000);
   await cache.save("service/web", { puts: new Map(), deletes: [] }, stampAt(12_000));
   expect((await cache.load("service/web"))?.savedWallMs).toBe(12_000);

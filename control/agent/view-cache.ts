@@ -25,11 +25,11 @@ export interface ViewCache {
   /** Returns the names of all cached views, in key order. */
   list(): Promise<readonly string[]>;
   /** Records that every cached view is current as of this time. */
-  heard(wallMs: number): Promise<void>;
+  recordContact(wallMs: number): Promise<void>;
 }
 
 const root = "views/";
-const heardKey = "views-heard";
+const contactKey = "views-heard";
 const operationsPerTxn = 100;
 const bytesPerTxn = 1024 * 1024;
 const encoder = new TextEncoder();
@@ -42,13 +42,13 @@ export function storeViewCache(store: Store): ViewCache {
       const { items: metas } = await store.range(`${base}meta`);
       const meta = readMeta(metas[0]?.value);
       if (!meta) return undefined;
-      const { items: stamps } = await store.range(heardKey);
-      const heardWallMs = Number(decoder.decode(stamps[0]?.value ?? new Uint8Array()));
+      const { items: stamps } = await store.range(contactKey);
+      const contactWallMs = Number(decoder.decode(stamps[0]?.value ?? new Uint8Array()));
       const prefix = `${base}items/`;
       const { items } = await store.range(prefix);
       return {
         ...meta,
-        savedWallMs: Math.max(meta.savedWallMs, heardWallMs),
+        savedWallMs: Math.max(meta.savedWallMs, contactWallMs),
         items: new Map(items.map((item) => [item.key.slice(prefix.length), decoder.decode(item.value)])),
       };
     },
@@ -87,8 +87,8 @@ export function storeViewCache(store: Store): ViewCache {
         from = `${root}${name}${afterSlash}`;
       }
     },
-    async heard(wallMs) {
-      await store.txn({ success: [{ op: "put", key: heardKey, value: encoder.encode(`${wallMs}`) }] });
+    async recordContact(wallMs) {
+      await store.txn({ success: [{ op: "put", key: contactKey, value: encoder.encode(`${wallMs}`) }] });
     },
   };
 }

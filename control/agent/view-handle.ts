@@ -50,7 +50,7 @@ export interface MirroredViewOptions {
   readonly restoreAfter: Promise<void> | undefined;
   readonly onRestored: (view: MirroredView) => void;
   /** Returns the time of the last contact with the server. */
-  readonly heardAtMs: () => number;
+  readonly contactAtMs: () => number;
 }
 
 interface Waiter {
@@ -69,10 +69,10 @@ export class MirroredView {
   readonly #saver: ViewSaver | undefined;
   readonly #listeners = new Set<(change: ViewChange) => void>();
   readonly #waiters = new Set<Waiter>();
-  #isTold = false;
+  #isConfirmed = false;
   #handles = 0;
   #ready = false;
-  #inStep = false;
+  #isInSync = false;
   #resync = false;
   #isRestored = false;
   #currentAtMs = Number.NEGATIVE_INFINITY;
@@ -98,9 +98,9 @@ export class MirroredView {
     const mirror = this.#mirror;
     const own = new Set<(change: ViewChange) => void>();
     const isReady = () => this.#ready;
-    const isTold = () => this.#isTold;
+    const isConfirmed = () => this.#isConfirmed;
     let open = true;
-    const letGo = (keepsCache: boolean) => {
+    const release = (keepsCache: boolean) => {
       if (!open) return;
       open = false;
       for (const listener of own) this.#listeners.delete(listener);
@@ -118,29 +118,29 @@ export class MirroredView {
         return mirror.revision;
       },
       get confirmed() {
-        return isTold();
+        return isConfirmed();
       },
       ageMs: () => this.#ageMs(),
       whenReady: (signal) => this.#when(isReady, signal),
-      whenConfirmed: (signal) => this.#when(isTold, signal),
+      whenConfirmed: (signal) => this.#when(isConfirmed, signal),
       onChange: (listener) => {
         const wrapped = (change: ViewChange) => listener(change);
         own.add(wrapped);
         this.#listeners.add(wrapped);
         return () => void this.#listeners.delete(wrapped);
       },
-      close: () => letGo(true),
-      forget: () => letGo(false),
+      close: () => release(true),
+      forget: () => release(false),
     };
   }
 
   /** Returns the position to resume from; after an update that did not match, it requests a snapshot. */
-  asking(): { readonly revision: number; readonly digest: bigint } {
+  resumePosition(): { readonly revision: number; readonly digest: bigint } {
     this.#mirror.forgetStaged();
     const { revision, digest } = this.#mirror;
-    const wanted = { revision, digest: this.#resync ? ~digest & 0xffff_ffff_ffff_ffffn : digest };
+    const position = { revision, digest: this.#resync ? ~digest & 0xffff_ffff_ffff_ffffn : digest };
     this.#resync = false;
-    return wanted;
+    return position;
   }
 
   enterStore(storeId: string): void {
@@ -156,8 +156,8 @@ export class MirroredView {
       this.#resync = true;
       return "diverged";
     }
-    this.#inStep = true;
-    this.#isTold = true;
+    this.#isInSync = true;
+    this.#isConfirmed = true;
     const { puts, deletes } = step.delta;
     const savedWallMs = this.#clock.wallMs();
     this.#saver?.save(step.delta, {
@@ -172,8 +172,8 @@ export class MirroredView {
 
   /** Marks the connection as lost: the view ages from this point. */
   lost(): void {
-    if (this.#inStep) this.#currentAtMs = this.#options.heardAtMs();
-    this.#inStep = false;
+    if (this.#isInSync) this.#currentAtMs = this.#options.contactAtMs();
+    this.#isInSync = false;
   }
 
   refused(error: FabricError): void {
@@ -211,7 +211,7 @@ export class MirroredView {
   }
 
   #ageMs(): number {
-    const currentAtMs = this.#inStep ? this.#options.heardAtMs() : this.#currentAtMs;
+    const currentAtMs = this.#isInSync ? this.#options.contactAtMs() : this.#currentAtMs;
     return Math.max(0, this.#clock.monotonicMs() - currentAtMs);
   }
 

@@ -22,7 +22,7 @@ export class ViewSaver {
   #stamp: Omit<CachedView, "items"> | undefined;
   #writing: Promise<void> | undefined;
   #timer: Timer | undefined;
-  #isHeld = false;
+  #isCached = false;
   #isForgotten = false;
 
   constructor(view: string, options: ViewSaverOptions) {
@@ -32,12 +32,12 @@ export class ViewSaver {
 
   /** Notes that the cache has the view from an earlier run. */
   restored(): void {
-    this.#isHeld = true;
+    this.#isCached = true;
   }
 
   save({ puts, deletes }: ViewDelta, stamp: Omit<CachedView, "items">): void {
-    if (this.#isForgotten || (!this.#isHeld && puts.size === 0)) return;
-    this.#isHeld = true;
+    if (this.#isForgotten || (!this.#isCached && puts.size === 0)) return;
+    this.#isCached = true;
     for (const key of deletes) this.#waiting.set(key, undefined);
     for (const [key, json] of puts) this.#waiting.set(key, json);
     this.#stamp = stamp;
@@ -56,7 +56,7 @@ export class ViewSaver {
     this.#timer?.cancel();
     this.#stamp = undefined;
     await this.#writing;
-    if (this.#isHeld) await this.#options.cache.forget(this.#view).catch(this.#options.onFailure);
+    if (this.#isCached) await this.#options.cache.forget(this.#view).catch(this.#options.onFailure);
   }
 
   /** Resolves when all changes are written. */

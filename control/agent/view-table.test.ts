@@ -16,10 +16,10 @@ test.each([
   const views = new ViewTable({ clock, limits, cache: undefined, onFailure: () => undefined });
   views.open("fabric");
   await clock.advance(0);
-  const asked: string[] = [];
-  views.connected({ storeId: "store", capabilities: [] }, (request) => asked.push(request.case));
+  const requests: string[] = [];
+  views.connected({ storeId: "store", capabilities: [] }, (request) => requests.push(request.case));
   const value = encodeError(new FabricError(code, "subscribe to view: no"));
   views.receive(create(ViewUpdateSchema, { view: "fabric", last: true, body: { case: "refused", value } }));
   await clock.advance(limits.viewRetryMs);
-  expect(asked).toEqual(Array(times).fill("subscribe"));
+  expect(requests).toEqual(Array(times).fill("subscribe"));
 });

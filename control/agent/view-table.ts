@@ -36,7 +36,7 @@ export class ViewTable {
   #send: ((request: ViewRequest) => void) | undefined;
   #storeId: string | undefined;
   #fabricRetention: Retention | undefined;
-  #heardAtMs = 0;
+  #contactAtMs = 0;
   #stampedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ViewTableOptions) {
@@ -62,11 +62,11 @@ export class ViewTable {
         onRestored: (restored) => {
           if (this.#storeId !== undefined) restored.enterStore(this.#storeId);
         },
-        heardAtMs: () => this.#heardAtMs,
+        contactAtMs: () => this.#contactAtMs,
       });
       this.#views.set(name, view);
       const opened = view;
-      void view.restored.then(() => this.#ask(opened));
+      void view.restored.then(() => this.#subscribe(opened));
     }
     return view.handle();
   }
@@ -81,7 +81,7 @@ export class ViewTable {
     this.#storeId = storeId;
     for (const view of this.#views.values()) {
       view.enterStore(storeId);
-      if (view.isRestored) this.#ask(view);
+      if (view.isRestored) this.#subscribe(view);
     }
   }
 
@@ -91,13 +91,13 @@ export class ViewTable {
   }
 
   /** Records contact with the server: every view in sync is current. */
-  heard(): void {
+  recordContact(): void {
     const { clock, cache, limits, onFailure } = this.#options;
-    this.#heardAtMs = clock.monotonicMs();
-    if (!cache || this.#heardAtMs - this.#stampedAtMs < limits.viewStampMs) return;
-    this.#stampedAtMs = this.#heardAtMs;
+    this.#contactAtMs = clock.monotonicMs();
+    if (!cache || this.#contactAtMs - this.#stampedAtMs < limits.viewStampMs) return;
+    this.#stampedAtMs = this.#contactAtMs;
     cache
-      .heard(clock.wallMs())
+      .recordContact(clock.wallMs())
       .catch((error: unknown) => onFailure("save the time of the last contact with a server", error));
   }
 
@@ -111,11 +111,11 @@ export class ViewTable {
       );
       const error = decodeError(update.body.value) ?? unread;
       view.refused(error);
-      if (error.code.startsWith("STORE_")) this.#askLater(view);
+      if (error.code.startsWith("STORE_")) this.#subscribeLater(view);
       return;
     }
     const retention = view.name === fabricView ? this.#fabricRetention : undefined;
-    if (view.receive(update, retention) === "diverged") this.#ask(view);
+    if (view.receive(update, retention) === "diverged") this.#subscribe(view);
   }
 
   async close(): Promise<void> {
@@ -123,18 +123,18 @@ export class ViewTable {
     this.#views.clear();
   }
 
-  #ask(view: MirroredView): void {
+  #subscribe(view: MirroredView): void {
     if (this.#views.get(view.name) !== view) return;
-    const { revision, digest } = view.asking();
+    const { revision, digest } = view.resumePosition();
     this.#send?.({ case: "subscribe", value: { view: view.name, revision: BigInt(revision), digest } });
   }
 
   /** Subscribes again later, because the server's store did not respond; a new connection does so anyway. */
-  #askLater(view: MirroredView): void {
+  #subscribeLater(view: MirroredView): void {
     const { clock, limits } = this.#options;
     const send = this.#send;
     clock.setTimer(limits.viewRetryMs, () => {
-      if (send && this.#send === send) this.#ask(view);
+      if (send && this.#send === send) this.#subscribe(view);
     });
   }
 

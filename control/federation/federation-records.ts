@@ -50,7 +50,8 @@ class Table<T> extends Map<string, T> {
 
   apply(key: string, item: StoreItem | undefined): void {
     if (!key.startsWith(this.prefix)) return;
-    const [name, record] = [key.slice(this.prefix.length), this.parse(item)];
+    const name = key.slice(this.prefix.length);
+    const record = this.parse(item);
     if (record === undefined) this.delete(name);
     else this.set(name, record);
   }

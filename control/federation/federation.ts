@@ -63,7 +63,8 @@ export class Federation implements Datacenters {
   /** Returns failover targets of running services that are malformed or name no link, as `service: target`. */
   skippedTargets(): readonly string[] {
     const { records, registry, limits } = this.#context;
-    const [own, linked] = [registry.datacenter.toLowerCase(), [...records.links.keys()]];
+    const own = registry.datacenter.toLowerCase();
+    const linked = [...records.links.keys()];
     return [...records.failovers]
       .filter(([, { goneAtMs }]) => goneAtMs === undefined)
       .flatMap(([name, { policy }]) =>

@@ -19,7 +19,7 @@ export interface Caller {
 }
 
 /** @throws CONTROL_IDENTITY_REFUSED */
-export function assertItself({ certified }: Caller, message: unknown): void {
+export function assertOwnNode({ certified }: Caller, message: unknown): void {
   if (!certified) return;
   const named = nodeNamed(message);
   if (named === undefined) return;

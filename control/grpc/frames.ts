@@ -24,7 +24,7 @@ export class FrameReader {
   readonly #messageMaxBytes: number;
   #parts: Buffer[] = [];
   #bytes = 0;
-  #wantedBytes = headerBytes;
+  #neededBytes = headerBytes;
 
   constructor(messageMaxBytes: number) {
     this.#messageMaxBytes = messageMaxBytes;
@@ -32,19 +32,19 @@ export class FrameReader {
 
   /** @throws CONTROL_LIMIT, CONTROL_PROTOCOL */
   read(chunk: Buffer): readonly Buffer[] {
-    const whole = this.#joined(chunk);
-    if (!whole) return [];
+    const bytes = this.#joined(chunk);
+    if (!bytes) return [];
     const messages: Buffer[] = [];
     let at = 0;
     for (;;) {
-      const leftBytes = whole.length - at;
-      this.#wantedBytes = leftBytes < headerBytes ? headerBytes : headerBytes + this.#lengthAt(whole, at);
-      if (leftBytes < this.#wantedBytes) break;
-      messages.push(whole.subarray(at + headerBytes, at + this.#wantedBytes));
-      at += this.#wantedBytes;
+      const leftBytes = bytes.length - at;
+      this.#neededBytes = leftBytes < headerBytes ? headerBytes : headerBytes + this.#lengthAt(bytes, at);
+      if (leftBytes < this.#neededBytes) break;
+      messages.push(bytes.subarray(at + headerBytes, at + this.#neededBytes));
+      at += this.#neededBytes;
     }
-    if (at < whole.length) this.#parts = [whole.subarray(at)];
-    this.#bytes = whole.length - at;
+    if (at < bytes.length) this.#parts = [bytes.subarray(at)];
+    this.#bytes = bytes.length - at;
     return messages;
   }
 
@@ -53,10 +53,10 @@ export class FrameReader {
     if (this.#bytes === 0) return chunk;
     this.#parts.push(chunk);
     this.#bytes += chunk.length;
-    if (this.#bytes < this.#wantedBytes) return undefined;
-    const whole = Buffer.concat(this.#parts);
+    if (this.#bytes < this.#neededBytes) return undefined;
+    const bytes = Buffer.concat(this.#parts);
     this.#parts = [];
-    return whole;
+    return bytes;
   }
 
   #lengthAt(bytes: Buffer, at: number): number {

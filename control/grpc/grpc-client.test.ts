@@ -39,7 +39,7 @@ function clientOf(server: string, limits: { readonly connectTimeoutMs?: number }
 }
 
 /** Returns a client of a server that handles each call with `answer`. */
-async function answering(answer: (stream: ServerHttp2Stream) => void): Promise<GrpcClient> {
+async function clientOfServer(answer: (stream: ServerHttp2Stream) => void): Promise<GrpcClient> {
   const server = createHttp2Server();
   server.on("stream", answer);
   const client = clientOf(await listening(server));
@@ -59,9 +59,13 @@ const claim = (
 const code = (expected: string) => expect.objectContaining({ code: expected });
 
 const text = (path: string, streams: boolean): MethodDefinition<string, string> => ({
-  ...{ path, requestStream: streams, responseStream: streams },
-  ...{ requestSerialize: Buffer.from, requestDeserialize: String },
-  ...{ responseSerialize: Buffer.from, responseDeserialize: String },
+  path,
+  requestStream: streams,
+  responseStream: streams,
+  requestSerialize: Buffer.from,
+  requestDeserialize: String,
+  responseSerialize: Buffer.from,
+  responseDeserialize: String,
 });
 const methods = { shout: text("/test.Texts/Shout", false), talk: text("/test.Texts/Talk", true) };
 
@@ -166,7 +170,7 @@ test("a server whose connection timed out gets more time, until it accepts one",
 });
 
 test("parts of a message are reported before it is complete", async () => {
-  const client = await answering((stream) =>
+  const client = await clientOfServer((stream) =>
     stream.on("error", () => undefined).write(Buffer.of(0, 0, 0, 0, 9, 1)),
   );
   const received = Promise.withResolvers<string>();
@@ -179,7 +183,7 @@ test("parts of a message are reported before it is complete", async () => {
 
 test("a server may send a megabyte per call without waiting for the client", async () => {
   const window = Promise.withResolvers<unknown>();
-  const client = await answering((stream) => {
+  const client = await clientOfServer((stream) => {
     stream.on("error", () => undefined);
     window.resolve([
       stream.session?.remoteSettings.initialWindowSize,
@@ -237,7 +241,7 @@ test.each([
   ["a deadline", { "grpc-status": "4" }, "CONTROL_TIMEOUT"],
   ["no status", {}, "CONTROL_UNAVAILABLE"],
 ])("a call that ends with %s rejects", async (_, headers, expected) => {
-  const client = await answering((stream) =>
+  const client = await clientOfServer((stream) =>
     stream.respond({ ":status": 200, ...headers }, { endStream: true }),
   );
   await expect(claim(client)).rejects.toThrow(code(expected));
@@ -245,7 +249,7 @@ test.each([
 
 test("a call ends when its deadline passes, its caller aborts or the server resets it", async () => {
   const cut: number[] = [];
-  const client = await answering((stream) => {
+  const client = await clientOfServer((stream) => {
     stream.on("close", () => cut.push(stream.rstCode));
     stream.on("error", () => undefined);
   });
@@ -254,12 +258,12 @@ test("a call ends when its deadline passes, its caller aborts or the server rese
   const left = claim(client, { signal: leaving.signal });
   leaving.abort(new Error("left"));
   await expect(left).rejects.toThrow("left");
-  const cutting = await answering((stream) => stream.on("error", () => undefined).close(2));
+  const cutting = await clientOfServer((stream) => stream.on("error", () => undefined).close(2));
   await expect(claim(cutting)).rejects.toThrow(code("CONTROL_UNAVAILABLE"));
 });
 
 test("a stream ends with its session", async () => {
-  const client = await answering((stream) => stream.session?.destroy());
+  const client = await clientOfServer((stream) => stream.session?.destroy());
   const error = await new Promise((gone) => {
     const call = client.open(controlService.session, "keep session");
     call.read({ message: () => undefined, ended: () => undefined, gone });

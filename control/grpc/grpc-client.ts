@@ -164,7 +164,7 @@ export class GrpcClient {
   #unreachable(cause?: unknown): FabricError {
     const { server } = this.#options;
     if (isFabricError(cause)) return cause;
-    if (isUnknownAuthority(cause)) return ofUnknownAuthority(server, cause);
+    if (isUnknownAuthority(cause)) return unknownAuthority(server, cause);
     // Node reports the failures of a name's addresses together, without a message.
     const last: unknown = cause instanceof AggregateError ? cause.errors.at(-1) : cause;
     const why = last instanceof Error ? last.message : "it does not answer";
@@ -215,7 +215,7 @@ function placeOf(
   };
 }
 
-function ofUnknownAuthority(server: string, cause: unknown): FabricError {
+function unknownAuthority(server: string, cause: unknown): FabricError {
   return new FabricError(
     "CONTROL_IDENTITY_REFUSED",
     `reach server ${server}: its certificate is from an unknown authority; check the address, or after an authority reset join again with the token of \`heddle ca reset --force\` there`,

@@ -159,13 +159,13 @@ describe("streams", () => {
       });
     });
     const talk = open("Talk");
-    const heard: string[] = [];
-    talk.on("data", ({ text }: Text) => heard.push(text));
+    const received: string[] = [];
+    talk.on("data", ({ text }: Text) => received.push(text));
     const ended = new Promise((resolve) => talk.on("end", resolve));
     for (const text of ["a", "b", "c"]) talk.write({ text });
     talk.end();
     await ended;
-    expect(heard).toEqual(["a!", "shared", "b!", "shared", "c!", "shared"]);
+    expect(received).toEqual(["a!", "shared", "b!", "shared", "c!", "shared"]);
     await vi.waitFor(() => expect(events).toEqual(["a", "b", "c", "ended", "gone"]));
     streams[0]?.write({ text: "after its end" });
     streams[0]?.fail(new Error("after its end"));
@@ -185,7 +185,8 @@ describe("streams", () => {
 
   test("end once when their connection closes", async () => {
     const { grpc, open, sockets } = await setup();
-    const [gone, ended] = [vi.fn(), vi.fn()];
+    const gone = vi.fn();
+    const ended = vi.fn();
     const begun = Promise.withResolvers<void>();
     grpc.serve(method("Talk"), (stream: TextStream) => {
       stream.read({ message: () => begun.resolve(), ended, gone });

@@ -138,7 +138,7 @@ class Connection implements Caller, Due {
   #calls = 0;
   #idleSinceMs: number;
   /** Deadline of the next idle check; undefined while none is scheduled. */
-  #look: number | undefined;
+  #checkAtMs: number | undefined;
 
   constructor(
     session: ServerHttp2Session,
@@ -152,7 +152,7 @@ class Connection implements Caller, Due {
     this.#deadlines = deadlines;
     this.#idleMs = idleMs;
     this.#idleSinceMs = clock.monotonicMs();
-    this.#look = deadlines.add(this, idleMs);
+    this.#checkAtMs = deadlines.add(this, idleMs);
   }
 
   called(): void {
@@ -163,24 +163,24 @@ class Connection implements Caller, Due {
     this.#calls -= 1;
     if (this.#calls > 0) return;
     this.#idleSinceMs = this.#clock.monotonicMs();
-    this.#look ??= this.#deadlines.add(this, this.#idleMs);
+    this.#checkAtMs ??= this.#deadlines.add(this, this.#idleMs);
   }
 
   due(): void {
-    this.#look = undefined;
+    this.#checkAtMs = undefined;
     if (this.#calls > 0 || this.session.destroyed) return;
     const leftMs = this.#idleSinceMs + this.#idleMs - this.#clock.monotonicMs();
-    if (leftMs > 0) this.#look = this.#deadlines.add(this, leftMs);
+    if (leftMs > 0) this.#checkAtMs = this.#deadlines.add(this, leftMs);
     else if (this.session.closed) this.session.destroy();
     else {
       this.session.close();
       // A disconnected peer does not receive the final message.
-      this.#look = this.#deadlines.add(this, this.#idleMs);
+      this.#checkAtMs = this.#deadlines.add(this, this.#idleMs);
     }
   }
 
   closed(): void {
-    if (this.#look !== undefined) this.#deadlines.remove(this, this.#look);
+    if (this.#checkAtMs !== undefined) this.#deadlines.remove(this, this.#checkAtMs);
   }
 }
 

@@ -9,7 +9,7 @@
 import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { toWireStatus } from "../wire-error.ts";
-import { assertItself, type Caller } from "./caller.ts";
+import { assertOwnNode, type Caller } from "./caller.ts";
 import { MessageStream, type Method } from "./message-stream.ts";
 import { statusCode, toHeaders } from "./status.ts";
 
@@ -66,7 +66,7 @@ export class ServerCall<In, Out> extends MessageStream<In, Out, ServerHttp2Strea
 
   protected override decode(bytes: Buffer): In {
     const message = this.#parse(bytes);
-    assertItself(this.caller, message);
+    assertOwnNode(this.caller, message);
     return message;
   }
 

@@ -26,7 +26,7 @@ interface Feature {
   /** Absent if nodes adapt to a peer that lacks it. */
   readonly isUsed?: (use: FabricUse) => boolean | undefined;
   /** Agents need not have it. */
-  readonly isOfServers?: true;
+  readonly isServerOnly?: true;
 }
 
 const features = {
@@ -42,7 +42,7 @@ const features = {
     title: "the list of relays",
     since: "0.3.0",
     isUsed: (use) => use.hasRelayList,
-    isOfServers: true,
+    isServerOnly: true,
   },
   "node-peers": {
     title: "policies that select nodes",

@@ -29,8 +29,8 @@ export function membersOf(nodes: Iterable<NodeRecord>, servers: readonly ServerR
 
 export function findShortfalls(use: FabricUse, all: readonly Member[]): Shortfall[] {
   return capabilitiesInUse(use).flatMap((capability) => {
-    const { isOfServers = false } = featureOf(capability);
-    const concerned = all.filter(({ role }) => !isOfServers || role === "server");
+    const { isServerOnly = false } = featureOf(capability);
+    const concerned = all.filter(({ role }) => !isServerOnly || role === "server");
     const members = concerned.filter((member) => !offers(member, capability));
     return members.length > 0 ? [{ capability, members }] : [];
   });
@@ -48,8 +48,7 @@ export function assertOffered(action: string, use: FabricUse, all: readonly Memb
   const [shortfall] = findShortfalls(use, all);
   if (!shortfall) return;
   const { capability, members } = shortfall;
-  const named = (wanted: Member["role"]) =>
-    members.filter(({ role }) => role === wanted).map(({ name }) => name);
+  const named = (kind: Member["role"]) => members.filter(({ role }) => role === kind).map(({ name }) => name);
   throw new FabricError(
     "CONTROL_CAPABILITY_MISSING",
     `${action}: ${describeShortfall(shortfall)}; upgrade first, or remove a retired node with \`heddle node forget\``,

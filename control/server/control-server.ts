@@ -111,7 +111,9 @@ export class ControlServer {
     const log = (event: ControlServerEvent) => options.log?.(event);
     const { pools, http, httpStream } = options;
     serveCalls(this.#grpc, {
-      ...{ pools, http, httpStream },
+      pools,
+      http,
+      httpStream,
       ask: (target, json) => askNode(this.#table, target, json),
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
@@ -134,16 +136,18 @@ export class ControlServer {
    */
   async listen(address: string): Promise<string> {
     const { trust, name, registry, store, clock } = this.#options;
-    const shared = { grpc: this.#grpc, gate: this.#admission, clock };
+    const shared = { grpc: this.#grpc, admission: this.#admission, clock };
     if (trust && !isSocket(address)) {
       const log = (event: ControlServerEvent) => this.#options.log?.(event);
       const links = this.#newGrpc({ isAuthenticated: true });
-      const strangers = this.#newGrpc({ isAuthenticated: false });
-      this.#options.federation?.exporter.serve(links, strangers, (peer) => this.#admission.passed(peer));
+      const unauthenticated = this.#newGrpc({ isAuthenticated: false });
+      this.#options.federation?.exporter.serve(links, unauthenticated, (peer) =>
+        this.#admission.passed(peer),
+      );
       const listener = await listenSecurely(address, {
         ...shared,
         links,
-        strangers,
+        unauthenticated,
         name,
         trust,
         registry,
@@ -212,7 +216,15 @@ export class ControlServer {
     const { name: server, random = Math.random, ...options } = this.#options;
     const { version, registry, writer, pools, store, clock } = options;
     return {
-      ...{ server, version, registry, writer, pools, store, clock, random, log },
+      server,
+      version,
+      registry,
+      writer,
+      pools,
+      store,
+      clock,
+      random,
+      log,
       hub: this.#hub,
       table: this.#table,
       deadlines: this.#deadlines,

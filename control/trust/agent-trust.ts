@@ -53,7 +53,7 @@ const renewSpreadMs = 10_000;
 
 export class AgentTrust {
   readonly #options: AgentTrustOptions;
-  #held: NodeCertificate | undefined;
+  #current: NodeCertificate | undefined;
   #obtaining: Promise<NodeCertificate> | undefined;
   #renewing: Promise<void> | undefined;
   /** Authorities announced during the current renewal, whose result may be older than they are. */
@@ -66,18 +66,18 @@ export class AgentTrust {
   /** Reads the certificate of an earlier run. @throws CONTROL_TOKEN_INVALID, CONTROL_IDENTITY_REFUSED */
   static async open(options: AgentTrustOptions): Promise<AgentTrust> {
     if (options.token !== undefined) parseToken(options.token);
-    const held = await loadIdentity(options.directory);
-    const identity = held && nodeOf(held);
+    const current = await loadIdentity(options.directory);
+    const identity = current && nodeOf(current);
     if (identity && identity.name !== options.node) throw otherName(identity.name, options);
-    const trust = new AgentTrust(options, held);
-    if (held && isOfRotation(held)) trust.#renewSoon();
+    const trust = new AgentTrust(options, current);
+    if (current && isFromRotation(current)) trust.#renewSoon();
     else trust.#arm();
     return trust;
   }
 
-  private constructor(options: AgentTrustOptions, held: NodeCertificate | undefined) {
+  private constructor(options: AgentTrustOptions, current: NodeCertificate | undefined) {
     this.#options = options;
-    this.#held = held;
+    this.#current = current;
   }
 
   /**
@@ -85,9 +85,11 @@ export class AgentTrust {
    * @throws CONTROL_NO_IDENTITY, the server's refusal
    */
   async credentials(server: string): Promise<ServerTls> {
-    const held = this.#isGood() && !this.#hasNewToken() ? this.#held : undefined;
-    this.#obtaining ??= held ? undefined : this.#obtain(server).finally(() => (this.#obtaining = undefined));
-    const { authority, key, chain } = held ?? (await (this.#obtaining as Promise<NodeCertificate>));
+    const current = this.#isValid() && !this.#hasNewToken() ? this.#current : undefined;
+    this.#obtaining ??= current
+      ? undefined
+      : this.#obtain(server).finally(() => (this.#obtaining = undefined));
+    const { authority, key, chain } = current ?? (await (this.#obtaining as Promise<NodeCertificate>));
     return serverTls(authority, { key, chain });
   }
 
@@ -100,11 +102,11 @@ export class AgentTrust {
       this.#announced = { signs, believed };
       return;
     }
-    const held = this.#held;
-    if (!held) return;
-    const known = authoritiesOf(held).map(fingerprintOf);
+    const current = this.#current;
+    if (!current) return;
+    const known = authoritiesOf(current).map(fingerprintOf);
     const isSame = known.length === believed.length && believed.every((one) => known.includes(one));
-    if (!isSame || signerOf(held) !== signs) this.#renewSoon();
+    if (!isSame || signerOf(current) !== signs) this.#renewSoon();
   }
 
   /** Notifies the listener when another authority has signed the node's certificate. */
@@ -119,12 +121,12 @@ export class AgentTrust {
    */
   async issueServing(request: string): Promise<IssuedCertificate> {
     const { node, servers } = this.#options;
-    const held = this.#isGood() ? this.#held : undefined;
-    if (!held) throw noIdentity(node);
+    const current = this.#isValid() ? this.#current : undefined;
+    if (!current) throw noIdentity(node);
     let failure: unknown;
     for (const server of servers) {
       try {
-        return await askForServing(server, serverTls(held.authority, held), { node, request });
+        return await askForServing(server, serverTls(current.authority, current), { node, request });
       } catch (error) {
         failure = error;
       }
@@ -134,7 +136,7 @@ export class AgentTrust {
 
   /** Expiry of the node's certificate; undefined before it has one. */
   get untilMs(): number | undefined {
-    return this.#held && lifeOf(this.#held).toMs;
+    return this.#current && lifeOf(this.#current).toMs;
   }
 
   /** Waits for a renewal in progress, because the servers assume that the node has the certificate that they issued. */
@@ -148,37 +150,37 @@ export class AgentTrust {
   #hasNewToken(): boolean {
     const { token } = this.#options;
     if (token === undefined) return false;
-    return !this.#held || (!this.#tokenRefused && parseToken(token).id !== this.#held.tokenId);
+    return !this.#current || (!this.#tokenRefused && parseToken(token).id !== this.#current.tokenId);
   }
 
-  #isGood(): boolean {
-    return this.#held !== undefined && lifeOf(this.#held).toMs > this.#options.clock.wallMs();
+  #isValid(): boolean {
+    return this.#current !== undefined && lifeOf(this.#current).toMs > this.#options.clock.wallMs();
   }
 
   /** An unused token comes first, because with it an operator asks for a new join. Then the node's certificate is used. */
   async #obtain(server: string): Promise<NodeCertificate> {
     const { node, log } = this.#options;
-    const held = this.#held;
+    const current = this.#current;
     let refusal: unknown;
     if (this.#hasNewToken()) {
       try {
-        return await this.#enroll(server, held);
+        return await this.#enroll(server, current);
       } catch (error) {
-        if (!held) throw error;
+        if (!current) throw error;
         refusal = error;
         this.#tokenRefused = !isFabricError(error, "CONTROL_UNAVAILABLE");
         log?.({ kind: "token refused", error });
       }
     }
-    if (!held) throw noIdentity(node);
-    if (this.#isGood()) return held;
-    return this.#comeBack(server, held).catch((error: unknown) => {
+    if (!current) throw noIdentity(node);
+    if (this.#isValid()) return current;
+    return this.#readmit(server, current).catch((error: unknown) => {
       throw refusal ?? error;
     });
   }
 
   /** Enrolls with the node's previous key where a token alone does not admit its name. */
-  async #enroll(server: string, held: NodeCertificate | undefined): Promise<NodeCertificate> {
+  async #enroll(server: string, current: NodeCertificate | undefined): Promise<NodeCertificate> {
     const { node, token: text = "" } = this.#options;
     const token = parseToken(text);
     const authorities = await askForAuthorities(server);
@@ -192,16 +194,16 @@ export class AgentTrust {
     try {
       return await join(await createKeyPair());
     } catch (error) {
-      if (!held || !isFabricError(error, "CONTROL_TOKEN_REFUSED")) throw error;
-      return join(await heldKeyPair(held));
+      if (!current || !isFabricError(error, "CONTROL_TOKEN_REFUSED")) throw error;
+      return join(await currentKeyPair(current));
     }
   }
 
-  async #comeBack(server: string, held: NodeCertificate): Promise<NodeCertificate> {
-    const { key, request } = await heldKeyPair(held);
+  async #readmit(server: string, current: NodeCertificate): Promise<NodeCertificate> {
+    const { key, request } = await currentKeyPair(current);
     const { node } = this.#options;
-    const reply = await askToReturn(server, serverTls(held.authority), { node, request });
-    return this.#keep({ ...held, ...reply, key }, "returned");
+    const reply = await askToReturn(server, serverTls(current.authority), { node, request });
+    return this.#keep({ ...current, ...reply, key }, "returned");
   }
 
   #renewSoon(): void {
@@ -222,18 +224,18 @@ export class AgentTrust {
 
   async #renew(): Promise<void> {
     const { node, servers, log } = this.#options;
-    const held = this.#held;
-    if (!held || !this.#isGood()) return;
+    const current = this.#current;
+    if (!current || !this.#isValid()) return;
     const { key, request } = await createKeyPair();
     for (const server of servers) {
       if (this.#closed) return;
       try {
-        const tls = serverTls(held.authority, held);
+        const tls = serverTls(current.authority, current);
         const reply = await askToRenew(server, tls, { node, request });
-        await this.#keep({ ...held, ...reply, key }, "renewed");
+        await this.#keep({ ...current, ...reply, key }, "renewed");
         return;
       } catch (error) {
-        if (isOfRotation(held) && (await this.#comeBack(server, held).catch(() => undefined))) return;
+        if (isFromRotation(current) && (await this.#readmit(server, current).catch(() => undefined))) return;
         log?.({ kind: "renewal failed", error });
       }
     }
@@ -242,8 +244,8 @@ export class AgentTrust {
 
   async #keep(certificate: NodeCertificate, how: Certified): Promise<NodeCertificate> {
     await saveIdentity(this.#options.directory, certificate);
-    const before = this.#held;
-    this.#held = certificate;
+    const before = this.#current;
+    this.#current = certificate;
     this.#arm();
     if (before && signerOf(before) !== signerOf(certificate))
       for (const listener of this.#listeners) listener();
@@ -254,8 +256,8 @@ export class AgentTrust {
   #arm(): void {
     this.#timer?.cancel();
     // An expired certificate is replaced with the next connection.
-    if (!this.#held || !this.#isGood() || this.#closed) return;
-    const { fromMs, toMs } = lifeOf(this.#held);
+    if (!this.#current || !this.#isValid() || this.#closed) return;
+    const { fromMs, toMs } = lifeOf(this.#current);
     const dueMs = fromMs + (toMs - fromMs) * renewAfter;
     const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
     this.#timer = this.#options.clock.setTimer(delayMs, () => this.#startRenewal());
@@ -263,7 +265,7 @@ export class AgentTrust {
 }
 
 /** Creates a request signed with the node's current key. */
-async function heldKeyPair({ key }: NodeCertificate): Promise<KeyPair> {
+async function currentKeyPair({ key }: NodeCertificate): Promise<KeyPair> {
   return { key, request: await createRequest(key) };
 }
 
@@ -273,9 +275,11 @@ function authoritiesOf({ authority }: NodeCertificate): readonly string[] {
 }
 
 /** Fingerprint of the authority that signed the certificate, if it is still trusted. */
-function signerOf(held: NodeCertificate): string | undefined {
-  const certificate = new X509Certificate(held.chain);
-  const signer = authoritiesOf(held).find((each) => certificate.verify(new X509Certificate(each).publicKey));
+function signerOf(current: NodeCertificate): string | undefined {
+  const certificate = new X509Certificate(current.chain);
+  const signer = authoritiesOf(current).find((each) =>
+    certificate.verify(new X509Certificate(each).publicKey),
+  );
   return signer === undefined ? undefined : fingerprintOf(signer);
 }
 
@@ -316,6 +320,6 @@ function wrongAuthority(server: string): FabricError {
  * True if the certificate was issued during a rotation. Servers drop its authority once they have issued a successor. If a
  * crash or a lost reply kept that from the node, only its key still admits it.
  */
-function isOfRotation(certificate: NodeCertificate): boolean {
+function isFromRotation(certificate: NodeCertificate): boolean {
   return authoritiesOf(certificate).length > 1;
 }

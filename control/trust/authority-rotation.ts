@@ -10,14 +10,14 @@ export interface AuthorityRotationOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-const lookEveryMs = 5000;
-const dropEveryLooks = 720;
+const pollIntervalMs = 5000;
+const pollsPerCleanup = 720;
 
 export class AuthorityRotation {
   readonly #options: AuthorityRotationOptions;
   #timer: Timer | undefined;
-  #looks = 0;
-  #looking: Promise<void> = Promise.resolve();
+  #polls = 0;
+  #polling: Promise<void> = Promise.resolve();
 
   constructor(options: AuthorityRotationOptions) {
     this.#options = options;
@@ -27,21 +27,21 @@ export class AuthorityRotation {
   async close(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;
-    await this.#looking;
+    await this.#polling;
   }
 
   #arm(): void {
-    this.#timer = this.#options.clock.setTimer(lookEveryMs, () => {
-      this.#looking = this.#look()
+    this.#timer = this.#options.clock.setTimer(pollIntervalMs, () => {
+      this.#polling = this.#poll()
         .catch(this.#options.onFailure)
         .finally(() => this.#timer && this.#arm());
     });
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { issuer, onStep } = this.#options;
     const after = await issuer.authorities.advance();
     if (after) onStep(stepOf(after));
-    if (this.#looks++ % dropEveryLooks === 0) await issuer.dropEnded();
+    if (this.#polls++ % pollsPerCleanup === 0) await issuer.dropEnded();
   }
 }

@@ -86,7 +86,7 @@ export function nextStep(
 }
 
 /** Returns the state in which the next authority signs. */
-export function moved(state: AuthorityState, bridge: Bridge, nowMs: number): AuthorityState {
+export function withNextSigner(state: AuthorityState, bridge: Bridge, nowMs: number): AuthorityState {
   const { next, bridges = [], ...rest } = state;
   if (!next) return state;
   return {

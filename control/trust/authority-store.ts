@@ -10,7 +10,13 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
-import { type AuthorityState, moved, nextStep, stepOf, trustedAuthorities } from "./authority-state.ts";
+import {
+  type AuthorityState,
+  nextStep,
+  stepOf,
+  trustedAuthorities,
+  withNextSigner,
+} from "./authority-state.ts";
 import { contended, triesMax } from "./contention.ts";
 import { followPrefix } from "./follow-prefix.ts";
 import type { IssuedRecord } from "./issued.ts";
@@ -77,11 +83,11 @@ export class AuthorityStore {
   /** @throws CONTROL_ROTATION_UNDER_WAY, CONTROL_AUTHORITY_LOST */
   async rotate(): Promise<AuthorityState> {
     const { state, modRevision } = await this.now();
-    if (stepOf(state) !== "steady") throw underWay();
+    if (stepOf(state) !== "steady") throw rotationInProgress();
     const nowMs = this.#clock.wallMs();
     const { certificate, key } = await createAuthority(state.fabric, nowMs);
     const rotating: AuthorityState = { ...state, next: { certificate, key }, stepSinceMs: nowMs };
-    if (!(await this.#replace(modRevision, rotating))) throw underWay();
+    if (!(await this.#replace(modRevision, rotating))) throw rotationInProgress();
     return rotating;
   }
 
@@ -131,7 +137,7 @@ export class AuthorityStore {
   async #move(state: AuthorityState, nowMs: number): Promise<AuthorityState> {
     const { bridgeMs } = this.#limits;
     const certificate = await createBridge(state, state.next?.certificate ?? "", bridgeMs, nowMs);
-    return moved(state, { certificate, untilMs: nowMs + bridgeMs }, nowMs);
+    return withNextSigner(state, { certificate, untilMs: nowMs + bridgeMs }, nowMs);
   }
 
   #open(item: StoreItem): StoredAuthority {
@@ -188,7 +194,7 @@ function readable<T>(read: () => T): T | undefined {
   }
 }
 
-function underWay(): FabricError {
+function rotationInProgress(): FabricError {
   return new FabricError(
     "CONTROL_ROTATION_UNDER_WAY",
     "rotate the authority: a rotation is in progress; retry when `heddle ca status` shows no rotation",

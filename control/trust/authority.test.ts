@@ -31,42 +31,43 @@ describe("a node whose certificate has expired", () => {
     await issuer.enroll({ tokenId: id, secret, node: "n1", request: pair.request });
   });
 
-  const comeBack = async (withKey = key) => issuer.comeBack("n1", await createRequest(withKey));
+  const readmit = async (withKey = key) => issuer.readmit("n1", await createRequest(withKey));
 
   test("gets a new one for its key, for thirty days", async () => {
     clock.jumpWall(20 * dayMs);
-    await expect(comeBack()).resolves.toBeDefined();
+    await expect(readmit()).resolves.toBeDefined();
     clock.jumpWall(30 * dayMs);
-    await expect(comeBack()).resolves.toBeDefined();
+    await expect(readmit()).resolves.toBeDefined();
     clock.jumpWall(31 * dayMs);
-    await expect(comeBack()).rejects.toEqual(
+    await expect(readmit()).rejects.toEqual(
       code("CONTROL_IDENTITY_REFUSED", /expired more than 30 days ago.*token create --node n1/),
     );
   });
 
   test("is refused with another key, and so is another node with its key", async () => {
     const other = await createKeyPair();
-    const stranger = code("CONTROL_IDENTITY_REFUSED", /does not know it.*token create/);
-    await expect(comeBack(other.key)).rejects.toEqual(stranger);
-    await expect(issuer.comeBack("n2", await createRequest(key))).rejects.toEqual(stranger);
+    const unknownNode = code("CONTROL_IDENTITY_REFUSED", /does not know it.*token create/);
+    await expect(readmit(other.key)).rejects.toEqual(unknownNode);
+    await expect(issuer.readmit("n2", await createRequest(key))).rejects.toEqual(unknownNode);
   });
 
   test("is refused if it was revoked or forgotten", async () => {
     await issuer.revoke("n1");
-    await expect(comeBack()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED", /is revoked/));
+    await expect(readmit()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED", /is revoked/));
     await issuer.forget("n1");
-    await expect(comeBack()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED", /does not know it/));
+    await expect(readmit()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED", /does not know it/));
   });
 
   test("is recognized by its previous key if it crashed during a renewal", async () => {
-    const [next, later] = [await createKeyPair(), await createKeyPair()];
+    const next = await createKeyPair();
+    const later = await createKeyPair();
     const by = (pair: { readonly request: string }) => requestedKey(pair.request);
     const first = { request: await createRequest(key) };
     await issuer.renew("n1", 0, next.request, await by(first));
     clock.jumpWall(2 * dayMs);
-    for (const one of [key, next.key]) await expect(comeBack(one)).resolves.toBeDefined();
+    for (const one of [key, next.key]) await expect(readmit(one)).resolves.toBeDefined();
     await issuer.renew("n1", 0, later.request, await by(next));
-    await expect(comeBack()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED"));
+    await expect(readmit()).rejects.toEqual(code("CONTROL_IDENTITY_REFUSED"));
   });
 
   test("is deleted when it may not return any more", async () => {
@@ -297,7 +298,8 @@ describe("over the wire", () => {
     await connected(agent);
     await issuer.authorities.rotate();
     await vi.waitFor(() => expect(agent.log).toEqual(["enrolled", "renewed"]));
-    const [files, copy] = [join(directory, "n1"), join(directory, "copy")];
+    const files = join(directory, "n1");
+    const copy = join(directory, "copy");
     cpSync(files, copy, { recursive: true });
     await issuer.authorities.advance();
     await vi.waitFor(() => expect(agent.log).toHaveLength(3));
@@ -319,12 +321,17 @@ describe("over the wire", () => {
       const clock = new ManualClock(Date.now());
       const log: string[] = [];
       const trust = await AgentTrust.open({
-        ...{ node: "n1", directory, servers: [server.address], clock, token: await tokenOf() },
+        node: "n1",
+        directory,
+        servers: [server.address],
+        clock,
+        token: await tokenOf(),
         log: (event) => log.push(event.kind === "certified" ? event.how : event.kind),
       });
       trusts.push(trust);
       await trust.credentials(server.address);
-      const [issued, reply] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const issued = Promise.withResolvers<void>();
+      const reply = Promise.withResolvers<void>();
       const renew = issuer.renew.bind(issuer);
       vi.spyOn(issuer, "renew").mockImplementationOnce(async (...args) => {
         const certificate = await renew(...args);

@@ -13,7 +13,7 @@ import { requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
 import { contended, triesMax } from "./contention.ts";
-import { type IssuedRecord, judgeReturn } from "./issued.ts";
+import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { fingerprintOf, isSecret } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
 import { authorityKey, decode, generationsPrefix, get, issuedPrefix, put, tokensPrefix } from "./keys.ts";
@@ -132,7 +132,7 @@ export class CertificateIssuer {
    * Issues a certificate to a node whose last one has expired or was lost, for the same key.
    * @throws CONTROL_IDENTITY_REFUSED, CONTROL_REQUEST_INVALID
    */
-  async comeBack(node: string, request: string): Promise<IssuedCertificate> {
+  async readmit(node: string, request: string): Promise<IssuedCertificate> {
     const shown = await requestedKey(request);
     const key = generationsPrefix + node;
     return this.#issue(node, request, `readmit node "${node}"`, async () => {
@@ -141,7 +141,7 @@ export class CertificateIssuer {
       const generation = item ? decode<number>(item) : 0;
       const record = last && decode<IssuedRecord>(last);
       const within = { nowMs: this.#clock.wallMs(), withinMs: this.#limits.returnWithinMs };
-      const refusal = judgeReturn(record, generation, shown, within);
+      const refusal = checkReturn(record, generation, shown, within);
       if (refusal) throw returnRefused(node, refusal, this.#limits.returnWithinMs);
       const compare = [
         { key, modRevision: item?.modRevision ?? 0 },
@@ -219,7 +219,7 @@ export class CertificateIssuer {
     node: string,
     request: string,
     action: string,
-    decide: () => Promise<Grounds>,
+    decide: () => Promise<Preconditions>,
   ): Promise<IssuedCertificate> {
     for (let tries = 0; tries < triesMax; tries++) {
       const now = await this.authorities.now();
@@ -262,7 +262,7 @@ export class CertificateIssuer {
 }
 
 /** The preconditions of a certificate; it is issued only if all still hold. */
-interface Grounds {
+interface Preconditions {
   readonly generation: number;
   readonly keys: readonly string[];
   readonly compare: readonly Compare[];

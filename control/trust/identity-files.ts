@@ -59,8 +59,8 @@ export async function loadIdentity(
  * @throws CONTROL_IDENTITY_REFUSED when it cannot be read
  */
 export async function certifiedNode(directory: IdentityFiles): Promise<string | undefined> {
-  const held = await loadIdentity(directory);
-  return held && identityOf(new X509Certificate(held.chain))?.name;
+  const certificate = await loadIdentity(directory);
+  return certificate && identityOf(new X509Certificate(certificate.chain))?.name;
 }
 
 /** Writes of one file take turns, because they share its temporary file. */

@@ -25,7 +25,7 @@ export { type ServerTls, serverName } from "./server-tls.ts";
 export { ServingCertificateRenewal, type ServingCertificateRenewalOptions } from "./serving-certificate.ts";
 export { joinNames, namesOfNode, namesOfServer, type ServingNames } from "./serving-names.ts";
 export {
-  type ConnectionGate,
+  type Admission,
   TlsListener,
   type TlsListenerLimits,
   tlsListenerLimits,

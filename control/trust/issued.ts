@@ -17,16 +17,16 @@ export interface IssuedRecord {
   readonly believes: readonly string[];
 }
 
-/** Reason for refusing a new certificate to a node with `key`; "stranger" reveals nothing to an attacker who guesses. */
-export type ReturnRefusal = "stranger" | "revoked" | "too late";
+/** Reason for refusing a new certificate to a node with `key`; "unknown" reveals nothing to an attacker who guesses. */
+export type ReturnRefusal = "unknown" | "revoked" | "too late";
 
-export function judgeReturn(
+export function checkReturn(
   record: IssuedRecord | undefined,
   generation: number,
   key: string,
   { nowMs, withinMs }: { readonly nowMs: number; readonly withinMs: number },
 ): ReturnRefusal | undefined {
-  if (!record?.keys.includes(key)) return "stranger";
+  if (!record?.keys.includes(key)) return "unknown";
   if (record.generation !== generation) return "revoked";
   return nowMs >= record.untilMs + withinMs ? "too late" : undefined;
 }

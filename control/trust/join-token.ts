@@ -45,7 +45,8 @@ export function hashSecret(secret: string): string {
 }
 
 export function isSecret(secret: string, hash: string): boolean {
-  const [a, b] = [Buffer.from(hashSecret(secret)), Buffer.from(hash)];
+  const a = Buffer.from(hashSecret(secret));
+  const b = Buffer.from(hash);
   return a.length === b.length && timingSafeEqual(a, b);
 }
 

@@ -30,7 +30,8 @@ export interface TokenSpec {
   readonly ttlMs?: number;
 }
 
-const [usesDefault, ttlDefaultMs] = [1, 3600_000];
+const usesDefault = 1;
+const ttlDefaultMs = 3600_000;
 
 export class JoinTokens {
   readonly #store: Store;
@@ -56,8 +57,9 @@ export class JoinTokens {
   ): Promise<{ readonly text: string; readonly record: TokenRecord }> {
     const { node, readmits = false, uses = usesDefault, ttlMs = ttlDefaultMs } = spec;
     const { tokensMax, tokenUsesMax, tokenTtlMaxMs } = this.#limits;
-    if (!isWhole(uses, tokenUsesMax)) throw invalidSpec(`uses must be 1 to ${tokenUsesMax}`);
-    if (!isWhole(ttlMs, tokenTtlMaxMs)) throw invalidSpec(`its lifetime must be 1 to ${tokenTtlMaxMs} ms`);
+    if (!isIntegerUpTo(uses, tokenUsesMax)) throw invalidSpec(`uses must be 1 to ${tokenUsesMax}`);
+    if (!isIntegerUpTo(ttlMs, tokenTtlMaxMs))
+      throw invalidSpec(`its lifetime must be 1 to ${tokenTtlMaxMs} ms`);
     await this.#dropExpired();
     if ((await this.list()).length >= tokensMax) {
       throw new FabricError(
@@ -115,6 +117,6 @@ function invalidSpec(why: string): FabricError {
   return new FabricError("CONTROL_TOKEN_INVALID", `create join token: ${why}; change the value`);
 }
 
-function isWhole(value: number, max: number): boolean {
+function isIntegerUpTo(value: number, max: number): boolean {
   return Number.isSafeInteger(value) && value >= 1 && value <= max;
 }

@@ -24,12 +24,13 @@ export interface ServingCertificateRenewalOptions {
 
 /** Fraction of its lifetime after which it is renewed, and the delay after a failure, doubled each time. */
 const renewAfter = 1 / 4;
-const [retryMinMs, retryMaxMs] = [1000, 60_000];
+const retryMinMs = 1000;
+const retryMaxMs = 60_000;
 
 export class ServingCertificateRenewal {
   readonly #options: ServingCertificateRenewalOptions;
   readonly #listeners = new Set<() => void>();
-  #held: NodeCertificate | undefined;
+  #current: NodeCertificate | undefined;
   #timer: Timer | undefined;
   #retryMs = retryMinMs;
   #closed = false;
@@ -38,11 +39,11 @@ export class ServingCertificateRenewal {
   static async open(options: ServingCertificateRenewalOptions): Promise<ServingCertificateRenewal> {
     const { directory, clock, mustName } = options;
     const kept = directory === undefined ? undefined : await loadIdentity(directory, "serving");
-    const keeper = new ServingCertificateRenewal(options);
-    if (kept && Date.parse(certificateOf(kept).validTo) > clock.wallMs()) keeper.#held = kept;
-    if (keeper.#held && doesName(keeper.#held, mustName)) keeper.#arm(keeper.#held);
-    else void keeper.renew();
-    return keeper;
+    const renewal = new ServingCertificateRenewal(options);
+    if (kept && Date.parse(certificateOf(kept).validTo) > clock.wallMs()) renewal.#current = kept;
+    if (renewal.#current && containsNames(renewal.#current, mustName)) renewal.#arm(renewal.#current);
+    else void renewal.renew();
+    return renewal;
   }
 
   private constructor(options: ServingCertificateRenewalOptions) {
@@ -51,7 +52,7 @@ export class ServingCertificateRenewal {
 
   /** PEM. */
   get current(): { readonly cert: string; readonly key: string } | undefined {
-    return this.#held && { cert: this.#held.chain, key: this.#held.key };
+    return this.#current && { cert: this.#current.chain, key: this.#current.key };
   }
 
   onChange(listener: () => void): () => void {
@@ -68,7 +69,7 @@ export class ServingCertificateRenewal {
       const certificate = { ...(await issue(request)), key };
       if (this.#closed) return;
       if (directory !== undefined) await saveIdentity(directory, certificate, "serving");
-      this.#held = certificate;
+      this.#current = certificate;
       this.#retryMs = retryMinMs;
       this.#arm(certificate);
       for (const listener of this.#listeners) listener();
@@ -88,7 +89,8 @@ export class ServingCertificateRenewal {
 
   #arm(certificate: NodeCertificate): void {
     const { validFrom, validTo } = certificateOf(certificate);
-    const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)];
+    const fromMs = Date.parse(validFrom);
+    const toMs = Date.parse(validTo);
     const dueMs = fromMs + (toMs - fromMs) * renewAfter;
     const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
     this.#timer?.cancel();
@@ -100,7 +102,7 @@ function certificateOf({ chain }: NodeCertificate): X509Certificate {
   return new X509Certificate(chain);
 }
 
-function doesName(certificate: NodeCertificate, names: readonly string[]): boolean {
+function containsNames(certificate: NodeCertificate, names: readonly string[]): boolean {
   const shown = certificateOf(certificate);
   return names.every((name) => shown.checkIP(name) ?? shown.checkHost(name));
 }

@@ -31,7 +31,7 @@ export interface ConnectionSink {
 }
 
 /** Admission control: connections wait here, unread, until their handshake may start. */
-export interface ConnectionGate {
+export interface Admission {
   arrive(socket: Socket, enter: (socket: Socket) => void): void;
 }
 
@@ -51,8 +51,8 @@ export interface TlsListenerOptions {
   /** The service that shows exports, for links of other datacenters. */
   readonly links?: ConnectionSink;
   /** The service that accepts join tokens, for unauthenticated clients. */
-  readonly strangers: ConnectionSink;
-  readonly gate: ConnectionGate;
+  readonly unauthenticated: ConnectionSink;
+  readonly admission: Admission;
   readonly clock: Clock;
   readonly limits?: Partial<TlsListenerLimits>;
   readonly onRefused?: (address: string, why: string) => void;
@@ -101,7 +101,7 @@ export class TlsListener {
   readonly #tls: Server;
   readonly #byNode = new Map<string, Set<TLSSocket>>();
   readonly #sockets = new Set<Socket>();
-  #strangers = 0;
+  #unauthenticated = 0;
   #renewing: Promise<void> | undefined;
   #renewal: Timer | undefined;
   #certificate: Pick<ServerCertificate, "fabric" | "resets"> | undefined;
@@ -135,7 +135,7 @@ export class TlsListener {
     this.#tcp = createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#arrive(socket));
     this.#tcp.maxConnections = limits.connectionsMax;
     this.#tls.on("secureConnection", (socket) => this.#accept(socket));
-    this.#tls.on("tlsClientError", (error, socket) => this.#refuse(socket, whyOf(error)));
+    this.#tls.on("tlsClientError", (error, socket) => this.#refuse(socket, handshakeFailure(error)));
   }
 
   get port(): number {
@@ -159,7 +159,7 @@ export class TlsListener {
     socket.once("close", () => this.#sockets.delete(socket));
     socket.on("error", () => socket.destroy());
     const admit = () =>
-      socket.destroyed || this.#options.gate.arrive(socket, () => this.#tls.emit("connection", socket));
+      socket.destroyed || this.#options.admission.arrive(socket, () => this.#tls.emit("connection", socket));
     // Admission resumes the socket, so a wait after it would lose the client's first bytes.
     if (this.#certificate) admit();
     else void (this.#renewing ?? this.renew()).then(admit);
@@ -175,7 +175,7 @@ export class TlsListener {
   #admit(socket: TLSSocket): string | undefined {
     if (socket.alpnProtocol !== "h2") return "it does not speak HTTP/2";
     const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined) return this.#admitStranger(socket);
+    if (certificate === undefined) return this.#admitUnauthenticated(socket);
     const identity = socket.authorized ? identityOf(certificate) : undefined;
     const { revocations, nodes, links } = this.#options;
     const service = identity?.kind === "link" ? links : nodes;
@@ -187,15 +187,15 @@ export class TlsListener {
     return undefined;
   }
 
-  #admitStranger(socket: TLSSocket): string | undefined {
-    if (this.#strangers >= this.#limits.strangersMax) return "too many nodes are joining";
-    this.#strangers += 1;
+  #admitUnauthenticated(socket: TLSSocket): string | undefined {
+    if (this.#unauthenticated >= this.#limits.strangersMax) return "too many nodes are joining";
+    this.#unauthenticated += 1;
     const timer = this.#options.clock.setTimer(this.#limits.strangerMs, () => socket.destroy());
     socket.once("close", () => {
-      this.#strangers -= 1;
+      this.#unauthenticated -= 1;
       timer.cancel();
     });
-    this.#options.strangers.connect(socket);
+    this.#options.unauthenticated.connect(socket);
     return undefined;
   }
 
@@ -248,7 +248,7 @@ export class TlsListener {
 }
 
 /** Returns the reason of a failed handshake. A node that does not trust the server logs its reason only itself. */
-function whyOf(error: Error): string {
+function handshakeFailure(error: Error): string {
   const hasLeft = "code" in error && error.code === "ECONNRESET";
   return hasLeft
     ? "the client aborted the handshake; if the node does not trust the authority, its log says so"

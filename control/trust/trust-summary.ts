@@ -12,6 +12,6 @@ export interface TrustSummary {
 }
 
 export function trustSummary(state: AuthorityState): TrustSummary {
-  const believed = trustedAuthorities(state).map(fingerprintOf);
-  return { signs: believed[0] ?? "", believed };
+  const trusted = trustedAuthorities(state).map(fingerprintOf);
+  return { signs: trusted[0] ?? "", believed: trusted };
 }

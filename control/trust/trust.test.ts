@@ -272,7 +272,11 @@ describe("over the wire", () => {
 
     const socket = connect({
       port: Number(server.address.split(":").at(-1)),
-      ...{ host: "127.0.0.1", key, cert: chain, ALPNProtocols: ["h2"], rejectUnauthorized: false },
+      host: "127.0.0.1",
+      key,
+      cert: chain,
+      ALPNProtocols: ["h2"],
+      rejectUnauthorized: false,
     });
     socket.on("error", () => undefined);
     await new Promise((resolve) => socket.once("close", resolve));
@@ -293,19 +297,19 @@ describe("over the wire", () => {
           return issuer.issueServing(namesOfNode("n1", "dc1", [parseIp("192.0.2.7")]), request);
         },
       });
-    const keeper = await open([]);
-    onTestFinished(() => keeper.close());
-    expect(keeper.current).toBeUndefined();
-    await vi.waitFor(() => expect(keeper.current).toBeDefined());
+    const renewal = await open([]);
+    onTestFinished(() => renewal.close());
+    expect(renewal.current).toBeUndefined();
+    await vi.waitFor(() => expect(renewal.current).toBeDefined());
     expect(failures).toHaveLength(1);
     refusals = 1;
     const again = await open(["192.0.2.7"]);
     onTestFinished(() => again.close());
-    expect(again.current).toEqual(keeper.current);
+    expect(again.current).toEqual(renewal.current);
     await again.renew();
-    expect([failures.length, again.current]).toEqual([2, keeper.current]);
+    expect([failures.length, again.current]).toEqual([2, renewal.current]);
     await again.renew();
-    expect(again.current).not.toEqual(keeper.current);
+    expect(again.current).not.toEqual(renewal.current);
     const moved = await open(["192.0.2.8"]);
     onTestFinished(() => moved.close());
     await vi.waitFor(() => expect(moved.current).not.toEqual(again.current));
@@ -315,7 +319,7 @@ describe("over the wire", () => {
     const clock = new ManualClock(Date.now());
     const hourMs = 3600_000;
     const issued: string[] = [];
-    const keeper = await ServingCertificateRenewal.open({
+    const renewal = await ServingCertificateRenewal.open({
       mustName: [],
       clock,
       onFailure: () => undefined,
@@ -326,7 +330,7 @@ describe("over the wire", () => {
         return made;
       },
     });
-    onTestFinished(() => keeper.close());
+    onTestFinished(() => renewal.close());
     const renewed = (count: number) => vi.waitFor(() => expect(issued).toHaveLength(count));
     await renewed(1);
     const endMs = Date.parse(new X509Certificate(issued[0] ?? "").validTo);

@@ -42,7 +42,8 @@ describe("a certificate", () => {
   });
 
   test("is accepted below an authority and a bridge of an earlier release", async () => {
-    const [earlier, later] = [earlierAuthority, await createAuthority("f ü", Date.now())];
+    const earlier = earlierAuthority;
+    const later = await createAuthority("f ü", Date.now());
     const { request } = await createKeyPair();
     const leaf = new X509Certificate(await new Authority(earlier).issue(request, node, hourMs, Date.now()));
     const bridge = new X509Certificate(await createBridge(earlier, later.certificate, hourMs, Date.now()));

@@ -142,7 +142,8 @@ export async function createSigningRequest(key: KeyObject): Promise<string> {
 export async function readSigningRequest(text: string): Promise<KeyObject> {
   if (text.length > trustLimits.requestCharsMax) throw invalid("it is too long");
   if (!requestForm.test(text)) throw invalid("it is not a PKCS#10 request in PEM");
-  let [publicKey, isProven]: [KeyObject | undefined, boolean] = [undefined, false];
+  let publicKey: KeyObject | undefined;
+  let isProven = false;
   try {
     const request = new Pkcs10CertificateRequest(text);
     const der = Buffer.from(request.publicKey.rawData);

@@ -72,7 +72,9 @@ export function decodeAcl<Kind extends AclKind>(kind: Kind, bytes: Uint8Array): 
 }
 
 function createSchemas(): Schemas {
-  const [text, name, texts] = [z.string(), z.string().min(1), z.array(z.string())];
+  const text = z.string();
+  const name = z.string().min(1);
+  const texts = z.array(z.string());
   const described = { id: name, description: text };
   const grants = {
     policies: texts,

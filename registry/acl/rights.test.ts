@@ -114,12 +114,12 @@ describe("rights", () => {
         fc.array(rule, { maxLength: 12 }),
         fc.constantFrom<"deny" | "write">("deny", "write"),
         name,
-        (rules, defaultAccess, asked) => {
+        (rules, defaultAccess, requests) => {
           const rights = new Rights({ accessor: "a", defaultAccess, rules });
           for (const resource of ["key", "service", "node"] as const) {
-            const expected = naive(rules, defaultAccess, resource, asked);
-            expect(rights.access(resource, asked)).toBe(expected);
-            expect(rights.allows(resource, asked, "read")).toBe(contains(expected, "read"));
+            const expected = naive(rules, defaultAccess, resource, requests);
+            expect(rights.access(resource, requests)).toBe(expected);
+            expect(rights.allows(resource, requests, "read")).toBe(contains(expected, "read"));
           }
         },
       ),

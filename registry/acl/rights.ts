@@ -41,8 +41,8 @@ export class Rights {
       const compiled = this.#of(resource);
       const table = match === "exact" ? compiled.exact : compiled.prefixes;
       const compared = comparedName(resource, name);
-      const held = table.get(compared);
-      table.set(compared, held === undefined ? access : stronger(held, access));
+      const previous = table.get(compared);
+      table.set(compared, previous === undefined ? access : stronger(previous, access));
     }
     for (const compiled of this.#compiled.values())
       compiled.lengths = [...new Set([...compiled.prefixes.keys()].map(({ length }) => length))].sort(
@@ -57,8 +57,8 @@ export class Rights {
     return compiled.exact.get(compared) ?? this.#ofPrefix(compiled, compared);
   }
 
-  allows(resource: Resource, name: string, wanted: Access): boolean {
-    return contains(this.access(resource, name), wanted);
+  allows(resource: Resource, name: string, required: Access): boolean {
+    return contains(this.access(resource, name), required);
   }
 
   /** Whether the token may read every key with this prefix, including keys that do not exist yet. */
@@ -71,17 +71,17 @@ export class Rights {
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED */
-  assert(resource: Resource, name: string, wanted: Access): void {
-    if (!this.allows(resource, name, wanted)) throw this.denied(resource, name, wanted);
+  assert(resource: Resource, name: string, required: Access): void {
+    if (!this.allows(resource, name, required)) throw this.denied(resource, name, required);
   }
 
   /** @throws REGISTRY_PERMISSION_DENIED */
-  assertAll(subjects: readonly Subject[], wanted: Access): void {
-    for (const { resource, name } of subjects) this.assert(resource, name, wanted);
+  assertAll(subjects: readonly Subject[], required: Access): void {
+    for (const { resource, name } of subjects) this.assert(resource, name, required);
   }
 
   /** Uses Consul's wording, which clients match. */
-  denied(resource: Resource, name: string, wanted: Access): FabricError {
+  denied(resource: Resource, name: string, required: Access): FabricError {
     const { accessor } = this.spec;
     const who = accessor === "" ? "anonymous token" : `token with AccessorID '${accessor}'`;
     const on = name === "" ? "" : ` on ${JSON.stringify(name)}`;
@@ -91,17 +91,17 @@ export class Rights {
         : "";
     return new FabricError(
       "REGISTRY_PERMISSION_DENIED",
-      `Permission denied: ${who} lacks permission '${resource}:${wanted}'${on}${why}`,
-      { details: { accessor, resource, name, wanted } },
+      `Permission denied: ${who} lacks permission '${resource}:${required}'${on}${why}`,
+      { details: { accessor, resource, name, wanted: required } },
     );
   }
 
-  #allowsUnder(prefix: string, wanted: Access): boolean {
+  #allowsUnder(prefix: string, required: Access): boolean {
     const compiled = this.#compiled.get("key");
-    if (!compiled) return contains(this.spec.defaultAccess, wanted);
-    if (!contains(this.#ofPrefix(compiled, prefix), wanted)) return false;
+    if (!compiled) return contains(this.spec.defaultAccess, required);
+    if (!contains(this.#ofPrefix(compiled, prefix), required)) return false;
     const below = [...compiled.exact, ...compiled.prefixes].filter(([name]) => name.startsWith(prefix));
-    return below.every(([, access]) => contains(access, wanted));
+    return below.every(([, access]) => contains(access, required));
   }
 
   #ofPrefix({ prefixes, lengths }: Compiled, name: string): Access {
@@ -114,8 +114,8 @@ export class Rights {
   }
 
   #of(resource: Resource): Compiled {
-    const held = this.#compiled.get(resource);
-    if (held) return held;
+    const cached = this.#compiled.get(resource);
+    if (cached) return cached;
     const made: Compiled = { exact: new Map(), prefixes: new Map(), lengths: [] };
     this.#compiled.set(resource, made);
     return made;

@@ -31,8 +31,8 @@ export function comparedName(resource: Resource, name: string): string {
 
 const levels = { deny: 0, read: 1, list: 2, write: 3 } as const;
 
-export function contains(held: Access, wanted: Access): boolean {
-  return levels[held] >= levels[wanted];
+export function contains(granted: Access, required: Access): boolean {
+  return levels[granted] >= levels[required];
 }
 
 /** Combines two rules for the same name: `deny` wins, else the higher level of access. */

@@ -35,15 +35,15 @@ export function canonicalNodeName(name: string): string {
  * @throws REGISTRY_INVALID if several nodes have the id, as after a node was renamed
  */
 export function fabricNodeName(registry: Pick<RegistryReads, "nodes">, nameOrId: string): string {
-  const wanted = canonicalNodeName(nameOrId);
+  const canonical = canonicalNodeName(nameOrId);
   const nodes = registry.nodes().filter(({ fabric }) => fabric !== undefined);
-  const named = nodes.find(({ name }) => canonicalNodeName(name) === wanted);
+  const named = nodes.find(({ name }) => canonicalNodeName(name) === canonical);
   if (named) return named.name;
-  const names = nodes.filter(({ id }) => id === wanted).map(({ name }) => name);
-  if (names.length <= 1) return names[0] ?? wanted;
+  const names = nodes.filter(({ id }) => id === canonical).map(({ name }) => name);
+  if (names.length <= 1) return names[0] ?? canonical;
   throw new FabricError(
     "REGISTRY_INVALID",
-    `find node ${wanted}: ${names.join(" and ")} have this id; use a name`,
+    `find node ${canonical}: ${names.join(" and ")} have this id; use a name`,
   );
 }
 

@@ -61,10 +61,10 @@ export function policyTemplate(name: string): PolicyTemplate {
 export function syntheticPolicy({ template, name, datacenters }: TemplateUse): PolicyEntry {
   const { rules: text, names } = policyTemplate(template);
   if (names ? !names.test(name) : name !== "") {
-    const cure = names ? "use lower-case letters, digits, '-' and '_'" : "this template takes none";
+    const advice = names ? "use lower-case letters, digits, '-' and '_'" : "this template takes none";
     throw new FabricError(
       "REGISTRY_INVALID",
-      `apply ${template}: invalid name ${JSON.stringify(name.slice(0, 64))}; ${cure}`,
+      `apply ${template}: invalid name ${JSON.stringify(name.slice(0, 64))}; ${advice}`,
     );
   }
   const rules = text.replaceAll("{{.Name}}", name);

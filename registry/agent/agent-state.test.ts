@@ -128,8 +128,8 @@ describe("a slow journal", () => {
     const store = new MemoryStore();
     const { state: earlier } = await open(store);
     for (const definition of before) await earlier.registerService(definition);
-    const { promise: gate, resolve: go, reject: fail } = Promise.withResolvers<void>();
-    const { state, deltas } = await open(gated(store, { beforeTxn: () => gate }));
+    const { promise: blocked, resolve: go, reject: fail } = Promise.withResolvers<void>();
+    const { state, deltas } = await open(gated(store, { beforeTxn: () => blocked }));
     return { store, state, deltas, go, fail: () => fail(new FabricError("STORE_UNAVAILABLE", "disk full")) };
   }
 
@@ -154,7 +154,8 @@ describe("a slow journal", () => {
       [[web], (state: AgentState) => state.deregisterService("web")],
     ] as const) {
       const { state, deltas, fail } = await slow(before);
-      const [was, hash] = [state.snapshot(), state.hash()];
+      const was = state.snapshot();
+      const hash = state.hash();
       const acting = expect(act(state)).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
       await new Promise((resolve) => setImmediate(resolve));
       expect(state.hash()).not.toBe(hash);

@@ -216,13 +216,13 @@ export class AgentState {
    * unknown checks.
    */
   setStatus(checkId: string, status: CheckStatus, output: string): void {
-    const held = this.#checks.get(checkId);
-    if (!held) return;
+    const existing = this.#checks.get(checkId);
+    if (!existing) return;
     const shown = cutText(output, this.#limits.textBytesMax);
-    if (held.record.status === status && held.record.output === shown) return;
-    const check = { ...held, record: { ...held.record, status, output: shown } };
+    if (existing.record.status === status && existing.record.output === shown) return;
+    const check = { ...existing, record: { ...existing.record, status, output: shown } };
     this.#apply({ checks: [check] }, []);
-    if (held.record.status === status) return;
+    if (existing.record.status === status) return;
     this.#queue
       .run("", async () => {
         const now = this.#checks.get(checkId);
@@ -236,9 +236,9 @@ export class AgentState {
    * next one.
    */
   renewTtl(checkId: string): void {
-    const held = this.#checks.get(checkId);
-    if (held?.definition.probe.kind !== "ttl") return;
-    this.#checks.set(checkId, { ...held, ttlFromMs: this.#clock.wallMs() });
+    const existing = this.#checks.get(checkId);
+    if (existing?.definition.probe.kind !== "ttl") return;
+    this.#checks.set(checkId, { ...existing, ttlFromMs: this.#clock.wallMs() });
     this.#renewed.add(checkId);
     if (this.#renewed.size > 1) return;
     this.#queue
@@ -303,12 +303,13 @@ export class AgentState {
 
   /** Also keeps the running TTL, unless the definition has changed. */
   #keepStatus(check: RegisteredCheck): RegisteredCheck {
-    const held = this.#checks.get(check.record.id);
-    const goesOn = held?.ttlFromMs !== undefined && isDeepStrictEqual(held.definition, check.definition);
-    const ttlFromMs = goesOn ? held.ttlFromMs : this.#clock.wallMs();
+    const existing = this.#checks.get(check.record.id);
+    const goesOn =
+      existing?.ttlFromMs !== undefined && isDeepStrictEqual(existing.definition, check.definition);
+    const ttlFromMs = goesOn ? existing.ttlFromMs : this.#clock.wallMs();
     const timed = check.definition.probe.kind === "ttl" ? { ...check, ttlFromMs } : check;
-    if (!held) return timed;
-    const { status, output } = held.record;
+    if (!existing) return timed;
+    const { status, output } = existing.record;
     return { ...timed, record: { ...check.record, status, output } };
   }
 

@@ -56,13 +56,16 @@ test("a registration that makes a listener fail is taken back", async () => {
 test.each([
   ["deregistered", 0, (state: AgentState) => state.deregisterService("a/b")],
   ["registered again", 1, (state: AgentState) => state.registerService({ name: "a/b" })],
-])("a deep service in the journal is set aside with its checks until it is %s", async (_, entries, cure) => {
-  const options = { store: new MemoryStore(), node: "n1" };
-  const lenient = await AgentState.open({ ...options, limits: { proxyDepthMax: 1000 } });
-  await lenient.registerService({ name: "a/b", proxy: { Config: JSON.parse(nested(500)) }, checks });
-  const state = await AgentState.open(options);
-  expect([state.services(), state.checks(), [...state.unusable.services]]).toEqual([[], [], ["a/b"]]);
-  await cure(state);
-  expect(state.unusable.services.size).toBe(0);
-  expect((await options.store.range("")).items).toHaveLength(entries);
-});
+])(
+  "a deep service in the journal is set aside with its checks until it is %s",
+  async (_, entries, advice) => {
+    const options = { store: new MemoryStore(), node: "n1" };
+    const lenient = await AgentState.open({ ...options, limits: { proxyDepthMax: 1000 } });
+    await lenient.registerService({ name: "a/b", proxy: { Config: JSON.parse(nested(500)) }, checks });
+    const state = await AgentState.open(options);
+    expect([state.services(), state.checks(), [...state.unusable.services]]).toEqual([[], [], ["a/b"]]);
+    await advice(state);
+    expect(state.unusable.services.size).toBe(0);
+    expect((await options.store.range("")).items).toHaveLength(entries);
+  },
+);

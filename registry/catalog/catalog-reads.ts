@@ -145,8 +145,8 @@ export function livenessCheck(state: CatalogState, node: NodeEntry): CheckEntry 
   if (!node.fabric) return undefined;
   const key = fold(node.name);
   const liveness = state.liveness.get(key);
-  const held = state.livenessChecks.get(key);
-  if (held?.node === node && held.liveness === liveness) return held.check;
+  const cached = state.livenessChecks.get(key);
+  if (cached?.node === node && cached.liveness === liveness) return cached.check;
   const check = derivedLivenessCheck(node, liveness?.alive ?? false, liveness?.revision ?? 0);
   if (state.nodes.get(key) === node) state.livenessChecks.set(key, { node, liveness, check });
   return check;

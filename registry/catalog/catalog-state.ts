@@ -98,7 +98,7 @@ export class CatalogState {
     this.nodes.set(name, node);
     if (node.id !== "") this.nodeNamesById.set(fold(node.id), name);
     group(this.nodesByAddress, node.address).set(name, node);
-    this.#nodeMoved(name, before, node);
+    this.#nodeChanged(name, before, node);
   }
 
   deleteNode(nodeName: string): void {
@@ -110,7 +110,7 @@ export class CatalogState {
     this.livenessChecks.delete(name);
     this.#unlinkNode(name, before);
     if (this.liveness.get(name)?.alive === false) this.liveness.delete(name);
-    this.#nodeMoved(name, before, undefined);
+    this.#nodeChanged(name, before, undefined);
   }
 
   setLiveness(liveness: Liveness): void {
@@ -120,7 +120,7 @@ export class CatalogState {
     if (liveness.alive === (before?.alive ?? false)) return;
     if (liveness.alive || this.nodes.has(name)) this.liveness.set(name, liveness);
     else this.liveness.delete(name);
-    this.#livenessMoved(name);
+    this.#livenessChanged(name);
   }
 
   putService(service: ServiceEntry): void {
@@ -136,7 +136,7 @@ export class CatalogState {
     if (this.nodes.has(node)) this.serviceTags.count(service, 1);
     const address = ownAddress(service);
     if (address) group(this.servicesByAddress, address).set(instanceKey(node, service.id), service);
-    this.#serviceMoved(node, before, service);
+    this.#serviceChanged(node, before, service);
   }
 
   deleteService(nodeName: string, id: string): void {
@@ -145,7 +145,7 @@ export class CatalogState {
     if (!before) return;
     this.#unlinkService(node, before);
     ungroup(this.services, node, id);
-    this.#serviceMoved(node, before, undefined);
+    this.#serviceChanged(node, before, undefined);
   }
 
   putCheck(check: CheckEntry): void {
@@ -155,8 +155,8 @@ export class CatalogState {
     group(this.checks, node).set(check.id, check);
     this.checksByStatus[check.status].set(instanceKey(node, check.id), check);
     this.checksByService.add(node, check);
-    if (before) this.#checkMoved(node, before);
-    this.#checkMoved(node, check);
+    if (before) this.#checkChanged(node, before);
+    this.#checkChanged(node, check);
   }
 
   deleteCheck(nodeName: string, id: string): void {
@@ -165,14 +165,14 @@ export class CatalogState {
     if (!before) return;
     this.#unlinkCheck(node, before);
     ungroup(this.checks, node, id);
-    this.#checkMoved(node, before);
+    this.#checkChanged(node, before);
   }
 
   /** Marks every topic that includes the service, after a change of its own address. */
-  serviceMoved(name: string): void {
+  serviceChanged(name: string): void {
     this.#mark({ kind: "service", name });
     for (const service of this.servicesByName.get(fold(name))?.values() ?? []) {
-      this.#instanceMoved(service);
+      this.#instanceChanged(service);
       this.#mark({ kind: "node", name: service.node });
       this.#mark({ kind: "instances" });
     }
@@ -239,7 +239,7 @@ export class CatalogState {
     for (const service of this.services.get(node)?.values() ?? []) this.serviceTags.count(service, change);
   }
 
-  #nodeMoved(name: string, before: NodeEntry | undefined, after: NodeEntry | undefined): void {
+  #nodeChanged(name: string, before: NodeEntry | undefined, after: NodeEntry | undefined): void {
     this.#mark({ kind: "nodes" });
     if (before) this.#mark({ kind: "address", ip: before.address });
     if (after) this.#mark({ kind: "address", ip: after.address });
@@ -249,11 +249,11 @@ export class CatalogState {
       this.#mark({ kind: "instances" });
       this.#mark({ kind: "serviceChecks", service: service.name });
     }
-    this.#livenessMoved(name);
+    this.#livenessChanged(name);
   }
 
   /** Marks every topic that includes the node's checks. */
-  #livenessMoved(name: string): void {
+  #livenessChanged(name: string): void {
     this.#mark({ kind: "node", name });
     this.#mark({ kind: "nodeChecks", node: name });
     this.#mark({ kind: "checks", state: "any" });
@@ -261,15 +261,15 @@ export class CatalogState {
     this.#mark({ kind: "checks", state: "critical" });
     const address = this.nodes.get(name)?.address;
     if (address) this.#mark({ kind: "address", ip: address });
-    this.#servicesOfNodeMoved(name);
+    this.#servicesOfNodeChanged(name);
   }
 
-  #servicesOfNodeMoved(node: string): void {
-    for (const service of this.services.get(node)?.values() ?? []) this.#instanceMoved(service);
+  #servicesOfNodeChanged(node: string): void {
+    for (const service of this.services.get(node)?.values() ?? []) this.#instanceChanged(service);
   }
 
   /** Marks every topic that names the instance. */
-  #instanceMoved(service: ServiceEntry): void {
+  #instanceChanged(service: ServiceEntry): void {
     this.#mark({ kind: "service", name: service.name });
     const destination = connectName(service);
     if (destination !== undefined) this.#mark({ kind: "connect", name: destination });
@@ -278,9 +278,9 @@ export class CatalogState {
     if (address) this.#mark({ kind: "address", ip: address });
   }
 
-  #serviceMoved(node: string, before: ServiceEntry | undefined, after: ServiceEntry | undefined): void {
+  #serviceChanged(node: string, before: ServiceEntry | undefined, after: ServiceEntry | undefined): void {
     this.#mark({ kind: "node", name: node });
-    for (const service of [before, after]) if (service) this.#instanceMoved(service);
+    for (const service of [before, after]) if (service) this.#instanceChanged(service);
     if (before?.name !== after?.name) {
       for (const service of [before, after])
         if (service) this.#mark({ kind: "serviceChecks", service: service.name });
@@ -293,20 +293,20 @@ export class CatalogState {
     if (!sameNames || before.tags.join("\0") !== after.tags.join("\0")) this.#mark({ kind: "services" });
   }
 
-  #checkMoved(node: string, check: CheckEntry): void {
+  #checkChanged(node: string, check: CheckEntry): void {
     this.#mark({ kind: "node", name: node });
     this.#mark({ kind: "nodeChecks", node });
     this.#mark({ kind: "checks", state: "any" });
     this.#mark({ kind: "checks", state: check.status });
     if (check.serviceId === "") {
-      this.#servicesOfNodeMoved(node);
+      this.#servicesOfNodeChanged(node);
       return;
     }
     const service = this.services.get(node)?.get(check.serviceId);
     const name = service?.name ?? check.serviceName;
     this.#mark({ kind: "service", name });
     this.#mark({ kind: "serviceChecks", service: name });
-    if (service) this.#instanceMoved(service);
+    if (service) this.#instanceChanged(service);
   }
 }
 

@@ -36,7 +36,7 @@ export function inTransactions(writes: readonly Write[]): readonly (readonly Wri
   return inParts(writes, { writesMax: writesPerTxnMax, bytesMax: writesBytesMax, sizeOf });
 }
 
-interface HeldNode {
+interface StoredNode {
   readonly revision: number;
   readonly epoch: number;
 }
@@ -54,9 +54,9 @@ export class CatalogWriter {
 
   upsertNode(node: NodeRecord): Promise<WriteResult> {
     return this.#writeNode(node.name, (stored) => {
-      const heldEpoch = stored?.fabric?.epoch ?? 0;
-      if (node.fabric && heldEpoch > node.fabric.epoch)
-        throw staleEpoch(node.name, node.fabric.epoch, heldEpoch);
+      const storedEpoch = stored?.fabric?.epoch ?? 0;
+      if (node.fabric && storedEpoch > node.fabric.epoch)
+        throw staleEpoch(node.name, node.fabric.epoch, storedEpoch);
       return node;
     });
   }
@@ -100,23 +100,23 @@ export class CatalogWriter {
    */
   async writeBelow(node: string, epoch: number | undefined, writes: readonly Write[]): Promise<WriteResult> {
     const key = nodeKey(node);
-    let held = this.#remembered(node) ?? heldNode(await this.#get(key));
+    let current = this.#remembered(node) ?? storedNode(await this.#get(key));
     const parts = inTransactions(writes);
     let done = 0;
     let result = this.unchanged();
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      if (!held) throw nodeNotFound(node);
-      if (epoch !== undefined && held.epoch > epoch) throw staleEpoch(node, epoch, held.epoch);
+      if (!current) throw nodeNotFound(node);
+      if (epoch !== undefined && current.epoch > epoch) throw staleEpoch(node, epoch, current.epoch);
       for (const part of parts.slice(done)) {
         const { revision, succeeded } = await this.#store.txn(
-          transaction([{ key, modRevision: held.revision }], part),
+          transaction([{ key, modRevision: current.revision }], part),
         );
         if (!succeeded) break;
         result = { revision, changed: true };
         done++;
       }
       if (done === parts.length) return result;
-      held = heldNode(await this.#get(key));
+      current = storedNode(await this.#get(key));
     }
     throw contended(node);
   }
@@ -169,7 +169,7 @@ export class CatalogWriter {
     throw contended(name);
   }
 
-  #remembered(node: string): HeldNode | undefined {
+  #remembered(node: string): StoredNode | undefined {
     const entry = this.#registry.node(node);
     if (entry?.name !== node) return undefined;
     return { revision: entry.modifyIndex, epoch: entry.fabric?.epoch ?? 0 };
@@ -182,7 +182,7 @@ export class CatalogWriter {
   }
 }
 
-function heldNode(item: StoreItem | undefined): HeldNode | undefined {
+function storedNode(item: StoreItem | undefined): StoredNode | undefined {
   return item && { revision: item.modRevision, epoch: decodeNode(item.value)?.fabric?.epoch ?? 0 };
 }
 
@@ -194,11 +194,11 @@ function nodeNotFound(node: string): FabricError {
   );
 }
 
-function staleEpoch(node: string, epoch: number, held: number): FabricError {
+function staleEpoch(node: string, epoch: number, storedEpoch: number): FabricError {
   return new FabricError(
     "REGISTRY_STALE_EPOCH",
-    `write as node "${node}" in epoch ${epoch}: the catalog has epoch ${held}; join again, or stop the other agent with this name`,
-    { details: { node, epoch, held } },
+    `write as node "${node}" in epoch ${epoch}: the catalog has epoch ${storedEpoch}; join again, or stop the other agent with this name`,
+    { details: { node, epoch, held: storedEpoch } },
   );
 }
 

@@ -124,12 +124,12 @@ export function planCheck(
 }
 
 /**
- * Returns why `check` cannot replace `held`, which has the same id; undefined if it can. An instance that lost its check
+ * Returns why `check` cannot replace `existing`, which has the same id; undefined if it can. An instance that lost its check
  * to another owner, or the check of its node, would count as healthy forever.
  */
-export function checkConflict(held: CheckRecord | undefined, check: CheckRecord): string | undefined {
-  if (!held || held.serviceId === check.serviceId) return undefined;
-  const owner = held.serviceId === "" ? "the node" : `service ${JSON.stringify(held.serviceId)}`;
+export function checkConflict(existing: CheckRecord | undefined, check: CheckRecord): string | undefined {
+  if (!existing || existing.serviceId === check.serviceId) return undefined;
+  const owner = existing.serviceId === "" ? "the node" : `service ${JSON.stringify(existing.serviceId)}`;
   return `register check ${JSON.stringify(check.id)}: it belongs to ${owner}; choose another ID, or deregister the check first`;
 }
 

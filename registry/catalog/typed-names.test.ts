@@ -3,10 +3,18 @@ import { cleanAddress, cleanName, isDnsLabel, isReachable } from "./typed-names.
 
 test("names and addresses lose surrounding blanks and quotes", () => {
   expect(['"web"', " web ", "'web'", "web", '" web"', '"', "a b"].map(cleanName)).toEqual([
-    ...["web", "web", "web", "web", "web", '"', "a b"],
+    "web",
+    "web",
+    "web",
+    "web",
+    "web",
+    '"',
+    "a b",
   ]);
   expect([" 10.0.0.1\n", "[fd00::1]", '"db.example"'].map(cleanAddress)).toEqual([
-    ...["10.0.0.1", "fd00::1", "db.example"],
+    "10.0.0.1",
+    "fd00::1",
+    "db.example",
   ]);
 });
 

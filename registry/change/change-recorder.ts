@@ -33,7 +33,7 @@ interface Touched {
 export class ChangeRecorder {
   readonly #catalog: CatalogState;
   readonly #kv: KvIndex;
-  readonly #keys = new Map<string, { readonly before: KvEntry | undefined; readonly isOutOfTime: boolean }>();
+  readonly #keys = new Map<string, { readonly before: KvEntry | undefined; readonly isExpired: boolean }>();
   readonly #nodes = new Map<string, Touched>();
 
   constructor(catalog: CatalogState, kv: KvIndex) {
@@ -86,11 +86,11 @@ export class ChangeRecorder {
   /** Returns the changes, with the `derived` ones, sorted by path and resets the recorder. */
   take(derived: readonly Change[]): readonly Change[] {
     const changes = [...derived];
-    for (const [key, { before, isOutOfTime }] of this.#keys) {
+    for (const [key, { before, isExpired }] of this.#keys) {
       const after = this.#kv.get(key);
       const entry = after ?? before;
       if (!entry) continue;
-      const action = actionOf(before, after, !after && isOutOfTime);
+      const action = actionOf(before, after, !after && isExpired);
       changes.push({ path: changePath.kv(key), action, subject: { kind: "kv", entry } });
     }
     for (const [name, touched] of this.#nodes) this.#takeNode(name, touched, changes);
@@ -102,7 +102,7 @@ export class ChangeRecorder {
   #touchKey(key: string): void {
     if (this.#keys.has(key)) return;
     const before = this.#kv.get(key);
-    this.#keys.set(key, { before, isOutOfTime: before !== undefined && this.#kv.isOutOfTime(before) });
+    this.#keys.set(key, { before, isExpired: before !== undefined && this.#kv.isExpired(before) });
   }
 
   #touchNode(name: string): void {

@@ -20,7 +20,7 @@ export class CoordinateState {
     const node = entry.node.toLowerCase();
     const segments = this.#entries.get(node) ?? new Map();
     this.#entries.set(node, segments.set(entry.segment, entry));
-    this.#moved(entry.node);
+    this.#changed(entry.node);
   }
 
   delete(nodeName: string, segment: string): void {
@@ -28,7 +28,7 @@ export class CoordinateState {
     const segments = this.#entries.get(node);
     if (!segments?.delete(segment)) return;
     if (segments.size === 0) this.#entries.delete(node);
-    this.#moved(nodeName);
+    this.#changed(nodeName);
   }
 
   get(node: string, segment: string): CoordinateEntry | undefined {
@@ -49,7 +49,7 @@ export class CoordinateState {
     return topic.kind === "coordinates" || this.#entries.has(topic.node.toLowerCase());
   }
 
-  #moved(node: string): void {
+  #changed(node: string): void {
     this.#mark({ kind: "coordinates" });
     this.#mark({ kind: "nodeCoordinates", node });
   }

@@ -22,15 +22,15 @@ export async function writeCoordinate(
   if (Buffer.byteLength(segment) > segmentBytesMax || !segment.isWellFormed())
     throw new FabricError("REGISTRY_INVALID", `a segment has at most ${segmentBytesMax} bytes of UTF-8`);
   const node = registry.node(record.node)?.name ?? record.node;
-  const held = registry.coordinatesOfNode(node);
-  if (held.length >= segmentsPerNodeMax && !held.some((one) => one.segment === segment))
+  const existing = registry.coordinatesOfNode(node);
+  if (existing.length >= segmentsPerNodeMax && !existing.some((one) => one.segment === segment))
     throw new FabricError(
       "REGISTRY_LIMIT",
       `put a coordinate of node "${node}": the maximum of ${segmentsPerNodeMax} segments is reached; use an existing one`,
       { details: { limit: "segmentsPerNodeMax", max: segmentsPerNodeMax } },
     );
   const value = encodeCoordinate({ ...record, node });
-  const same = held.find((one) => one.segment === segment);
+  const same = existing.find((one) => one.segment === segment);
   if (same && Buffer.compare(encodeCoordinate(same), value) === 0) return catalog.unchanged();
   return catalog.writeBelow(node, undefined, [{ op: "put", key: coordinateKey(node, segment), value }]);
 }

@@ -29,9 +29,9 @@ export class EventWriter {
   ): Promise<{ readonly event: EventEntry; readonly revision: number }> {
     assertBounds(spec);
     const record = { ...spec, id: this.#newId() };
-    const held = this.#registry.events();
+    const stored = this.#registry.events();
     // Other servers may have left more than one transaction can delete.
-    const oldest = held.slice(0, Math.min(writesPerTxnMax, Math.max(0, held.length + 1 - eventsMax)));
+    const oldest = stored.slice(0, Math.min(writesPerTxnMax, Math.max(0, stored.length + 1 - eventsMax)));
     const gone = oldest.map(({ id }): Write => ({ op: "delete", key: eventKey(id) }));
     const { revision } = await this.#store.txn(
       transaction([], [{ op: "put", key: eventKey(record.id), value: encodeEvent(record) }, ...gone]),

@@ -89,17 +89,17 @@ function versionsOf(registry: RegistryReads, operations: readonly Operation[], a
   for (const [key, change] of last) {
     const rule = history.ruleOf(key);
     if (!rule) continue;
-    const held = registry.kv(key);
+    const current = registry.kv(key);
     const name = historyKey(key, randomUUID());
     if (change.kind === "put") {
       writes.push({ op: "put", key: name, value: encodeVersion(atMs, "put", change.value) });
     } else {
       const storeKey = kvKey(key);
       compare.push(
-        held ? { key: storeKey, modRevision: held.modifyIndex } : { key: storeKey, exists: false },
+        current ? { key: storeKey, modRevision: current.modifyIndex } : { key: storeKey, exists: false },
       );
-      if (!held) continue;
-      const isOver = held.lease !== undefined && !registry.keyTime(held.lease).lasts;
+      if (!current) continue;
+      const isOver = current.lease !== undefined && !registry.keyTtl(current.lease).lasts;
       writes.push({
         op: "put",
         key: name,

@@ -73,10 +73,10 @@ export function kvAt(
 }
 
 function assertRule({ prefix, versions, ageMs }: HistoryRule): void {
-  const isWhole = Number.isSafeInteger(versions) && versions >= 1 && versions <= historyVersionsMax;
+  const isValidCount = Number.isSafeInteger(versions) && versions >= 1 && versions <= historyVersionsMax;
   const isAge = ageMs > 0 && ageMs <= historyAgeMaxMs;
   const isPrefix = Buffer.byteLength(prefix) <= kvKeyBytesMax - 48 && prefix.isWellFormed();
-  if (isWhole && isAge && isPrefix) return;
+  if (isValidCount && isAge && isPrefix) return;
   throw new FabricError(
     "REGISTRY_INVALID",
     `keep history of ${JSON.stringify(prefix.slice(0, 64))}: 1 to ${historyVersionsMax} versions of a key for up to ${historyAgeMaxMs / 86_400_000} days, under a prefix that is not longer than a key`,

@@ -23,10 +23,10 @@ async function open(options: { readonly bytesMax?: number } = {}) {
     throw error;
   };
   const times = expireKeys({ registry, writer, clock, onFailure });
-  const keeper = new HistoryPruner({ store, history: registry.history, clock, onFailure, ...options });
+  const pruner = new HistoryPruner({ store, history: registry.history, clock, onFailure, ...options });
   onTestFinished(async () => {
     await times.close();
-    await keeper.close();
+    await pruner.close();
     await registry.close();
   });
   return { clock, store, registry, writer };
@@ -77,7 +77,7 @@ describe("the history of a key", () => {
         const cursor = registry.changesAfter("kv/", { revision: start });
         const state = new Map<string, string>();
         const firstWrite = new Map<string, number>();
-        const look = () => {
+        const tick = () => {
           for (let batch = cursor.take(); batch; batch = cursor.take()) {
             for (const { action, subject } of batch.changes) {
               if (subject.kind !== "kv") continue;
@@ -100,7 +100,7 @@ describe("the history of a key", () => {
             const tree = { ...set, verb: "delete-tree", key: "h/b", value: Buffer.from("") } as const;
             await writer.txn([tree, { ...set, key: one.key, value: Buffer.from(one.text) }]);
           } else await clock.advance(1500);
-          look();
+          tick();
         }
         for (const [revision, expected] of seen.entries()) {
           if (!expected) continue;
@@ -186,15 +186,15 @@ describe("the history of a key", () => {
   test("contains the deletion of a key that its server had not seen yet", async () => {
     const { store, writer: other, clock } = await open();
     let release: () => void = () => undefined;
-    const held = new Promise<void>((resolve) => {
+    const blocked = new Promise<void>((resolve) => {
       release = resolve;
     });
-    let isHeld = false;
-    const slow = gated(store, { beforeBatch: async () => (isHeld ? held : undefined) });
+    let isBlocked = false;
+    const slow = gated(store, { beforeBatch: async () => (isBlocked ? blocked : undefined) });
     const registry = await Registry.open({ store: slow, clock, datacenter: "dc1" });
     const writer = new RegistryWriter({ store, registry, clock });
     await writer.putHistoryRule(rule);
-    isHeld = true;
+    isBlocked = true;
     await put(other, "h/a", "1");
     expect(registry.kv("h/a")).toBeUndefined();
     const deleted = writer.kvDelete("h/a");

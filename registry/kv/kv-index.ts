@@ -17,17 +17,17 @@ export const prefixIndexesMax = 1024;
 export class KvIndex {
   readonly #entries = new Map<string, KvEntry>();
   /** Session → keys that it has locked. */
-  readonly #held = new Map<string, Set<string>>();
+  readonly #keysBySession = new Map<string, Set<string>>();
   readonly #keys = new OrderedKeys();
-  readonly #buriedKeys = new OrderedKeys();
-  readonly #tombstones = new Tombstones({ onForget: (key) => this.#buriedKeys.delete(key) });
+  readonly #deletedKeys = new OrderedKeys();
+  readonly #tombstones = new Tombstones({ onForget: (key) => this.#deletedKeys.delete(key) });
   readonly #prefixIndexes = new PrefixTable<number>();
 
   readonly times: KvTtls;
 
-  /** `parted` is called for each lease that no longer belongs to its key or whose TTL is over. */
-  constructor(parted: (lease: string) => void = () => undefined) {
-    this.times = new KvTtls(parted);
+  /** `onReleased` is called for each lease that no longer belongs to its key or whose TTL is over. */
+  constructor(onReleased: (lease: string) => void = () => undefined) {
+    this.times = new KvTtls(onReleased);
   }
 
   get size(): number {
@@ -47,7 +47,7 @@ export class KvIndex {
   }
 
   /** Whether the key's TTL is over although the key still exists. */
-  isOutOfTime({ lease }: KvEntry): boolean {
+  isExpired({ lease }: KvEntry): boolean {
     return lease !== undefined && !this.times.lasts(lease);
   }
 
@@ -61,8 +61,8 @@ export class KvIndex {
     this.#hold(entry.key, before?.session, entry.session);
     this.times.wrote(entry.key, before?.lease, entry.lease);
     this.#entries.set(entry.key, entry);
-    if (this.#tombstones.exhume(entry.key)) this.#buriedKeys.delete(entry.key);
-    this.#moved(entry.key, entry.modifyIndex);
+    if (this.#tombstones.delete(entry.key)) this.#deletedKeys.delete(entry.key);
+    this.#changed(entry.key, entry.modifyIndex);
   }
 
   /** Returns false if the key did not exist. */
@@ -73,15 +73,17 @@ export class KvIndex {
     this.times.wrote(key, entry.lease, undefined);
     this.#entries.delete(key);
     this.#keys.delete(key);
-    this.#buriedKeys.add(key);
-    this.#tombstones.bury(key, revision);
-    this.#moved(key, revision);
+    this.#deletedKeys.add(key);
+    this.#tombstones.add(key, revision);
+    this.#changed(key, revision);
     return true;
   }
 
   /** Sorted by key. */
-  heldBy(session: string): KvEntry[] {
-    return [...(this.#held.get(session) ?? [])].sort().flatMap((key) => this.#entries.get(key) ?? []);
+  lockedBy(session: string): KvEntry[] {
+    return [...(this.#keysBySession.get(session) ?? [])]
+      .sort()
+      .flatMap((key) => this.#entries.get(key) ?? []);
   }
 
   /** Returns the first `max` entries, sorted by key. */
@@ -142,29 +144,30 @@ export class KvIndex {
   }
 
   #isUsed(prefix: string): boolean {
-    return [this.#keys, this.#buriedKeys].some((keys) => keys.first(prefix)?.startsWith(prefix));
+    return [this.#keys, this.#deletedKeys].some((keys) => keys.first(prefix)?.startsWith(prefix));
   }
 
   #hold(key: string, before: string | undefined, after: string | undefined): void {
     if (before === after) return;
     if (before !== undefined) {
-      const keys = this.#held.get(before);
+      const keys = this.#keysBySession.get(before);
       keys?.delete(key);
-      if (keys?.size === 0) this.#held.delete(before);
+      if (keys?.size === 0) this.#keysBySession.delete(before);
     }
-    if (after !== undefined) this.#held.set(after, (this.#held.get(after) ?? new Set()).add(key));
+    if (after !== undefined)
+      this.#keysBySession.set(after, (this.#keysBySession.get(after) ?? new Set()).add(key));
   }
 
   #computeIndex(prefix: string): number {
     let index = 0;
     for (const key of this.#keys.withPrefix(prefix))
       index = Math.max(index, this.#entries.get(key)?.modifyIndex ?? 0);
-    for (const key of this.#buriedKeys.withPrefix(prefix))
+    for (const key of this.#deletedKeys.withPrefix(prefix))
       index = Math.max(index, this.#tombstones.get(key) ?? 0);
     return index;
   }
 
-  #moved(key: string, revision: number): void {
+  #changed(key: string, revision: number): void {
     for (const prefix of this.#prefixIndexes.prefixesOf(key))
       this.#prefixIndexes.set(prefix, Math.max(revision, this.#prefixIndexes.get(prefix) ?? 0));
   }

@@ -30,10 +30,10 @@ export class KvLease {
   }
 
   /** @throws STORE_LIMIT */
-  async for(held: KvRecord | undefined): Promise<KeyLease> {
+  async for(current: KvRecord | undefined): Promise<KeyLease> {
     const ttlMs = this.#ttlMs;
-    if (held?.lease !== undefined && held.ttlMs === ttlMs && (await this.#renew(held.lease))) {
-      const { lease } = held;
+    if (current?.lease !== undefined && current.ttlMs === ttlMs && (await this.#renew(current.lease))) {
+      const { lease } = current;
       return { ttlMs, lease, compare: [{ key: kvTtlKey(lease), exists: true }], writes: [] };
     }
     this.#granted ??= (await this.#store.grantLease(ttlMs)).id;
@@ -43,7 +43,7 @@ export class KvLease {
   }
 
   /** Revokes a new lease if the key was not written or kept its previous lease. */
-  async giveBack(): Promise<void> {
+  async revokeUnused(): Promise<void> {
     if (this.#granted === undefined) return;
     await this.#store.revokeLease(this.#granted).catch(() => undefined);
   }

@@ -64,9 +64,9 @@ export class KvLocks {
   }
 
   #plan(key: string, change: LockChange, isSure: boolean) {
-    const held = this.#registry.kv(key);
+    const entry = this.#registry.kv(key);
     const compare: Compare[] = [
-      held ? { key: kvKey(key), modRevision: held.modifyIndex } : { key: kvKey(key), exists: false },
+      entry ? { key: kvKey(key), modRevision: entry.modifyIndex } : { key: kvKey(key), exists: false },
     ];
     if (change.session === "") throw sessionInvalid("missing session");
     if (change.kind === "lock") {
@@ -78,7 +78,7 @@ export class KvLocks {
       }
       compare.push({ key: sessionKey(session.id), modRevision: session.modifyIndex });
     }
-    const decision = decideWrite(held, change);
+    const decision = decideWrite(entry, change);
     if (decision.kind === "refused") return { kind: "no" } as const;
     const value = decision.kind === "write" ? encodeKv(decision.record) : undefined;
     return { kind: "write", compare, value } as const;

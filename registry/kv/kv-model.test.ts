@@ -54,18 +54,18 @@ test("puts, deletes and compare-and-set agree with the reference implementation 
       const indexOf = (key: string) => model.get(key)?.modifyIndex ?? 0;
       for (const command of history) {
         const options = "cas" in command ? casOption(command.cas, indexOf(command.key)) : {};
-        const held = "key" in command ? model.get(command.key) : undefined;
-        const compares = options.cas === undefined || options.cas === (held?.modifyIndex ?? 0);
+        const current = "key" in command ? model.get(command.key) : undefined;
+        const compares = options.cas === undefined || options.cas === (current?.modifyIndex ?? 0);
         if (command.kind === "put") {
           const { key, value, flags } = command;
           const result = await writer.kvPut(key, Buffer.from(value), { flags, ...options });
           expect(result.succeeded).toBe(compares);
-          if (!compares || (held?.value === value && held.flags === flags)) continue;
-          const createIndex = held?.createIndex ?? result.revision;
+          if (!compares || (current?.value === value && current.flags === flags)) continue;
+          const createIndex = current?.createIndex ?? result.revision;
           model.set(key, { value, flags, createIndex, modifyIndex: result.revision });
         } else if (command.kind === "delete") {
           const { succeeded, revision } = await writer.kvDelete(command.key, options);
-          expect(succeeded).toBe(compares || !held);
+          expect(succeeded).toBe(compares || !current);
           if (compares && model.delete(command.key)) tombstones.set(command.key, revision);
         } else {
           const { revision } = await writer.kvDeleteTree(command.prefix);

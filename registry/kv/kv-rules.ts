@@ -20,12 +20,12 @@ export type KvDecision =
   | { readonly kind: "keep" }
   | { readonly kind: "write"; readonly record: Omit<KvRecord, "key"> };
 
-export function decideWrite(held: CurrentKey | undefined, change: KvChange): KvDecision {
+export function decideWrite(current: CurrentKey | undefined, change: KvChange): KvDecision {
   const { value, flags } = change;
-  const { lockIndex = 0, session } = held ?? {};
+  const { lockIndex = 0, session } = current ?? {};
   switch (change.kind) {
     case "set":
-      return next(held, {
+      return next(current, {
         value,
         flags,
         lockIndex,
@@ -33,16 +33,16 @@ export function decideWrite(held: CurrentKey | undefined, change: KvChange): KvD
         ...(change.time && { ttlMs: change.time.ttlMs, lease: change.time.lease }),
       });
     case "cas":
-      if (change.index !== (held?.modifyIndex ?? 0)) return { kind: "refused" };
-      return next(held, { value, flags, lockIndex, ...(session !== undefined && { session }) });
+      if (change.index !== (current?.modifyIndex ?? 0)) return { kind: "refused" };
+      return next(current, { value, flags, lockIndex, ...(session !== undefined && { session }) });
     case "lock": {
       if (session !== undefined && session !== change.session) return { kind: "refused" };
       const raised = session === undefined ? lockIndex + 1 : lockIndex;
-      return next(held, { value, flags, lockIndex: raised, session: change.session });
+      return next(current, { value, flags, lockIndex: raised, session: change.session });
     }
     case "unlock":
       if (session === undefined || session !== change.session) return { kind: "refused" };
-      return next(held, { value, flags, lockIndex });
+      return next(current, { value, flags, lockIndex });
     default:
       return change satisfies never;
   }
@@ -50,13 +50,13 @@ export function decideWrite(held: CurrentKey | undefined, change: KvChange): KvD
 
 export type CurrentKey = Omit<KvRecord, "key"> & { readonly modifyIndex: number };
 
-function next(held: CurrentKey | undefined, record: Omit<KvRecord, "key">): KvDecision {
+function next(current: CurrentKey | undefined, record: Omit<KvRecord, "key">): KvDecision {
   const isSame =
-    held !== undefined &&
-    held.flags === record.flags &&
-    held.lockIndex === record.lockIndex &&
-    held.session === record.session &&
-    held.lease === record.lease &&
-    Buffer.compare(held.value, record.value) === 0;
+    current !== undefined &&
+    current.flags === record.flags &&
+    current.lockIndex === record.lockIndex &&
+    current.session === record.session &&
+    current.lease === record.lease &&
+    Buffer.compare(current.value, record.value) === 0;
   return isSame ? { kind: "keep" } : { kind: "write", record };
 }

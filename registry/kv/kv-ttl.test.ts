@@ -98,7 +98,8 @@ describe("a key with a TTL", () => {
 
   test("expires once when several servers run, and can be written again", async () => {
     const { clock, store } = start();
-    const [one, other] = [await open(clock, store), await open(clock, store)];
+    const one = await open(clock, store);
+    const other = await open(clock, store);
     await one.writer.kvPut("a", value, { ttlMs: 5000 });
     await clock.advance(5000);
     await settled(() => one.registry.kv("a") === undefined);

@@ -5,24 +5,24 @@
  * worker (expire-keys.ts).
  */
 /** Prefix of leases among the changed topics of the registry; no reader waits for it. */
-export const partedLeaseTopic = "kvLease:";
+export const releasedLeaseTopic = "kvLease:";
 
 export class KvTtls {
   /** Lease whose TTL still runs → revision of its mark in the store. */
   readonly #lasting = new Map<string, number>();
   /** Lease → the key that uses it. */
   readonly #keys = new Map<string, string>();
-  readonly #parted: (lease: string) => void;
+  readonly #onReleased: (lease: string) => void;
 
-  constructor(parted: (lease: string) => void) {
-    this.#parted = parted;
+  constructor(onReleased: (lease: string) => void) {
+    this.#onReleased = onReleased;
   }
 
   wrote(key: string, before: string | undefined, after: string | undefined): void {
     if (before === after) return;
     if (before !== undefined) {
       this.#keys.delete(before);
-      this.#parted(before);
+      this.#onReleased(before);
     }
     if (after !== undefined) this.#keys.set(after, key);
   }
@@ -32,7 +32,7 @@ export class KvTtls {
   }
 
   end(lease: string): void {
-    if (this.#lasting.delete(lease)) this.#parted(lease);
+    if (this.#lasting.delete(lease)) this.#onReleased(lease);
   }
 
   lasts(lease: string): boolean {

@@ -25,7 +25,7 @@ export const kvTtlMaxMs = 7 * 24 * 3_600_000;
 const attemptsMax = 16;
 
 /** The current entry under a key; `record` is absent if the entry is damaged. */
-interface Held {
+interface StoredKey {
   readonly revision: number;
   readonly record?: KvRecord;
 }
@@ -84,9 +84,9 @@ export class KvWriter {
    * Returns the revision at which the key was deleted. Verifies the in-memory state first, because a load may show it
    * half complete.
    */
-  async endTime(lease: string): Promise<number | undefined> {
+  async endTtl(lease: string): Promise<number | undefined> {
     await this.#registry.barrier();
-    const { key, lasts } = this.#registry.keyTime(lease);
+    const { key, lasts } = this.#registry.keyTtl(lease);
     if (key === undefined && lasts) await this.#store.revokeLease(lease);
     const entry = key === undefined ? undefined : this.#registry.kv(key);
     if (!entry || lasts) return undefined;
@@ -111,12 +111,12 @@ export class KvWriter {
     assertTtl(key, ttlMs);
     const lease = new KvLease(this.#store, ttlMs);
     try {
-      const result = await this.#write(key, value, options, (held) => lease.for(held));
-      if (!result.succeeded || result.used !== lease.granted) await lease.giveBack();
+      const result = await this.#write(key, value, options, (current) => lease.for(current));
+      if (!result.succeeded || result.used !== lease.granted) await lease.revokeUnused();
       return result;
     } catch (error) {
       // If the outcome is unknown, the key may use the lease.
-      if (!isFabricError(error, "STORE_AMBIGUOUS")) await lease.giveBack();
+      if (!isFabricError(error, "STORE_AMBIGUOUS")) await lease.revokeUnused();
       throw error;
     }
   }
@@ -125,27 +125,30 @@ export class KvWriter {
     key: string,
     value: Uint8Array,
     { flags = 0n, cas }: KvPutOptions,
-    leaseOf: ((held: KvRecord | undefined) => Promise<KeyLease>) | undefined,
+    leaseOf: ((current: KvRecord | undefined) => Promise<KeyLease>) | undefined,
   ): Promise<KvWriteResult & { readonly used?: string }> {
     const storeKey = kvKey(key);
     const remembered = this.#registry.kv(key);
-    let held: Held | undefined = remembered && { revision: remembered.modifyIndex, record: remembered };
-    if (cas !== undefined && cas !== (held?.revision ?? 0)) {
+    let current: StoredKey | undefined = remembered && {
+      revision: remembered.modifyIndex,
+      record: remembered,
+    };
+    if (cas !== undefined && cas !== (current?.revision ?? 0)) {
       const { results } = await this.#store.txn(transaction([], [{ op: "get", key: storeKey }]));
-      held = heldItem(key, itemOf(results));
+      current = currentOf(key, itemOf(results));
     }
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      if (cas !== undefined && cas !== (held?.revision ?? 0))
+      if (cas !== undefined && cas !== (current?.revision ?? 0))
         return { revision: this.#registry.index, succeeded: false };
-      const record = held?.record && { ...held.record, modifyIndex: held.revision };
-      const time = leaseOf && (await leaseOf(held?.record));
+      const record = current?.record && { ...current.record, modifyIndex: current.revision };
+      const time = leaseOf && (await leaseOf(current?.record));
       const decision = decideWrite(record, { kind: "set", value, flags, ...(time && { time }) });
       const writes: Write[] =
         decision.kind === "write" ? [{ op: "put", key: storeKey, value: encodeKv(decision.record) }] : [];
       const { revision, succeeded, results } = await this.#store.txn(
         transaction(
           [
-            held ? { key: storeKey, modRevision: held.revision } : { key: storeKey, exists: false },
+            current ? { key: storeKey, modRevision: current.revision } : { key: storeKey, exists: false },
             ...(time?.compare ?? []),
           ],
           [...writes, ...(time?.writes ?? [])],
@@ -156,7 +159,7 @@ export class KvWriter {
         const wrote = writes.length === 0 ? this.#registry.index : revision;
         return { revision: wrote, succeeded, ...(time && { used: time.lease }) };
       }
-      held = heldItem(key, itemOf(results));
+      current = currentOf(key, itemOf(results));
     }
     throw new FabricError(
       "REGISTRY_CONTENDED",
@@ -196,7 +199,7 @@ export function assertKey(key: string): void {
   );
 }
 
-function heldItem(key: string, item: StoreItem | undefined): Held | undefined {
+function currentOf(key: string, item: StoreItem | undefined): StoredKey | undefined {
   if (!item) return undefined;
   const record = decodeKv(key, item.value);
   return record ? { revision: item.modRevision, record } : { revision: item.modRevision };

@@ -51,7 +51,8 @@ function shown(registry: Registry) {
 
 test("one session holds a lock until it ends, then another can acquire it", async () => {
   const { registry, writer, newSession } = await open();
-  const [first, second] = [await newSession("release"), await newSession("release")];
+  const first = await newSession("release");
+  const second = await newSession("release");
   const acquire = async (session: string) =>
     (await writer.kvPut("leader", Buffer.from(session), { acquire: session })).succeeded;
   expect(await acquire(first)).toBe(true);
@@ -75,7 +76,7 @@ test("the holder of each key agrees with the reference implementation after ever
         sessions.push({ id: await newSession(behavior), behavior, isLive: true });
       const model = new Map<string, ModelKey>();
       for (const { kind, key, which: at, value: text } of history) {
-        const held = model.get(key);
+        const current = model.get(key);
         const session = sessions[at];
         const bytes = Buffer.from(text);
         if (kind === "create" && sessions.length < 3) {
@@ -83,14 +84,14 @@ test("the holder of each key agrees with the reference implementation after ever
           sessions.push({ id: await newSession(behavior), behavior, isLive: true });
         } else if (kind === "put") {
           await writer.kvPut(key, bytes);
-          model.set(key, { lockIndex: 0, ...held, value: text });
+          model.set(key, { lockIndex: 0, ...current, value: text });
         } else if (kind === "delete") {
           await writer.kvDelete(key);
           model.delete(key);
         } else if (kind === "acquire" && session?.isLive) {
           const { succeeded } = await writer.kvPut(key, bytes, { acquire: session.id });
-          expect(succeeded).toBe(held?.session === undefined || held.session === session.id);
-          const lockIndex = (held?.lockIndex ?? 0) + (held?.session === undefined ? 1 : 0);
+          expect(succeeded).toBe(current?.session === undefined || current.session === session.id);
+          const lockIndex = (current?.lockIndex ?? 0) + (current?.session === undefined ? 1 : 0);
           if (succeeded) model.set(key, { value: text, lockIndex, session: session.id });
         } else if (kind === "acquire" && session) {
           await expect(writer.kvPut(key, bytes, { acquire: session.id })).rejects.toMatchObject({
@@ -98,8 +99,8 @@ test("the holder of each key agrees with the reference implementation after ever
           });
         } else if (kind === "release" && session) {
           const { succeeded } = await writer.kvPut(key, bytes, { release: session.id });
-          expect(succeeded).toBe(held?.session === session.id);
-          if (succeeded) model.set(key, { value: text, lockIndex: held?.lockIndex ?? 0 });
+          expect(succeeded).toBe(current?.session === session.id);
+          if (succeeded) model.set(key, { value: text, lockIndex: current?.lockIndex ?? 0 });
         } else if (kind === "end" && session?.isLive) {
           await writer.endSession(session.id);
           session.isLive = false;
@@ -143,17 +144,18 @@ test("a successful transaction has the same result as its single writes; a rejec
   const setUp = fc.array(fc.tuple(keys, value), { maxLength: 3 });
   await fc.assert(
     fc.asyncProperty(setUp, fc.array(operation, { maxLength: 8 }), async (before, operations) => {
-      const [whole, single] = [await open(), await open()];
+      const batched = await open();
+      const single = await open();
       for (const [key, text] of before)
-        for (const { writer } of [whole, single]) await writer.kvPut(key, Buffer.from(text));
-      const untouched = shown(whole.registry);
-      const { errors } = await whole.writer.txn(operations);
-      if (errors.length > 0) expect(shown(whole.registry)).toEqual(untouched);
+        for (const { writer } of [batched, single]) await writer.kvPut(key, Buffer.from(text));
+      const untouched = shown(batched.registry);
+      const { errors } = await batched.writer.txn(operations);
+      if (errors.length > 0) expect(shown(batched.registry)).toEqual(untouched);
       else {
         for (const one of operations) expect((await single.writer.txn([one])).errors).toEqual([]);
-        expect(shown(whole.registry)).toEqual(shown(single.registry));
+        expect(shown(batched.registry)).toEqual(shown(single.registry));
       }
-      await Promise.all([whole.registry.close(), single.registry.close()]);
+      await Promise.all([batched.registry.close(), single.registry.close()]);
     }),
     { numRuns: 200 },
   );

@@ -73,7 +73,7 @@ test("PrefixTable finds exactly the prefixes of a key", () => {
 test("Tombstones drops the older half when full, and the floor covers the dropped revisions", () => {
   const forgotten: string[] = [];
   const tombstones = new Tombstones({ max: 4, onForget: (key) => forgotten.push(key) });
-  for (const [at, key] of ["a", "b", "c", "a", "d", "e"].entries()) tombstones.bury(key, 10 + at);
+  for (const [at, key] of ["a", "b", "c", "a", "d", "e"].entries()) tombstones.add(key, 10 + at);
   expect(forgotten).toEqual(["b", "c", "a"]);
   expect(tombstones.floor).toBe(13);
   expect(tombstones.size).toBe(2);

@@ -34,14 +34,14 @@ export class Tombstones {
     return this.#revisions.get(key);
   }
 
-  bury(key: string, revision: number): void {
+  add(key: string, revision: number): void {
     this.#revisions.delete(key);
     this.#revisions.set(key, revision);
     if (this.#revisions.size > this.#max) this.#reap();
   }
 
   /** The entry exists again, so its own revision counts. */
-  exhume(key: string): boolean {
+  delete(key: string): boolean {
     return this.#revisions.delete(key);
   }
 

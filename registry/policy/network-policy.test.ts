@@ -42,7 +42,8 @@ test("policies are stored by network and name, and replaced", async () => {
 });
 
 test("a snapshot restores them", async () => {
-  const [from, to] = [await open(), await open()];
+  const from = await open();
+  const to = await open();
   await from.policies.put([policy("a", "shop/x"), policy("b")]);
   await to.policies.put([policy("old")]);
   await to.writer.restoreSnapshot([...snapshotRecords(from.registry).records]);

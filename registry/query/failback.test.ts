@@ -5,7 +5,8 @@ import { Failback, failbackLimits } from "./failback.ts";
 const { failbackMs, failbackCheckMs, failedOverMax } = failbackLimits;
 
 function open() {
-  const [clock, onDue] = [new ManualClock(), vi.fn()];
+  const clock = new ManualClock();
+  const onDue = vi.fn();
   const failback = new Failback(clock, onDue);
   /** Returns the position of the chosen target. */
   const choose = (states: string, name = "web") => {

@@ -71,7 +71,8 @@ export class QueryIndex {
   }
 
   #forgetName(id: string): void {
-    const held = this.#entries.get(id);
-    if (held && this.#ids.get(held.name.toLowerCase()) === id) this.#ids.delete(held.name.toLowerCase());
+    const existing = this.#entries.get(id);
+    if (existing && this.#ids.get(existing.name.toLowerCase()) === id)
+      this.#ids.delete(existing.name.toLowerCase());
   }
 }

@@ -43,9 +43,9 @@ const compiled = new WeakMap<Template, LinearRegex>();
 
 function regexOf(template: Template): LinearRegex | undefined {
   if (template.regexp === "") return undefined;
-  const held = compiled.get(template) ?? new LinearRegex(template.regexp);
-  compiled.set(template, held);
-  return held;
+  const regex = compiled.get(template) ?? new LinearRegex(template.regexp);
+  compiled.set(template, regex);
+  return regex;
 }
 
 function render(spec: Spec, names: Names): Spec {
@@ -74,14 +74,14 @@ function render(spec: Spec, names: Names): Spec {
 }
 
 function renderText(template: string, names: Names): string {
-  return template.replace(/\$\$\{|\$\{([^}]*)\}?/g, (whole, inner: string | undefined) => {
+  return template.replace(/\$\$\{|\$\{([^}]*)\}?/g, (match, inner: string | undefined) => {
     if (inner === undefined) return "${";
-    if (!whole.endsWith("}")) throw invalid(template, "an interpolation is not closed");
-    return textOf(inner.trim(), names, template);
+    if (!match.endsWith("}")) throw invalid(template, "an interpolation is not closed");
+    return evaluate(inner.trim(), names, template);
   });
 }
 
-function textOf(expression: string, { full, prefix, groups }: Names, template: string): string {
+function evaluate(expression: string, { full, prefix, groups }: Names, template: string): string {
   switch (expression) {
     case "name.full":
       return full;

@@ -60,9 +60,9 @@ export class QueryWriter {
       );
     let isSure = false;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
-      const held = this.#registry.query(id);
+      const existing = this.#registry.query(id);
       const owner = record && isNamed(record) ? this.#registry.queryNamed(record.name) : undefined;
-      if ((!held && whenAbsent) || (owner && owner.id !== id)) {
+      if ((!existing && whenAbsent) || (owner && owner.id !== id)) {
         if (!isSure) {
           await this.#registry.barrier();
           isSure = true;
@@ -84,7 +84,7 @@ export class QueryWriter {
           "REGISTRY_SESSION_INVALID",
           `invalid session ${JSON.stringify(record?.session)}`,
         );
-      const { compare, writes } = plan(id, held, record, value);
+      const { compare, writes } = plan(id, existing, record, value);
       if (session) compare.push({ key: sessionKey(session.id), modRevision: session.modifyIndex });
       const { succeeded, revision } = await this.#store.txn(transaction(compare, writes));
       if (succeeded) return revision;
@@ -99,8 +99,8 @@ export class QueryWriter {
   /** The queries of a session are deleted with it, and an ending session accepts no new ones. */
   #sessionOf({ session }: QueryRecord): SessionEntry | "unknown" | undefined {
     if (session === "") return undefined;
-    const held = this.#registry.session(session);
-    return held && !held.ending ? held : "unknown";
+    const existing = this.#registry.session(session);
+    return existing && !existing.ending ? existing : "unknown";
   }
 }
 
@@ -118,14 +118,14 @@ function isNamed({ name, template }: QueryRecord): boolean {
 
 function plan(
   id: string,
-  held: QueryEntry | undefined,
+  existing: QueryEntry | undefined,
   record: QueryRecord | undefined,
   value: Uint8Array | undefined,
 ): { readonly compare: Compare[]; readonly writes: Write[] } {
   const key = queryKey(id);
-  const compare: Compare[] = [held ? { key, modRevision: held.modifyIndex } : { key, exists: false }];
+  const compare: Compare[] = [existing ? { key, modRevision: existing.modifyIndex } : { key, exists: false }];
   const writes: Write[] = value ? [{ op: "put", key, value }] : [{ op: "delete", key }];
-  const [before, after] = [held, record].map((one) => one && isNamed(one) && queryNameKey(one.name));
+  const [before, after] = [existing, record].map((one) => one && isNamed(one) && queryNameKey(one.name));
   if (before !== after) {
     if (before) writes.push({ op: "delete", key: before });
     if (after) {

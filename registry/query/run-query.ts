@@ -21,7 +21,8 @@ export function selectInstances(
   query: QueryEntry,
 ): ServiceInstance[] {
   const { service, connect } = query;
-  const [without, within] = [query.tags.filter(isNot), query.tags.filter((tag) => !isNot(tag))];
+  const without = query.tags.filter(isNot);
+  const within = query.tags.filter((tag) => !isNot(tag));
   return (connect ? registry.connect(service) : registry.service(service)).filter((instance) => {
     const tags = instance.service.tags.map((tag) => tag.toLowerCase());
     const counted = instance.checks.filter(({ id }) => !query.ignoreCheckIds.includes(id));
@@ -50,8 +51,8 @@ function isNot(tag: string): boolean {
   return tag.startsWith("!");
 }
 
-function holds(meta: Readonly<Record<string, string>>, wanted: Readonly<Record<string, string>>): boolean {
-  return Object.entries(wanted).every(([key, value]) => Object.hasOwn(meta, key) && meta[key] === value);
+function holds(meta: Readonly<Record<string, string>>, required: Readonly<Record<string, string>>): boolean {
+  return Object.entries(required).every(([key, value]) => Object.hasOwn(meta, key) && meta[key] === value);
 }
 
 /** Fisher–Yates shuffle. */

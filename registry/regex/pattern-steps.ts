@@ -11,7 +11,8 @@ const token =
 
 export function stepsOf(pattern: string): number {
   const outer: number[] = [];
-  let [steps, operand] = [0, 0];
+  let steps = 0;
+  let operand = 0;
   for (const [text, min, max] of pattern.matchAll(token)) {
     if (text.startsWith("(")) {
       outer.push(steps);

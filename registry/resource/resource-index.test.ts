@@ -50,12 +50,14 @@ describe("discovery", () => {
     });
     const needs = fc.array(fc.array(path, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 12 }), needs, async (steps, asked) => {
+      fc.asyncProperty(fc.array(step, { maxLength: 12 }), needs, async (steps, queried) => {
         const { registry, writer } = await open();
         const model = new Map<string, readonly string[]>();
         for (const { id, provides } of steps) {
-          const before = asked.map((need) => registry.providersOf(need).map((one) => one.service));
-          const topics = asked.map((need) => need.map((each) => ({ kind: "resource", path: each }) as const));
+          const before = queried.map((need) => registry.providersOf(need).map((one) => one.service));
+          const topics = queried.map((need) =>
+            need.map((each) => ({ kind: "resource", path: each }) as const),
+          );
           const indexes = topics.map((each) => each.map((topic) => registry.indexOf(topic)));
           if (provides) {
             await writer.registerService(service("n1", id, { meta: { [providesMeta]: provides.join(" ") } }));
@@ -64,7 +66,7 @@ describe("discovery", () => {
             await writer.deregisterService("n1", id);
             model.delete(id);
           }
-          for (const [at, need] of asked.entries()) {
+          for (const [at, need] of queried.entries()) {
             const expected = [...model].filter(([, provided]) =>
               need.every((one) => provided.some((each) => `${each}/`.startsWith(`${one}/`))),
             );

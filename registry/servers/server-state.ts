@@ -118,7 +118,8 @@ export class ServerState {
 
 function isSame(a: Placed, b: Placed): boolean {
   if (a.server !== b.server || a.host !== b.host) return false;
-  const [before, after] = [a.instance.checks, b.instance.checks];
+  const before = a.instance.checks;
+  const after = b.instance.checks;
   return !a.host || (before.length === after.length && before.every((check, at) => check === after[at]));
 }
 

@@ -22,7 +22,9 @@ async function fabric(range = ranges) {
   const failures: unknown[] = [];
   const start = () => {
     const assigner = new AddressAssigner({
-      ...{ store, registry, clock },
+      store,
+      registry,
+      clock,
       rangesAfter: async (stored) => (stored.length > 0 ? stored : range),
       onFailure: (error) => failures.push(error),
     });
@@ -73,7 +75,8 @@ test("a removed service has its address again when it returns, unless all others
   start();
   await register("a");
   await register("b");
-  const [a, b] = [await addressOf("a"), await addressOf("b")];
+  const a = await addressOf("a");
+  const b = await addressOf("b");
   expect(a).not.toEqual(b);
   await writer.deregisterService("n1", "a");
   await vi.waitFor(() => expect(registry.serviceAddresses("a")).toEqual([]));

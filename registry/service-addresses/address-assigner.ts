@@ -33,7 +33,8 @@ export interface AddressAssignerOptions {
 /** How long the address of a removed service is reserved for it. */
 export const serviceAddressHoldMs = 86_400_000;
 const writesPerTxnMax = 64;
-const [retryMs, sweepMs] = [1000, 600_000];
+const retryMs = 1000;
+const sweepMs = 600_000;
 const servicePrefix = "service:";
 
 export class AddressAssigner {
@@ -106,7 +107,7 @@ export class AddressAssigner {
       for (const name of names) this.#dirty.delete(name);
       // The last write to a key counts: a service may disappear and lose its address in the same step.
       const writes = new Map<string, Write>();
-      for (const name of names) for (const write of this.#look(name)) writes.set(write.key, write);
+      for (const name of names) for (const write of this.#planWrites(name)) writes.set(write.key, write);
       if (writes.size > 0) await this.#options.store.txn({ success: [...writes.values()] });
     }
   }
@@ -135,7 +136,7 @@ export class AddressAssigner {
   }
 
   /** Returns the writes that a service needs now. */
-  #look(name: string): readonly KeyWrite[] {
+  #planWrites(name: string): readonly KeyWrite[] {
     const known = this.#assigned.get(name);
     if (isBalanced(this.#options.registry.service(name))) {
       const fits = known !== undefined && known.offset <= offsetsIn(this.#ranges);

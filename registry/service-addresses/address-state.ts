@@ -18,11 +18,11 @@ export class AddressState {
   /** By service in lower case. */
   readonly #offsets = new Map<string, Stored<AssignedOffset>>();
   #ranges: Stored<readonly Cidr[]> = { value: [], revision: 0 };
-  readonly #moved: (service: string) => void;
+  readonly #onChange: (service: string) => void;
 
-  /** `moved` is called with each service whose address may have changed. */
-  constructor(moved: (service: string) => void) {
-    this.#moved = moved;
+  /** `onChange` is called with each service whose address may have changed. */
+  constructor(onChange: (service: string) => void) {
+    this.#onChange = onChange;
   }
 
   get ranges(): readonly Cidr[] {
@@ -65,17 +65,17 @@ export class AddressState {
     const value = decodeAssignedOffset(bytes);
     if (!value) return false;
     this.#offsets.set(parts.service, { value, revision });
-    this.#moved(parts.service);
+    this.#onChange(parts.service);
     return true;
   }
 
   delete(parts: AddressParts): void {
     if (parts.kind === "serviceRanges") this.#setRanges({ value: [], revision: 0 });
-    else if (this.#offsets.delete(parts.service)) this.#moved(parts.service);
+    else if (this.#offsets.delete(parts.service)) this.#onChange(parts.service);
   }
 
   #setRanges(ranges: Stored<readonly Cidr[]>): void {
     this.#ranges = ranges;
-    for (const service of this.#offsets.keys()) this.#moved(service);
+    for (const service of this.#offsets.keys()) this.#onChange(service);
   }
 }

@@ -63,10 +63,10 @@ function has(key: string): (instance: ServiceInstance) => boolean {
 /** A tagged address replaces the one of its family. Loopback addresses mean another host on each node. */
 function addressesOf({ node, service }: ServiceInstance): readonly Ip[] {
   const tagged = ["lan_ipv4", "lan_ipv6"].map((tag) => service.taggedAddresses[tag]?.address ?? "");
-  const stated =
+  const candidates =
     service.address === "" ? [addressOfNode(node), ...(node.fabric?.underlay ?? [])] : [service.address];
   const chosen = new Map<Family, Ip>();
-  for (const text of [...tagged, ...stated]) {
+  for (const text of [...tagged, ...candidates]) {
     if (!isIp(text) || isLoopback(parseIp(text))) continue;
     const ip = parseIp(text);
     if (!chosen.has(familyOf(ip))) chosen.set(familyOf(ip), ip);

@@ -24,9 +24,9 @@ export function portMap(
   { port, ports = [] }: Pick<ServiceRecord, "port" | "ports">,
 ): ReadonlyMap<number, number> {
   const entries = (text ?? "").slice(0, textMax).split(/[\s,]+/);
-  const asked = entries.filter((entry) => entry !== "");
+  const requested = entries.filter((entry) => entry !== "");
   const own = [...(isPort(port) ? [port] : []), ...ports.map((each) => each.port).filter(isPort)];
-  const pairs = asked.length === 0 ? own.map((each) => [each, each] as const) : asked.flatMap(pairOf);
+  const pairs = requested.length === 0 ? own.map((each) => [each, each] as const) : requested.flatMap(pairOf);
   return new Map(pairs.slice(0, virtualPortsMax));
 
   function pairOf(entry: string): (readonly [number, number])[] {

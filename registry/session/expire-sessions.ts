@@ -21,7 +21,7 @@ export function expireSessions(
     isDue: (id) => {
       const session = registry.session(id);
       if (!session) return false;
-      const outOfTime = session.lease !== undefined && !registry.sessionHasTime(id);
+      const outOfTime = session.lease !== undefined && !registry.hasSessionTtl(id);
       return session.ending || outOfTime || whyInvalid(registry, session) !== undefined;
     },
     end: (id) => writer.endSession(id),

@@ -29,7 +29,7 @@ export class SessionState {
     const node = fold(session.node);
     const ids = this.#byNode.get(node) ?? new Set();
     this.#byNode.set(node, ids.add(session.id));
-    if (isNew) this.#moved(session);
+    if (isNew) this.#changed(session);
     this.#mark({ kind: "sessionEnd", id: session.id });
   }
 
@@ -41,23 +41,23 @@ export class SessionState {
     const ids = this.#byNode.get(node);
     ids?.delete(id);
     if (ids?.size === 0) this.#byNode.delete(node);
-    this.#moved(session);
+    this.#changed(session);
   }
 
-  startTime(id: string, revision: number): void {
+  startTtl(id: string, revision: number): void {
     this.#timed.set(id, revision);
   }
 
-  endTime(id: string): void {
+  endTtl(id: string): void {
     if (this.#timed.delete(id)) this.#mark({ kind: "sessionEnd", id });
   }
 
   /** Whether the TTL of the session still runs. */
-  hasTime(id: string): boolean {
+  hasTtl(id: string): boolean {
     return this.#timed.has(id);
   }
 
-  timeRevision(id: string): number {
+  ttlRevision(id: string): number {
     return this.#timed.get(id) ?? 0;
   }
 
@@ -93,7 +93,7 @@ export class SessionState {
     }
   }
 
-  #moved({ id, node }: SessionEntry): void {
+  #changed({ id, node }: SessionEntry): void {
     this.#mark({ kind: "session", id });
     this.#mark({ kind: "sessions" });
     this.#mark({ kind: "nodeSessions", node });

@@ -62,7 +62,7 @@ export class SessionWriter {
   async renew(id: string): Promise<SessionEntry> {
     if (!this.#registry.session(id)) await this.#registry.barrier();
     const session = this.#registry.session(id);
-    if (!session || session.ending || (session.lease !== undefined && !this.#registry.sessionHasTime(id)))
+    if (!session || session.ending || (session.lease !== undefined && !this.#registry.hasSessionTtl(id)))
       throw notFound(id);
     if (session.lease === undefined) return session;
     try {
@@ -78,7 +78,7 @@ export class SessionWriter {
   end(id: string): Promise<number | undefined> {
     return this.#ends.run(id, async () => {
       const marked = await this.#mark(id);
-      return marked && this.#letGo(marked.session, marked.revision);
+      return marked && this.#release(marked.session, marked.revision);
     });
   }
 
@@ -109,9 +109,9 @@ export class SessionWriter {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const item = await this.#get(key);
       if (!item) return undefined;
-      const held = decodeSession(item.value) ?? damaged(id);
-      if (held.ending) return { session: held, revision: item.modRevision };
-      const session = { ...held, ending: true };
+      const stored = decodeSession(item.value) ?? damaged(id);
+      if (stored.ending) return { session: stored, revision: item.modRevision };
+      const session = { ...stored, ending: true };
       const { succeeded, revision } = await this.#store.txn(
         transaction(
           [{ key, modRevision: item.modRevision }],
@@ -123,16 +123,16 @@ export class SessionWriter {
     throw contended("end", id);
   }
 
-  async #letGo(session: SessionRecord, marked: number): Promise<number> {
+  async #release(session: SessionRecord, marked: number): Promise<number> {
     const key = sessionKey(session.id);
     let known = marked;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       await this.#registry.applied(known);
       if (!this.#registry.session(session.id)) return known;
       await this.#dropQueries(session);
-      const held = this.#registry.kvHeldBy(session.id);
-      const chunk = firstChunk(held, session);
-      const isLast = chunk.length === held.length;
+      const locked = this.#registry.kvLockedBy(session.id);
+      const chunk = firstChunk(locked, session);
+      const isLast = chunk.length === locked.length;
       const gone: Write[] = [
         { op: "delete", key },
         { op: "delete", key: sessionTtlKey(session.id) },
@@ -142,7 +142,7 @@ export class SessionWriter {
       const { succeeded, revision } = await this.#store.txn(
         transaction(
           [{ key, modRevision: marked }, ...chunk.map(unchangedEntry)],
-          [...chunk.map((entry) => letGo(entry, session)), ...delay, ...(isLast ? gone : [])],
+          [...chunk.map((entry) => release(entry, session)), ...delay, ...(isLast ? gone : [])],
         ),
       );
       known = revision;
@@ -172,20 +172,20 @@ export class SessionWriter {
   }
 }
 
-function firstChunk(held: readonly KvEntry[], { behavior }: SessionRecord): readonly KvEntry[] {
+function firstChunk(locked: readonly KvEntry[], { behavior }: SessionRecord): readonly KvEntry[] {
   let bytes = 0;
-  const fits = held.slice(0, writesPerTxnMax).findIndex(({ value }, at) => {
+  const fits = locked.slice(0, writesPerTxnMax).findIndex(({ value }, at) => {
     bytes += behavior === "release" ? value.length : 0;
     return at > 0 && bytes > valueBytesMax;
   });
-  return held.slice(0, fits < 0 ? writesPerTxnMax : fits);
+  return locked.slice(0, fits < 0 ? writesPerTxnMax : fits);
 }
 
 function unchangedEntry({ key, modifyIndex }: KvEntry): Compare {
   return { key: kvKey(key), modRevision: modifyIndex };
 }
 
-function letGo({ key, value, flags, lockIndex }: KvEntry, { behavior }: SessionRecord): Write {
+function release({ key, value, flags, lockIndex }: KvEntry, { behavior }: SessionRecord): Write {
   if (behavior === "delete") return { op: "delete", key: kvKey(key) };
   return { op: "put", key: kvKey(key), value: encodeKv({ value, flags, lockIndex }) };
 }

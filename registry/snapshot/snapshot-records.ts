@@ -134,7 +134,7 @@ export function nameOf(query: QueryRecord): SnapshotRecord | undefined {
 
 /** Whether restoring a snapshot replaces this store key. For catalog keys, that depends on the node. */
 export function isReplaced(key: string, isFabricNode: (node: string) => boolean): boolean {
-  const whole = [
+  const replacedPrefixes = [
     kvPrefix,
     historyPrefix,
     historyCutsPrefix,
@@ -143,7 +143,7 @@ export function isReplaced(key: string, isFabricNode: (node: string) => boolean)
     queryNamesPrefix,
     networkPoliciesPrefix,
   ];
-  if (whole.some((prefix) => key.startsWith(prefix))) return true;
+  if (replacedPrefixes.some((prefix) => key.startsWith(prefix))) return true;
   const node = nodeOf(parseKey(key));
   return node !== undefined && !isFabricNode(node);
 }

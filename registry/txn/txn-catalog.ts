@@ -26,16 +26,16 @@ export function stepNode(registry: RegistryReads, draft: TxnDraft, operation: No
   const { record, verb } = operation;
   const known = registry.node(record.name);
   const key = nodeKey(known?.name ?? record.name);
-  const held = draft.see(key, known);
-  if (held?.fabric && verb !== "get")
+  const current = draft.see(key, known);
+  if (current?.fabric && verb !== "get")
     return { refused: `node ${JSON.stringify(record.name)} is of the fabric: only its agent changes it` };
-  return step(operation, held, `node ${JSON.stringify(record.name)}`, {
-    put: () => putChanged(draft, key, held, { ...record, name: held?.name ?? record.name }, encodeNode),
+  return step(operation, current, `node ${JSON.stringify(record.name)}`, {
+    put: () => putChanged(draft, key, current, { ...record, name: current?.name ?? record.name }, encodeNode),
     delete: () => {
-      draft.deletePrefix(nodeChecksPrefix(held?.name ?? record.name));
-      draft.deletePrefix(nodeServicesPrefix(held?.name ?? record.name));
-      draft.deletePrefix(nodeCoordinatesPrefix(held?.name ?? record.name));
-      draft.delete(liveKey(held?.name ?? record.name));
+      draft.deletePrefix(nodeChecksPrefix(current?.name ?? record.name));
+      draft.deletePrefix(nodeServicesPrefix(current?.name ?? record.name));
+      draft.deletePrefix(nodeCoordinatesPrefix(current?.name ?? record.name));
+      draft.delete(liveKey(current?.name ?? record.name));
       draft.delete(key);
     },
     read: () => {
@@ -54,17 +54,17 @@ export function stepService(registry: RegistryReads, draft: TxnDraft, operation:
   const node = seeNode(registry, draft, record.node);
   const name = node ?? record.node;
   const key = serviceKey(name, record.id);
-  const held = draft.see(key, registry.serviceOfNode(name, record.id));
-  if (operation.verb !== "get" && isInternal(held))
+  const current = draft.see(key, registry.serviceOfNode(name, record.id));
+  if (operation.verb !== "get" && isInternal(current))
     return { refused: internalRefusal("change service", record.id) };
   if (node === undefined && (operation.verb === "set" || operation.verb === "cas"))
     return { refused: missingNode };
   return step(
     operation,
-    held,
+    current,
     `service ${JSON.stringify(record.id)} on node ${JSON.stringify(record.node)}`,
     {
-      put: () => putChanged(draft, key, held, { ...record, node: name }, encodeService),
+      put: () => putChanged(draft, key, current, { ...record, node: name }, encodeService),
       delete: () => {
         for (const check of registry.checksOfNode(name, record.id)) draft.delete(checkKey(name, check.id));
         draft.delete(key);
@@ -87,7 +87,7 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   const name = node ?? record.node;
   const key = checkKey(name, record.id);
   const isMade = registry.node(name)?.fabric !== undefined && record.id === livenessCheckId;
-  const held = draft.see(key, isMade ? undefined : registry.checkOfNode(name, record.id));
+  const current = draft.see(key, isMade ? undefined : registry.checkOfNode(name, record.id));
   const writes = verb === "set" || verb === "cas";
   if (writes && isMade)
     return { refused: `check "${livenessCheckId}" of a node of the fabric follows its agent` };
@@ -97,25 +97,30 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   if (writes && record.serviceId !== "" && !known) return { refused: "Missing service registration" };
   if (writes && isInternal(known))
     return { refused: internalRefusal("add a check to service", record.serviceId) };
-  const conflict = writes && checkConflict(held, record);
+  const conflict = writes && checkConflict(current, record);
   if (conflict) return { refused: conflict };
   const written = {
     ...record,
     node: name,
     ...(known && { serviceName: known.name, serviceTags: known.tags }),
   };
-  return step(operation, held, `check ${JSON.stringify(record.id)} on node ${JSON.stringify(record.node)}`, {
-    put: () => putChanged(draft, key, held, written, encodeCheck),
-    delete: () => draft.delete(key),
-    read: () => {
-      const item = draft.get(key);
-      return (results) => {
-        const found = item(results);
-        const check = found && decodeCheck(found.value);
-        return check ? [{ kind: "check", entry: { ...check, ...indexesOf(found) } }] : [];
-      };
+  return step(
+    operation,
+    current,
+    `check ${JSON.stringify(record.id)} on node ${JSON.stringify(record.node)}`,
+    {
+      put: () => putChanged(draft, key, current, written, encodeCheck),
+      delete: () => draft.delete(key),
+      read: () => {
+        const item = draft.get(key);
+        return (results) => {
+          const found = item(results);
+          const check = found && decodeCheck(found.value);
+          return check ? [{ kind: "check", entry: { ...check, ...indexesOf(found) } }] : [];
+        };
+      },
     },
-  });
+  );
 }
 
 /** Returns the node's name as written in the catalog, at this point of the transaction. */
@@ -129,12 +134,12 @@ function seeNode(registry: RegistryReads, draft: TxnDraft, name: string): string
 function putChanged<T extends object>(
   draft: TxnDraft,
   key: string,
-  held: (T & Indexes) | undefined,
+  current: (T & Indexes) | undefined,
   record: T,
   encode: (record: T) => Uint8Array,
 ): void {
   const bytes = encode(record);
-  if (held === undefined || Buffer.compare(encode(held), bytes) !== 0) draft.put(key, bytes, record);
+  if (current === undefined || Buffer.compare(encode(current), bytes) !== 0) draft.put(key, bytes, record);
 }
 
 interface Actions {
@@ -145,23 +150,24 @@ interface Actions {
 
 function step(
   { verb, index }: Pick<NodeOperation, "verb" | "index">,
-  held: Indexes | undefined,
+  current: Indexes | undefined,
   what: string,
   actions: Actions,
 ): Step {
   switch (verb) {
     case "get":
-      return held ? actions.read() : { refused: `${what} doesn't exist` };
+      return current ? actions.read() : { refused: `${what} doesn't exist` };
     case "cas":
-      if (index !== (held?.modifyIndex ?? 0)) return { refused: `failed to set ${what}, index is stale` };
+      if (index !== (current?.modifyIndex ?? 0)) return { refused: `failed to set ${what}, index is stale` };
       actions.put();
       return actions.read();
     case "set":
       actions.put();
       return actions.read();
     case "delete-cas":
-      if (held && index !== held.modifyIndex) return { refused: `failed to delete ${what}, index is stale` };
-      if (held) actions.delete();
+      if (current && index !== current.modifyIndex)
+        return { refused: `failed to delete ${what}, index is stale` };
+      if (current) actions.delete();
       return () => [];
     case "delete":
       actions.delete();

@@ -16,12 +16,12 @@ export class TxnDraft {
   readonly #written = new Map<string, object | undefined>();
   readonly #deletedPrefixes: string[] = [];
 
-  /** Returns the entry that an operation sees at this point; `held` is the registry's current entry. */
-  see<T extends Indexes>(key: string, held: T | undefined): T | undefined {
+  /** Returns the entry that an operation sees at this point; `current` is the registry's current entry. */
+  see<T extends Indexes>(key: string, current: T | undefined): T | undefined {
     if (this.#written.has(key)) return this.#written.get(key) as T | undefined;
     if (this.#deletedPrefixes.some((prefix) => key.startsWith(prefix))) return undefined;
-    this.#compares.set(key, held ? { key, modRevision: held.modifyIndex } : { key, exists: false });
-    return held;
+    this.#compares.set(key, current ? { key, modRevision: current.modifyIndex } : { key, exists: false });
+    return current;
   }
 
   put(key: string, value: Uint8Array, record: object): void {

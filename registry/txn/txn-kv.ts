@@ -17,23 +17,29 @@ export function stepKv(registry: RegistryReads, draft: TxnDraft, operation: KvOp
   const { verb, key, index, session, value, flags } = operation;
   const storeKey = kvKey(key);
   const name = JSON.stringify(key);
-  const held = () => draft.see(storeKey, registry.kv(key));
+  const current = () => draft.see(storeKey, registry.kv(key));
   switch (verb) {
     case "set":
-      return write(draft, operation, held(), { kind: "set", value, flags }, "");
+      return write(draft, operation, current(), { kind: "set", value, flags }, "");
     case "cas":
-      return write(draft, operation, held(), { kind: "cas", index, value, flags }, staleWrite("set", name));
+      return write(
+        draft,
+        operation,
+        current(),
+        { kind: "cas", index, value, flags },
+        staleWrite("set", name),
+      );
     case "lock":
-      return lock(registry, draft, operation, held());
+      return lock(registry, draft, operation, current());
     case "unlock": {
       const refused = `failed to unlock key ${name}, lock isn't held, or is held by another session`;
-      return write(draft, operation, held(), { kind: "unlock", session, value, flags }, refused);
+      return write(draft, operation, current(), { kind: "unlock", session, value, flags }, refused);
     }
     case "delete":
       draft.delete(storeKey);
       return none;
     case "delete-cas": {
-      const entry = held();
+      const entry = current();
       if (entry && entry.modifyIndex !== index) return { refused: staleWrite("delete", name) };
       if (entry) draft.delete(storeKey);
       return none;
@@ -42,27 +48,27 @@ export function stepKv(registry: RegistryReads, draft: TxnDraft, operation: KvOp
       draft.deletePrefix(storeKey);
       return none;
     case "get":
-      return held() ? shown(draft, key) : { refused: `key ${name} doesn't exist` };
+      return current() ? shown(draft, key) : { refused: `key ${name} doesn't exist` };
     case "get-or-empty":
-      return held() ? shown(draft, key) : () => [{ kind: "kv", entry: absent(key) }];
+      return current() ? shown(draft, key) : () => [{ kind: "kv", entry: absent(key) }];
     case "get-tree": {
       const items = draft.range(storeKey);
       return (results) => items(results).flatMap((item) => outcome(item, false));
     }
     case "check-index":
-      return check(draft, operation, held(), (entry) =>
+      return check(draft, operation, current(), (entry) =>
         entry.modifyIndex === index
           ? undefined
           : `failed index check for key ${name}, current modify index ${entry.modifyIndex} != ${index}`,
       );
     case "check-session":
-      return check(draft, operation, held(), (entry) =>
+      return check(draft, operation, current(), (entry) =>
         (entry.session ?? "") === session
           ? undefined
           : `failed session check for key ${name}, current session ${JSON.stringify(entry.session ?? "")} != ${JSON.stringify(session)}`,
       );
     case "check-not-exists":
-      return held() ? { refused: `key ${name} exists` } : none;
+      return current() ? { refused: `key ${name} exists` } : none;
     default:
       return verb satisfies never;
   }
@@ -76,7 +82,7 @@ function lock(
   registry: RegistryReads,
   draft: TxnDraft,
   operation: KvOperation,
-  held: KvEntry | undefined,
+  current: KvEntry | undefined,
 ): Step {
   const { key, session: id, value, flags } = operation;
   const name = JSON.stringify(key);
@@ -85,17 +91,17 @@ function lock(
   const session = draft.see(sessionKey(id), registry.session(id));
   if (!session || session.ending) return { refused: `invalid session ${JSON.stringify(id)}` };
   const refused = `failed to lock key ${name}, lock is already held`;
-  return write(draft, operation, held, { kind: "lock", session: id, value, flags }, refused);
+  return write(draft, operation, current, { kind: "lock", session: id, value, flags }, refused);
 }
 
 function write(
   draft: TxnDraft,
   { key }: KvOperation,
-  held: KvEntry | undefined,
+  current: KvEntry | undefined,
   change: KvChange,
   refused: string,
 ): Step {
-  const decision = decideWrite(held, change);
+  const decision = decideWrite(current, change);
   if (decision.kind === "refused") return { refused };
   if (decision.kind === "write")
     draft.put(kvKey(key), encodeKv(decision.record), { key, ...decision.record });
@@ -105,12 +111,12 @@ function write(
 function check(
   draft: TxnDraft,
   { verb, key }: KvOperation,
-  held: KvEntry | undefined,
+  current: KvEntry | undefined,
   why: (entry: KvEntry) => string | undefined,
 ): Step {
   const what = verb === "check-index" ? "index" : "session";
-  if (!held) return { refused: `failed to check ${what}, key ${JSON.stringify(key)} doesn't exist` };
-  const refused = why(held);
+  if (!current) return { refused: `failed to check ${what}, key ${JSON.stringify(key)} doesn't exist` };
+  const refused = why(current);
   return refused === undefined ? shown(draft, key, true) : { refused };
 }
 

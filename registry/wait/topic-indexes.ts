@@ -20,14 +20,14 @@ export class TopicIndexes {
     return Math.max(this.#indexes.get(key) ?? this.#gone.get(key) ?? 0, this.#gone.floor);
   }
 
-  moved(key: string, revision: number, exists: boolean): void {
+  changed(key: string, revision: number, exists: boolean): void {
     const index = Math.max(revision, this.get(key));
     if (exists) {
       this.#indexes.set(key, index);
-      this.#gone.exhume(key);
+      this.#gone.delete(key);
     } else {
       this.#indexes.delete(key);
-      this.#gone.bury(key, index);
+      this.#gone.add(key, index);
     }
   }
 }

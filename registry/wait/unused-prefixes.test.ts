@@ -7,7 +7,8 @@ import { RegistryWriter } from "../registry-writer.ts";
 import { unusedPrefixesMax } from "./unused-prefixes.ts";
 
 async function open(...keys: readonly string[]) {
-  const [store, clock] = [new MemoryStore(), new ManualClock()];
+  const store = new MemoryStore();
+  const clock = new ManualClock();
   const registry = await Registry.open({ store, clock, datacenter: "dc1" });
   onTestFinished(() => registry.close());
   const writer = new RegistryWriter({ store, registry, clock });
@@ -19,7 +20,7 @@ async function open(...keys: readonly string[]) {
     const waiter = {
       topic,
       index: registry.indexOf(topic),
-      moved: () => woken.push(prefix),
+      changed: () => woken.push(prefix),
       ended: () => undefined,
     };
     registry.park(waiter);

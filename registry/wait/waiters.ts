@@ -15,7 +15,7 @@ export interface Waiter {
   /** Ends the wait when the store is lost, because silence would mean that nothing has changed. */
   readonly needsStore?: boolean;
   /** The topic's index is above `index`. The waiter is no longer registered. */
-  moved(): void;
+  changed(): void;
   /** No further changes will arrive. The waiter is no longer registered. */
   ended(reason: unknown): void;
 }
@@ -93,7 +93,7 @@ export class Waiters {
     for (const waiter of [...waiters]) {
       if (revision <= waiter.index) continue;
       this.leave(waiter);
-      waiter.moved();
+      waiter.changed();
     }
   }
 

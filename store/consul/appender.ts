@@ -95,9 +95,9 @@ export class Appender {
   /** Resolves when no command is queued, after `requestTimeoutMs` at the latest. */
   async settled(): Promise<void> {
     const { clock, limits } = this.#options;
-    const patience = Promise.withResolvers<void>();
-    const timer = clock.setTimer(limits.requestTimeoutMs, () => patience.resolve());
-    await Promise.race([this.#running, patience.promise]);
+    const timeout = Promise.withResolvers<void>();
+    const timer = clock.setTimer(limits.requestTimeoutMs, () => timeout.resolve());
+    await Promise.race([this.#running, timeout.promise]);
     timer.cancel();
     this.end();
   }
@@ -165,12 +165,12 @@ export class Appender {
     /** An earlier attempt may still succeed. */
     let isUnsure = false;
     while (this.#writer === writer && !this.#ended) {
-      const seq = replica.held.seq + 1;
+      const seq = replica.current.seq + 1;
       try {
         const index = await api.createGuarded(keys.entry(seq), text, replica.guards);
         if (index !== undefined) replica.apply(seq, { value: text, index });
         else await replica.catchUp();
-        if (replica.held.seq >= seq) {
+        if (replica.current.seq >= seq) {
           waitMs = limits.retryMinMs;
           continue;
         }

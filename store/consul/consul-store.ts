@@ -38,14 +38,14 @@ import { Appender } from "./appender.ts";
 import { type ConsulAccess, ConsulApi } from "./consul-api.ts";
 import { HoldWatch, stages } from "./hold.ts";
 import { type Identity, identify, isRename, renameStore } from "./identity.ts";
-import { judgeLeases } from "./lease-judge.ts";
+import { expireLeases } from "./lease-expiry.ts";
 import { LeaseKeys } from "./lease-keys.ts";
 import { type ConsulLimits, consulLimits } from "./limits.ts";
 import type { Command } from "./log-entry.ts";
 import { LogKeys } from "./log-keys.ts";
 import { followLog } from "./log-tail.ts";
 import type { Repeat } from "./repeat.ts";
-import { type Held, loadSnapshot, Replica } from "./replica.ts";
+import { loadSnapshot, Replica, type ReplicaState } from "./replica.ts";
 import { Snapshots } from "./snapshots.ts";
 
 export interface ConsulStoreOptions extends StoreOptions, ConsulAccess {
@@ -82,12 +82,12 @@ export class ConsulStore implements Store {
   #isRolledBack = false;
   #closing: Promise<void> | undefined;
 
-  private constructor(parts: Parts, { id, recordIndex }: Identity, held: Held) {
+  private constructor(parts: Parts, { id, recordIndex }: Identity, initial: ReplicaState) {
     const { api, keys, clock, limits, consulLimits: times, newId } = parts;
     this.id = id;
     this.#parts = parts;
-    this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#replica.held.state.leases.size);
-    this.#hub = new WatchHub(limits, held.state.revision, held.state.revision === emptyState.revision);
+    this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#replica.current.state.leases.size);
+    this.#hub = new WatchHub(limits, initial.state.revision, initial.state.revision === emptyState.revision);
     this.#snapshots = new Snapshots({ ...parts, limits: times });
     this.#appender = new Appender({
       api,
@@ -107,24 +107,24 @@ export class ConsulStore implements Store {
           if (isRename(writer)) this.#replica.catchUp().catch(() => undefined);
           this.#appender.applied(writer, outcomes);
           this.#snapshots.consider(this.#replica);
-          this.#holds.look(this.#replica.held.hold);
+          this.#holds.observe(this.#replica.current.hold);
         },
         onJump: () => {
           this.#appender.lost();
-          this.#holds.look(this.#replica.held.hold);
+          this.#holds.observe(this.#replica.current.hold);
         },
         onRolledBack: () => this.#endRolledBack(),
       },
-      held,
+      initial,
     );
     this.#holds = new HoldWatch(clock, limits.restoreStallMs, async (id) => {
       await this.#appender.append(this.#replica, { kind: "drop", id });
     });
-    this.#holds.look(held.hold);
+    this.#holds.observe(initial.hold);
     const shared = { ...parts, limits: times, hub: this.#hub, replica: this.#replica };
     this.#tail = followLog(shared);
     this.#leases = new LeaseKeys(parts);
-    this.#judge = judgeLeases({
+    this.#judge = expireLeases({
       ...shared,
       end: async (lease) => void (await this.#appender.append(this.#replica, { kind: "end", lease })),
     });
@@ -165,7 +165,7 @@ export class ConsulStore implements Store {
   async range(prefix: string, options: RangeOptions = {}): Promise<RangeResult> {
     this.#assertOpen(`range "${prefix}"`);
     if (!options.stale) await this.#replica.catchUp();
-    return readRange(this.#replica.held.state, prefix, options);
+    return readRange(this.#replica.current.state, prefix, options);
   }
 
   async txn(txn: Txn): Promise<TxnResult> {
@@ -175,7 +175,7 @@ export class ConsulStore implements Store {
     if (!isReadOnly(txn))
       return (await this.#appender.append(this.#replica, { kind: "txn", txn })) as TxnResult;
     await this.#replica.catchUp();
-    return applyTxn(this.#replica.held.state, txn, limits).result;
+    return applyTxn(this.#replica.current.state, txn, limits).result;
   }
 
   watch(prefix: string, fromRevision: number, signal: AbortSignal): AsyncIterable<WatchBatch> {
@@ -190,7 +190,7 @@ export class ConsulStore implements Store {
     this.#assertOpen("grant lease");
     const { limits, newId } = this.#parts;
     const lease = newLease(newId(), ttlMs, limits);
-    if (this.#replica.held.state.leases.size >= limits.leasesMax) {
+    if (this.#replica.current.state.leases.size >= limits.leasesMax) {
       throw new FabricError(
         "STORE_LIMIT",
         `grant lease: the maximum of ${limits.leasesMax} leases is reached; revoke some`,
@@ -209,7 +209,7 @@ export class ConsulStore implements Store {
     if (!(await this.#leases.renew(lease))) throw leaseEnded(lease);
     // The lease's end may be in the log while its key still exists, and the lease may belong to another server and not
     // be visible here yet.
-    const isThere = () => this.#replica.held.state.leases.get(lease) !== undefined;
+    const isThere = () => this.#replica.current.state.leases.get(lease) !== undefined;
     if (!isThere()) await this.#replica.catchUp();
     if (!isThere()) throw leaseEnded(lease);
   }
@@ -222,7 +222,7 @@ export class ConsulStore implements Store {
     const append = (command: Command) => this.#appender.append(this.#replica, command);
     await append({ kind: "hold", id });
     try {
-      const writes = replacementWrites(this.#replica.held.state.items.prefix(""), replacement);
+      const writes = replacementWrites(this.#replica.current.state.items.prefix(""), replacement);
       for (const part of stages(writes, times.entryBytesMax))
         await append({ kind: "stage", id, writes: part });
       return (await append({ kind: "replace", id })) as number;

@@ -19,8 +19,8 @@ function follow(...commands: Command[]) {
     log = next;
     return outcome.kind === "done" ? "done" : outcome.error.code;
   });
-  const held = log.state.items.prefix("").map((item) => `${item.key}=${Buffer.from(item.value).toString()}`);
-  return { outcomes, held, revision: log.state.revision, hold: log.hold };
+  const items = log.state.items.prefix("").map((item) => `${item.key}=${Buffer.from(item.value).toString()}`);
+  return { outcomes, items, revision: log.state.revision, hold: log.hold };
 }
 
 describe("a hold in the log", () => {
@@ -37,7 +37,7 @@ describe("a hold in the log", () => {
       ),
     ).toEqual({
       outcomes: ["done", "done", "STORE_UNAVAILABLE", "done", "done", "done", "done"],
-      held: ["a=3", "c=3", "d=4"],
+      items: ["a=3", "c=3", "d=4"],
       revision: 4,
       hold: undefined,
     });
@@ -68,7 +68,7 @@ describe("a hold in the log", () => {
         "STORE_UNAVAILABLE",
         "done",
       ],
-      held: ["b=1"],
+      items: ["b=1"],
     });
   });
 
@@ -88,15 +88,15 @@ describe("a hold in the log", () => {
       dropped.push(id);
       if (fails) throw new Error("away");
     });
-    watch.look({ id: "x", staged: [] });
+    watch.observe({ id: "x", staged: [] });
     await clock.advance(900);
-    watch.look({ id: "x", staged: [] });
+    watch.observe({ id: "x", staged: [] });
     await clock.advance(900);
     expect(dropped).toEqual([]);
     await clock.advance(200);
     fails = false;
     await clock.advance(1000);
-    watch.look(undefined);
+    watch.observe(undefined);
     await clock.advance(5000);
     expect(dropped).toEqual(["x", "x"]);
   });

@@ -25,27 +25,27 @@ export type HoldCommand =
 
 /** Returns the hold after `hold`, `stage` or `drop`. @throws STORE_UNAVAILABLE */
 export function applyHold(
-  held: Hold | undefined,
+  current: Hold | undefined,
   command: Exclude<HoldCommand, { readonly kind: "replace" }>,
 ): Hold | undefined {
   switch (command.kind) {
     case "hold":
-      if (held) throw restoring("restore a snapshot");
+      if (current) throw restoring("restore a snapshot");
       return { id: command.id, staged: [] };
     case "stage": {
-      const mine = holdOf(held, command.id);
+      const mine = holdOf(current, command.id);
       return { ...mine, staged: [...mine.staged, ...command.writes] };
     }
     case "drop":
-      return held?.id === command.id ? undefined : held;
+      return current?.id === command.id ? undefined : current;
     default:
       return command satisfies never;
   }
 }
 
 /** Returns the hold with this id. @throws STORE_UNAVAILABLE when it was dropped */
-export function holdOf(held: Hold | undefined, id: string): Hold {
-  if (held?.id === id) return held;
+export function holdOf(current: Hold | undefined, id: string): Hold {
+  if (current?.id === id) return current;
   throw new FabricError(
     "STORE_UNAVAILABLE",
     "restore a snapshot: the restore stalled and was rolled back; try again",
@@ -80,7 +80,7 @@ export class HoldWatch {
   }
 
   /** Takes the current hold; a different object means progress. */
-  look(hold: Hold | undefined): void {
+  observe(hold: Hold | undefined): void {
     if (this.#seen === hold) return;
     this.#seen = hold;
     this.#arm();

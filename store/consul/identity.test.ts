@@ -7,20 +7,20 @@ const record = encodeStoreRecord({ id: "theirs", history: "" }).toString();
 
 /** Simulates Consul's keys changing after the first read, which found none. */
 function meanwhile(later: Readonly<Record<string, string>>) {
-  const held = new Map<string, string>();
+  const values = new Map<string, string>();
   return {
     together: async (names: readonly string[]) => {
       const found = names.flatMap((name) => {
-        const value = held.get(name);
+        const value = values.get(name);
         return value === undefined ? [] : [[name, { value, index: 1 }] as const];
       });
-      for (const [name, text] of Object.entries(later)) held.set(name, text);
+      for (const [name, text] of Object.entries(later)) values.set(name, text);
       return new Map(found);
     },
-    keys: async () => [...held.keys()],
+    keys: async () => [...values.keys()],
     create: async (key: string, value: string) => {
-      if (held.has(key)) return false;
-      held.set(key, value);
+      if (values.has(key)) return false;
+      values.set(key, value);
       return true;
     },
   };

@@ -25,14 +25,14 @@ export async function identify(
   keys: Pick<LogKeys, "store" | "prefix">,
   newId: () => string,
 ): Promise<Identity> {
-  const look = async () => (await api.together([keys.store])).get(keys.store);
-  let record = await look();
+  const readRecord = async () => (await api.together([keys.store])).get(keys.store);
+  let record = await readRecord();
   if (!record) {
     const there = await api.keys(keys.prefix);
     // Since the first read, another server may have created the record and started to write.
     if (there.length > 0 && !there.includes(keys.store)) throw foreignKeys(keys.prefix);
     await api.create(keys.store, encodeStoreRecord({ id: newId(), history: "" }).toString());
-    record = await look();
+    record = await readRecord();
   }
   const { id } = decodeStoreRecord(Buffer.from(record?.value ?? ""), keys.prefix);
   return { id, recordIndex: record?.index };
@@ -78,7 +78,7 @@ export async function renameStore(
       await loadSnapshot(api, keys),
     );
     await replica.catchUp();
-    const { seq, hold } = replica.held;
+    const { seq, hold } = replica.current;
     const puts = marks().map(({ key, value }) => ({ op: "put", key, value }) as const);
     const commands: readonly Command[] = [
       ...(hold ? [{ kind: "drop", id: hold.id } as const] : []),

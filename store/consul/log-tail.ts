@@ -24,7 +24,7 @@ export function followLog(options: LogTailOptions): Repeat {
       if (isInterrupted) await replica.catchUp();
       isInterrupted = false;
       hub.resume();
-      const seq = replica.held.seq + 1;
+      const seq = replica.current.seq + 1;
       const next = await api.blockOn(keys.entry(seq), index, signal);
       const isOlder = Number(next.index) < Number(index);
       // Consul's documentation asks clients to reset the index when it goes backwards.

@@ -10,7 +10,7 @@ import type { LookupFunction } from "node:net";
 export class NameCache {
   readonly #host: string;
   #addresses: LookupAddress[] = [];
-  #asking: Promise<void> | undefined;
+  #resolving: Promise<void> | undefined;
 
   constructor(host: string) {
     this.#host = host;
@@ -29,13 +29,13 @@ export class NameCache {
   };
 
   #refresh(): Promise<void> {
-    this.#asking ??= lookup(this.#host, { all: true })
+    this.#resolving ??= lookup(this.#host, { all: true })
       .then((addresses) => {
         this.#addresses = addresses;
       })
       .finally(() => {
-        this.#asking = undefined;
+        this.#resolving = undefined;
       });
-    return this.#asking;
+    return this.#resolving;
   }
 }

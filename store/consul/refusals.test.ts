@@ -23,7 +23,7 @@ let refused = 0;
 beforeEach(async () => {
   [isReadOnly, refused] = [false, 0];
   api = await consulApiServer();
-  proxy = createServer((asked, answer) => void passOn(asked, answer).catch(() => answer.destroy()));
+  proxy = createServer((incoming, answer) => void passOn(incoming, answer).catch(() => answer.destroy()));
   await new Promise<void>((resolve) => void proxy.listen(0, "::1", resolve));
 });
 afterEach(async () => {
@@ -33,8 +33,9 @@ afterEach(async () => {
   await api?.dispose();
 });
 
-async function passOn(asked: IncomingMessage, answer: ServerResponse): Promise<void> {
-  const body = asked.method === "PUT" && asked.url?.startsWith("/v1/txn") ? await json(asked) : undefined;
+async function passOn(incoming: IncomingMessage, answer: ServerResponse): Promise<void> {
+  const body =
+    incoming.method === "PUT" && incoming.url?.startsWith("/v1/txn") ? await json(incoming) : undefined;
   if (isReadOnly && (body as Operations | undefined)?.some(({ KV }) => /^(cas|set)$/.test(KV.Verb))) {
     refused++;
     const errors = [{ OpIndex: 2, What: "Permission denied: token lacks permission 'key:write'" }];
@@ -42,14 +43,14 @@ async function passOn(asked: IncomingMessage, answer: ServerResponse): Promise<v
     answer.end(JSON.stringify({ Results: null, Errors: errors }));
     return;
   }
-  const { method, url, headers } = asked;
+  const { method, url, headers } = incoming;
   const [host = "", port = ""] = api.address.split(":");
   const onward = request({ host, port, method, path: url, headers }, (given) => {
     answer.writeHead(given.statusCode ?? 500, given.headers);
     given.pipe(answer);
   });
   onward.on("error", () => answer.destroy());
-  if (body === undefined) asked.pipe(onward);
+  if (body === undefined) incoming.pipe(onward);
   else onward.end(JSON.stringify(body));
 }
 

@@ -21,7 +21,7 @@ const loadAttemptsMax = 10;
 
 export type OnEntry = (writer: string, outcomes: readonly Outcome[]) => void;
 
-export interface Held extends LogState {
+export interface ReplicaState extends LogState {
   readonly seq: number;
   /** Consul's index of the entry `seq`; undefined until it was read. */
   readonly index?: number;
@@ -42,18 +42,18 @@ export interface ReplicaOptions {
 
 export class Replica {
   readonly #options: ReplicaOptions;
-  #held: Held;
+  #current: ReplicaState;
   /** Index of the snapshots' head, as of the last `catchUp`. */
   #headIndex: number | undefined;
   readonly #rounds = new SharedRound(() => this.#catchUp());
 
-  constructor(options: ReplicaOptions, held: Held) {
+  constructor(options: ReplicaOptions, initial: ReplicaState) {
     this.#options = options;
-    this.#held = held;
+    this.#current = initial;
   }
 
-  get held(): Held {
-    return this.#held;
+  get current(): ReplicaState {
+    return this.#current;
   }
 
   /**
@@ -67,7 +67,7 @@ export class Replica {
   /** Keys that stay unchanged as long as Consul holds the same store. */
   get history(): readonly Guard[] {
     const { keys, recordIndex } = this.#options;
-    const { seq, index } = this.#held;
+    const { seq, index } = this.#current;
     const record = { key: keys.store, index: recordIndex };
     return seq === 0 ? [record] : [record, { key: keys.entry(seq), index }];
   }
@@ -79,9 +79,9 @@ export class Replica {
 
   /** Ignores an entry that does not follow: it is already applied, or `catchUp` loads the missing ones. */
   apply(seq: number, { value, index }: Found): void {
-    if (seq !== this.#held.seq + 1) return;
+    if (seq !== this.#current.seq + 1) return;
     const { writer, commands } = decodeEntry(value, this.#options.keys.entry(seq));
-    let log: LogState = this.#held;
+    let log: LogState = this.#current;
     const batches = [];
     const outcomes: Outcome[] = [];
     for (const command of commands) {
@@ -90,7 +90,7 @@ export class Replica {
       outcomes.push(outcome);
       if (events.length > 0) batches.push({ revision: log.state.revision, events });
     }
-    this.#held = { seq, index, state: log.state, hold: log.hold };
+    this.#current = { seq, index, state: log.state, hold: log.hold };
     for (const batch of batches) this.#options.hub.publish(batch);
     this.#options.onEntry(writer, outcomes);
   }
@@ -98,7 +98,7 @@ export class Replica {
   async #catchUp(): Promise<void> {
     const { api, keys } = this.#options;
     for (;;) {
-      const { seq, index } = this.#held;
+      const { seq, index } = this.#current;
       const next = keys.entry(seq + 1);
       const isKnown = seq === 0 || index !== undefined;
       const found = isKnown && (await api.togetherIf(this.history, [next, keys.snapshotHead]));
@@ -110,7 +110,7 @@ export class Replica {
       this.#headIndex = head?.index;
       const entry = found.get(next);
       if (entry) this.apply(seq + 1, entry);
-      else if (snapshotSeq(head?.value) > this.#held.seq) await this.#reload();
+      else if (snapshotSeq(head?.value) > this.#current.seq) await this.#reload();
       else return;
     }
   }
@@ -118,17 +118,17 @@ export class Replica {
   /** The last entry is unknown or something has changed: the entry was trimmed, or the log belongs to another store. */
   async #findLast(): Promise<void> {
     const { api, keys, recordIndex, onRolledBack } = this.#options;
-    const { seq, index } = this.#held;
+    const { seq, index } = this.#current;
     const found = await api.together([keys.store, keys.entry(seq), keys.snapshotHead]);
     // An entry may have been applied in the meantime.
-    if (this.#held.seq !== seq) return;
+    if (this.#current.seq !== seq) return;
     const last = found.get(keys.entry(seq));
     const isOurs = found.get(keys.store)?.index === recordIndex;
     const isTrimmed = !last && snapshotSeq(found.get(keys.snapshotHead)?.value) > seq;
     if (isOurs && isTrimmed) {
       await this.#reload();
     } else if (isOurs && (seq === 0 || (last && (index === undefined || last.index === index)))) {
-      this.#held = { ...this.#held, ...(last && { index: last.index }) };
+      this.#current = { ...this.#current, ...(last && { index: last.index }) };
     } else {
       onRolledBack();
       throw rolledBack("read the log of Consul", false);
@@ -137,16 +137,16 @@ export class Replica {
 
   async #reload(): Promise<void> {
     const { api, keys, hub, onJump } = this.#options;
-    const held = await loadSnapshot(api, keys);
-    if (held.seq <= this.#held.seq) return;
-    this.#held = held;
-    hub.reset(held.state.revision);
+    const snapshot = await loadSnapshot(api, keys);
+    if (snapshot.seq <= this.#current.seq) return;
+    this.#current = snapshot;
+    hub.reset(snapshot.state.revision);
     onJump();
   }
 }
 
 /** Loads the latest snapshot, or the empty store. */
-export async function loadSnapshot(api: ConsulApi, keys: LogKeys): Promise<Held> {
+export async function loadSnapshot(api: ConsulApi, keys: LogKeys): Promise<ReplicaState> {
   for (let attempt = 0; ; attempt++) {
     const seq = snapshotSeq(await api.get(keys.snapshotHead));
     if (seq === 0) return { seq, state: restoreState(1, [], []) };

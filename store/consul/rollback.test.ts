@@ -79,11 +79,11 @@ describe("Consul restored from a backup", () => {
     const keys = new LogKeys("heddle/");
     const record = { key: keys.store, index: await api.createGuarded(keys.store, "{}", []) };
     const snapshots = new Snapshots({ api, keys, clock: systemClock, limits, random: () => 0 });
-    const held = { seq: 7, state: restoreState(1, [], []) };
+    const current = { seq: 7, state: restoreState(1, [], []) };
     const heads: (string | undefined)[] = [];
     // Entry 7 of the copy is missing from the log.
     for (const history of [[record, { key: keys.entry(7), index: 1 }], [record]]) {
-      snapshots.consider({ held, history });
+      snapshots.consider({ current, history });
       await snapshots.settled();
       heads.push(await api.get(keys.snapshotHead));
     }

@@ -16,7 +16,7 @@ import { type Replica, snapshotSeq } from "./replica.ts";
 /** Random delay, so that servers do not write the same snapshot at the same time. */
 const spreadMs = 1000;
 
-type Copy = Pick<Replica, "held" | "history">;
+type Copy = Pick<Replica, "current" | "history">;
 
 export interface SnapshotsOptions {
   readonly api: ConsulApi;
@@ -38,7 +38,7 @@ export class Snapshots {
   /** Called with each entry. */
   consider(replica: Copy): void {
     const { limits } = this.#options;
-    if (replica.held.seq - this.#known < limits.snapshotEntries || this.#running) return;
+    if (replica.current.seq - this.#known < limits.snapshotEntries || this.#running) return;
     this.#running = this.#write(replica)
       // The next entry triggers another attempt.
       .catch(() => undefined)
@@ -57,7 +57,7 @@ export class Snapshots {
     const head = (await api.together([keys.snapshotHead])).get(keys.snapshotHead);
     const before = snapshotSeq(head?.value);
     const {
-      held: { seq, state, hold },
+      current: { seq, state, hold },
       history,
     } = replica;
     this.#known = before;

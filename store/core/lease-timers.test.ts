@@ -74,7 +74,7 @@ test("ten thousand leases that are kept alive share a few timers", async () => {
   const timers = new LeaseTimers(clock, () => {});
   for (let i = 0; i < 10_000; i++) timers.start({ id: `${i}`, ttlMs: 10_000 });
   made = 0;
-  for (let beat = 0; beat < 20; beat++) {
+  for (let heartbeat = 0; heartbeat < 20; heartbeat++) {
     await clock.advance(2000);
     for (let i = 0; i < 10_000; i++) timers.renew(`${i}`);
   }

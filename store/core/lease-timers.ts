@@ -15,16 +15,16 @@ const earlier = 1 / 32;
 
 class Entry implements Due {
   readonly #clock: Clock;
-  readonly #looks: Deadlines;
+  readonly #deadlines: Deadlines;
   readonly #ttlMs: number;
   readonly #over: () => void;
   #deadlineMs = 0;
-  #lookAtMs = Number.NaN;
+  #checkAtMs = Number.NaN;
   #last: Timer | undefined;
 
-  constructor(clock: Clock, looks: Deadlines, ttlMs: number, over: () => void) {
+  constructor(clock: Clock, deadlines: Deadlines, ttlMs: number, over: () => void) {
     this.#clock = clock;
-    this.#looks = looks;
+    this.#deadlines = deadlines;
     this.#ttlMs = ttlMs;
     this.#over = over;
     this.#deadlineMs = clock.monotonicMs() + ttlMs;
@@ -42,24 +42,24 @@ class Entry implements Due {
     const leftMs = this.#deadlineMs - this.#clock.monotonicMs();
     if (leftMs <= 0) this.#over();
     else if (leftMs <= this.#ttlMs * lastPart) this.#last = this.#clock.setTimer(leftMs, () => this.due());
-    else this.#lookAtMs = this.#looks.add(this, leftMs - this.#ttlMs * earlier);
+    else this.#checkAtMs = this.#deadlines.add(this, leftMs - this.#ttlMs * earlier);
   }
 
   stop(): void {
     this.#last?.cancel();
-    this.#looks.remove(this, this.#lookAtMs);
+    this.#deadlines.remove(this, this.#checkAtMs);
   }
 }
 
 export class LeaseTimers {
   readonly #clock: Clock;
-  readonly #looks: Deadlines;
+  readonly #deadlines: Deadlines;
   readonly #expire: (lease: string) => void;
   readonly #entries = new Map<string, Entry>();
 
   constructor(clock: Clock, expire: (lease: string) => void) {
     this.#clock = clock;
-    this.#looks = new Deadlines(clock);
+    this.#deadlines = new Deadlines(clock);
     this.#expire = expire;
   }
 
@@ -72,7 +72,7 @@ export class LeaseTimers {
       this.#entries.delete(id);
       this.#expire(id);
     };
-    this.#entries.set(id, new Entry(this.#clock, this.#looks, ttlMs, over));
+    this.#entries.set(id, new Entry(this.#clock, this.#deadlines, ttlMs, over));
   }
 
   /** Returns false when the lease has ended. */

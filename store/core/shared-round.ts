@@ -7,18 +7,18 @@
  * than two.
  */
 export class SharedRound<Answer> {
-  readonly #ask: () => Promise<Answer>;
+  readonly #request: () => Promise<Answer>;
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Answer> | undefined;
 
-  constructor(ask: () => Promise<Answer>) {
-    this.#ask = ask;
+  constructor(request: () => Promise<Answer>) {
+    this.#request = request;
   }
 
   join(): Promise<Answer> {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
-      const round = this.#ask();
+      const round = this.#request();
       // The next round also starts after a failed one.
       this.#running = round.catch(() => undefined);
       return round;

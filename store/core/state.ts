@@ -170,9 +170,9 @@ class Draft {
       case "delete":
         return { op: "delete", deleted: this.#delete(operation.key) };
       case "deletePrefix": {
-        const doomed = this.#items.prefix(operation.prefix);
-        for (const item of doomed) this.#delete(item.key);
-        return { op: "deletePrefix", deleted: doomed.length };
+        const matching = this.#items.prefix(operation.prefix);
+        for (const item of matching) this.#delete(item.key);
+        return { op: "deletePrefix", deleted: matching.length };
       }
       case "get": {
         const item = this.#items.get(operation.key);

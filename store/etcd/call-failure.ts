@@ -8,7 +8,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import { FabricError } from "../../base/errors/index.ts";
 
-export type Verdict =
+export type FailureClass =
   /** No effect, and every other member would refuse it too. */
   | { readonly kind: "refused"; readonly error: FabricError }
   /** No effect; another member may accept the call. */
@@ -17,9 +17,12 @@ export type Verdict =
   | { readonly kind: "token" }
   | { readonly kind: "unknown" };
 
-export function judge(error: ServiceError, action: string): Verdict {
+export function classify(error: ServiceError, action: string): FailureClass {
   const text = error.details;
-  const refused = (code: "STORE_LIMIT" | "STORE_DENIED" | "STORE_UNAVAILABLE", advice: string): Verdict => ({
+  const refused = (
+    code: "STORE_LIMIT" | "STORE_DENIED" | "STORE_UNAVAILABLE",
+    advice: string,
+  ): FailureClass => ({
     kind: "refused",
     error: new FabricError(code, `${action}: ${text}; ${advice}`, { cause: error }),
   });
@@ -72,8 +75,8 @@ export function ambiguous(action: string, member: string, cause: ServiceError): 
   );
 }
 
-/** @param why may quote another error of this function, whose cure is then left out */
+/** @param why may quote another error of this function, whose advice is then left out */
 export function unavailable(action: string, why: string, cause?: unknown): FabricError {
-  const cure = "; check the members of the store and the network";
-  return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(cure, "")}${cure}`, { cause });
+  const advice = "; check the members of the store and the network";
+  return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(advice, "")}${advice}`, { cause });
 }

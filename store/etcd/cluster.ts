@@ -18,7 +18,7 @@ import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
-import { ambiguous, judge, unavailable } from "./call-failure.ts";
+import { ambiguous, classify, unavailable } from "./call-failure.ts";
 import { type Call, calls } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
 import { Member } from "./member.ts";
@@ -168,9 +168,9 @@ export class Cluster {
           this.failed(member);
           continue;
         }
-        const restMs = Math.max(1, endMs - clock.monotonicMs());
-        const attemptMs = Math.min(restMs, limits.attemptTimeoutMs * 2 ** round);
-        const result = await use(member, { leftMs: restMs, attemptMs });
+        const remainingMs = Math.max(1, endMs - clock.monotonicMs());
+        const attemptMs = Math.min(remainingMs, limits.attemptTimeoutMs * 2 ** round);
+        const result = await use(member, { leftMs: remainingMs, attemptMs });
         if (result !== undefined) {
           this.#first = this.#members.indexOf(member);
           return result;
@@ -240,7 +240,7 @@ export class Cluster {
     for (const member of this.#members) member.close();
   }
 
-  /** Tells a slow way from a broken one by the small read of an admission. */
+  /** Distinguishes a slow path from a broken one by the small read of an admission. */
   #responds(member: Member): Promise<boolean> {
     member.admitted = false;
     return this.admit(member, this.#options.limits.connectTimeoutMs).then(
@@ -261,12 +261,12 @@ export class Cluster {
         const metadata = await this.metadata(member, timeoutMs);
         const before = this.#progress;
         const answer = await member.unary(call, message, metadata, timeoutMs);
-        this.#judgeProgress(message as object, answer as object, before, action, !repeatable);
+        this.#checkProgress(message as object, answer as object, before, action, !repeatable);
         return answer;
       } catch (error) {
         if (error instanceof FabricError) throw error;
         const failure = error as ServiceError;
-        const verdict = judge(failure, action);
+        const verdict = classify(failure, action);
         switch (verdict.kind) {
           case "refused":
             throw verdict.error;
@@ -287,7 +287,7 @@ export class Cluster {
     }
   }
 
-  #judgeProgress(message: object, answer: object, before: Progress, action: string, isWrite: boolean): void {
+  #checkProgress(message: object, answer: object, before: Progress, action: string, isWrite: boolean): void {
     // A serializable read may lag.
     if (!("header" in answer) || ("serializable" in message && message.serializable === true)) return;
     const header = answer.header as ResponseHeader | undefined;
@@ -311,7 +311,7 @@ export class Cluster {
       .then((answer) => answer.token)
       .catch((error: ServiceError) => {
         this.#token = undefined;
-        const verdict = judge(error, `log in to etcd as "${name}"`);
+        const verdict = classify(error, `log in to etcd as "${name}"`);
         throw verdict.kind === "refused"
           ? verdict.error
           : unavailable(`log in to etcd as "${name}"`, error.details, error);

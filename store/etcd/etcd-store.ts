@@ -156,9 +156,9 @@ export class EtcdStore implements Store {
       for (;;) {
         const identity = await identify(cluster, space, newId, rollback);
         // The state at the first revision must not be in the middle of a replacement.
-        const standing = await restorer.standing(identity.revision);
-        if (!standing) return new EtcdStore(parts, identity);
-        restorer.saw(standing.modRevision);
+        const marker = await restorer.readMarker(identity.revision);
+        if (!marker) return new EtcdStore(parts, identity);
+        restorer.saw(marker.modRevision);
         await clock.sleep(times.retryMaxMs);
       }
     } catch (error) {
@@ -315,9 +315,9 @@ export class EtcdStore implements Store {
   /** Rejects during a replacement, since the read would return neither the old nor the new state. */
   async #quietRevision(): Promise<number> {
     const { revision } = await this.#read("", { limit: 0 }, "find the revision");
-    const standing = await this.#parts.restorer.standing(revision);
-    if (!standing) return revision;
-    this.#parts.restorer.saw(standing.modRevision);
+    const marker = await this.#parts.restorer.readMarker(revision);
+    if (!marker) return revision;
+    this.#parts.restorer.saw(marker.modRevision);
     throw restoring("find the revision");
   }
 

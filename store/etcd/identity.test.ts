@@ -21,9 +21,9 @@ const space = new Keyspace("heddle/");
 function raced(): Pick<Cluster, "call" | "clusterId"> {
   const record = { key: space.storeKey, value: encodeStoreRecord({ id: "theirs", history: "c1" }) };
   const written = [record, { key: Buffer.from("heddle/data/a"), value: Buffer.from("1") }];
-  let looks = 0;
+  let reads = 0;
   const range = ({ revision, rangeEnd }: RangeRequest) => {
-    const atRevision = revision === 0n ? (looks++ === 0 ? 5n : 9n) : revision;
+    const atRevision = revision === 0n ? (reads++ === 0 ? 5n : 9n) : revision;
     const found = atRevision < 6n ? [] : rangeEnd.length === 0 ? [record] : written;
     const kvs = found.map((kv) => create(KeyValueSchema, { ...kv, modRevision: 6n }));
     return create(RangeResponseSchema, { header: { revision: atRevision }, kvs });

@@ -48,10 +48,10 @@ export async function identify(
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const { kvs, header } = await readRecord(cluster, space, action);
     const [kv] = kvs;
-    const held = kv && decodeStoreRecord(kv.value, space.prefix);
-    if (kv && held && !rollback?.isKnown && !isRolledBack(held, header, cluster.clusterId)) {
+    const stored = kv && decodeStoreRecord(kv.value, space.prefix);
+    if (kv && stored && !rollback?.isKnown && !isRolledBack(stored, header, cluster.clusterId)) {
       await noteTerm(cluster, space, kv, header);
-      return { id: held.id, revision: Number(header?.revision), created: false };
+      return { id: stored.id, revision: Number(header?.revision), created: false };
     }
     if (!kv) await assertEmpty(cluster, space, header?.revision ?? 0n, action);
     const record = { id: newId(), history: cluster.clusterId, term: Number(header?.raftTerm) };
@@ -94,11 +94,11 @@ export async function noteTerm(
   kv: KeyValue,
   header: ResponseHeader | undefined,
 ): Promise<void> {
-  const held = decodeStoreRecord(kv.value, space.prefix);
+  const stored = decodeStoreRecord(kv.value, space.prefix);
   const term = Number(header?.raftTerm);
-  if (term <= (held.term ?? 0)) return;
+  if (term <= (stored.term ?? 0)) return;
   const action = "record the term of etcd's leader";
-  await writeRecord(cluster, space, kv, { ...held, term }, [], action).catch(() => undefined);
+  await writeRecord(cluster, space, kv, { ...stored, term }, [], action).catch(() => undefined);
 }
 
 /** Returns undefined when the record is damaged. */
@@ -110,9 +110,9 @@ export function storeIdIn({ value }: KeyValue): string | undefined {
   }
 }
 
-function isRolledBack(held: StoreRecord, header: ResponseHeader | undefined, clusterId: string): boolean {
+function isRolledBack(stored: StoreRecord, header: ResponseHeader | undefined, clusterId: string): boolean {
   const term = Number(header?.raftTerm);
-  return held.history !== clusterId || (term > 0 && term < (held.term ?? 0));
+  return stored.history !== clusterId || (term > 0 && term < (stored.term ?? 0));
 }
 
 function readRecord(cluster: Etcd, space: Keyspace, action: string) {
@@ -154,7 +154,7 @@ function putOp(key: Uint8Array, value: Uint8Array): RequestOp {
 
 /** Checks the revision that had no record: another server may have created it since and started to write. */
 async function assertEmpty(cluster: Etcd, space: Keyspace, revision: bigint, action: string): Promise<void> {
-  const request = create(RangeRequestSchema, { ...space.whole(), revision, limit: 1n, keysOnly: true });
+  const request = create(RangeRequestSchema, { ...space.all(), revision, limit: 1n, keysOnly: true });
   const { kvs } = await cluster.call(calls.range, request, { action, repeatable: true });
   if (kvs.length === 0) return;
   throw foreignKeys(space.prefix);

@@ -57,7 +57,7 @@ export class Keyspace {
   }
 
   /** All keys of this store. */
-  whole(): KeyRange {
+  all(): KeyRange {
     const key = Buffer.from(this.prefix);
     return { key, rangeEnd: endOf(key) };
   }

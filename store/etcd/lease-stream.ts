@@ -7,7 +7,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import type { Clock } from "../../base/clock/index.ts";
-import { judge } from "./call-failure.ts";
+import { classify } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Member } from "./member.ts";
@@ -69,7 +69,7 @@ export class LeaseStream {
       first?.(Number(ttl));
     });
     open.stream.on("error", (error: ServiceError) => {
-      if (judge(error, "keep leases alive").kind === "token") this.#cluster.forgetToken();
+      if (classify(error, "keep leases alive").kind === "token") this.#cluster.forgetToken();
       this.#end(open);
     });
     open.stream.on("end", () => this.#end(open));

@@ -132,7 +132,7 @@ function wireCompare(key: Uint8Array, compare: Condition): WireCompare {
 }
 
 function planBranch(space: Keyspace, operations: readonly Operation[]): Branch {
-  return writesTwice(operations) ? rehearsed(space, operations) : plain(space, operations);
+  return writesTwice(operations) ? simulated(space, operations) : plain(space, operations);
 }
 
 function writesTwice(operations: readonly Operation[]): boolean {
@@ -181,7 +181,7 @@ function plainResult(space: Keyspace, { op }: Operation, answer: ResponseOp | un
   return items[0] ? { op, item: items[0] } : { op };
 }
 
-function rehearsed(space: Keyspace, operations: readonly Operation[]): Branch {
+function simulated(space: Keyspace, operations: readonly Operation[]): Branch {
   const prefixes = outermost(
     operations.flatMap((operation) => ("prefix" in operation ? [operation.prefix] : [])),
   );

@@ -17,7 +17,7 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import { RevisionWaiters } from "../core/revision-waiters.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";
-import { judge, unavailable } from "./call-failure.ts";
+import { classify, unavailable } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -54,7 +54,7 @@ export class WatchFeed {
   readonly #running: Promise<void>;
   #next: number;
   #lose: ((why: string) => void) | undefined;
-  #askProgress: (() => void) | undefined;
+  #requestProgress: (() => void) | undefined;
   /** Time of the last event or progress report. */
   #dataAtMs = Number.NEGATIVE_INFINITY;
   readonly #reports = new RevisionWaiters();
@@ -82,7 +82,7 @@ export class WatchFeed {
 
   /** Sends a progress request. Resolves when the watch's member reports the revision; possibly never. */
   reported(revision: number, signal: AbortSignal): Promise<void> {
-    this.#askProgress?.();
+    this.#requestProgress?.();
     return this.#reports.add(revision, signal);
   }
 
@@ -139,22 +139,22 @@ export class WatchFeed {
           stream.cancel();
           resolve(why);
         };
-        const askProgress = () =>
+        const requestProgress = () =>
           stream.write(create(WatchRequestSchema, { requestUnion: { case: "progressRequest", value: {} } }));
-        const listen = (stage: "quiet" | "asked") => {
+        const listen = (stage: "quiet" | "probed") => {
           const delayMs =
             stage === "quiet" ? limits.silenceProbeMs : limits.silenceMaxMs - limits.silenceProbeMs;
           silence = clock.setTimer(delayMs, () => {
-            if (stage === "asked")
+            if (stage === "probed")
               return lose(`${member.address} sent nothing for ${limits.silenceMaxMs} ms`);
-            askProgress();
-            listen("asked");
+            requestProgress();
+            listen("probed");
           });
         };
         listen("quiet");
         this.#lose = lose;
         stream.on("error", (error: ServiceError) => {
-          if (judge(error, "watch").kind === "token") cluster.forgetToken();
+          if (classify(error, "watch").kind === "token") cluster.forgetToken();
           lose(error.details);
         });
         stream.on("end", () => lose(`${member.address} ended it`));
@@ -168,7 +168,7 @@ export class WatchFeed {
             lose(response.cancelReason || "etcd canceled it");
           } else if (response.created) {
             served = true;
-            this.#askProgress = askProgress;
+            this.#requestProgress = requestProgress;
             hub.resume();
           } else this.#take(response);
         });
@@ -182,13 +182,13 @@ export class WatchFeed {
       return { served, reason: (error as Error).message };
     } finally {
       this.#lose = undefined;
-      this.#askProgress = undefined;
+      this.#requestProgress = undefined;
     }
   }
 
   #request(space: Keyspace): WatchRequest {
     const value = {
-      ...space.whole(),
+      ...space.all(),
       startRevision: BigInt(this.#next),
       progressNotify: true,
       fragment: true,
@@ -201,17 +201,17 @@ export class WatchFeed {
     if (watchId < 0n) this.#reports.reached(Number(header?.revision));
     this.#partial.push(...events);
     if (fragment) return;
-    const whole = this.#partial;
+    const complete = this.#partial;
     this.#partial = [];
-    for (let start = 0; start < whole.length; ) {
-      const revision = whole[start]?.kv?.modRevision;
+    for (let start = 0; start < complete.length; ) {
+      const revision = complete[start]?.kv?.modRevision;
       let end = start;
-      while (end < whole.length && whole[end]?.kv?.modRevision === revision) end++;
-      this.#publish(Number(revision), whole.slice(start, end));
+      while (end < complete.length && complete[end]?.kv?.modRevision === revision) end++;
+      this.#publish(Number(revision), complete.slice(start, end));
       start = end;
     }
     // The progress of this watch; replies to progress requests have the id -1.
-    if (whole.length === 0 && watchId >= 0n && header) this.#publish(Number(header.revision), []);
+    if (complete.length === 0 && watchId >= 0n && header) this.#publish(Number(header.revision), []);
   }
 
   #publish(revision: number, wire: readonly Event[]): void {
@@ -222,9 +222,9 @@ export class WatchFeed {
     if (record) onRecord(record.type === deleteEvent ? undefined : record.kv);
     const events = wire.flatMap((event) => storeEvent(space, event, revision));
     this.#next = revision + 1;
-    const told = this.#torn.take({ revision, events }, this.#markerIn(wire));
-    if (!told) return;
-    if (told.events.length > 0) hub.publish(told);
+    const batch = this.#torn.take({ revision, events }, this.#markerIn(wire));
+    if (!batch) return;
+    if (batch.events.length > 0) hub.publish(batch);
     else hub.advance(revision);
   }
 

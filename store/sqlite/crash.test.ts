@@ -29,12 +29,13 @@ interface Acknowledged {
 async function writeAndKill(round: number, lines: number): Promise<Acknowledged> {
   const child = spawn(process.execPath, [writer, path, `${round}`], { stdio: ["ignore", "pipe", "inherit"] });
   let printed = "";
-  let [count, isDoomed] = [0, false];
+  let count = 0;
+  let isKilled = false;
   child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
     printed += chunk;
     count += chunk.split("\n").length - 1;
-    if (count < lines || isDoomed) return;
-    isDoomed = true;
+    if (count < lines || isKilled) return;
+    isKilled = true;
     setTimeout(() => child.kill("SIGKILL"), Math.random() * 10);
   });
   const [, signal] = await once(child, "close");

@@ -8,7 +8,8 @@ import { run, tryRun } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { Database } from "./database.ts";
 
-const [count, valueBytes] = [4000, 1024];
+const count = 4000;
+const valueBytes = 1024;
 let directory: string;
 let path: string;
 

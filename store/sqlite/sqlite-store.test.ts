@@ -92,15 +92,15 @@ describe("the file", () => {
     const store = await open();
     for (let index = 0; index < 200; index++) await put(store, `k${index}`, "x".repeat(500));
     await store.close();
-    const whole = readFileSync(path);
+    const content = readFileSync(path);
     const pageBytes = 4096;
-    for (let page = 1; page < whole.length / pageBytes; page += 5) {
-      writeFileSync(path, Buffer.from(whole).fill(0x5a, page * pageBytes, page * pageBytes + 64));
-      await expect(open(), `page ${page} of ${whole.length / pageBytes}`).rejects.toMatchObject({
+    for (let page = 1; page < content.length / pageBytes; page += 5) {
+      writeFileSync(path, Buffer.from(content).fill(0x5a, page * pageBytes, page * pageBytes + 64));
+      await expect(open(), `page ${page} of ${content.length / pageBytes}`).rejects.toMatchObject({
         code: "STORE_CORRUPT",
       });
     }
-    writeFileSync(path, whole.subarray(0, whole.length / 2));
+    writeFileSync(path, content.subarray(0, content.length / 2));
     await expect(open()).rejects.toMatchObject({ code: "STORE_CORRUPT" });
   });
 
@@ -163,7 +163,8 @@ describe("a read", () => {
     const store = await open();
     const read = () => store.txn({ success: [{ op: "range", prefix: "" }] });
     const writing = put(store, "k", "1");
-    const [ranged, transacted] = [await keys(store), await read()];
+    const ranged = await keys(store);
+    const transacted = await read();
     expect([ranged, transacted.results]).toEqual([[], [{ op: "range", items: [] }]]);
     await writing;
     expect(await keys(store)).toEqual(["k"]);
@@ -294,10 +295,10 @@ describe("a replacement", () => {
     expect(done).toBe(revision + 1);
     await store.close();
     const again = await open();
-    const held = await again.range("");
-    expect([held.revision, held.items.length]).toEqual([done, 30_001]);
-    expect(held.items.find(({ key }) => key === "new/000001")?.modRevision).toBe(revision);
-    expect(held.items.find(({ key }) => key === "old/a")).toBeUndefined();
+    const stored = await again.range("");
+    expect([stored.revision, stored.items.length]).toEqual([done, 30_001]);
+    expect(stored.items.find(({ key }) => key === "new/000001")?.modRevision).toBe(revision);
+    expect(stored.items.find(({ key }) => key === "old/a")).toBeUndefined();
   });
 
   test("reaches watches, or ends them when it is too large for the history", async () => {

@@ -176,7 +176,7 @@ test("an entry with a trimmed index is refused, and the lagging server loads the
   expect(await api.createGuarded(logKeys.entry(1), encodeEntry("late", []), lagging.guards)).toBeUndefined();
   await lagging.catchUp();
   expect(jumps).toBe(1);
-  expect(lagging.held.state.items.prefix("")).toEqual((await store.range("")).items);
+  expect(lagging.current.state.items.prefix("")).toEqual((await store.range("")).items);
   const missed = hub.watch("", 2, new AbortController().signal)[Symbol.asyncIterator]().next();
   await expect(missed).rejects.toMatchObject({ code: "STORE_COMPACTED" });
   api.close();

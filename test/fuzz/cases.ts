@@ -34,7 +34,7 @@ export interface FuzzReport {
 
 /** A case that takes longer counts as hanging. Much longer than any case needs on a busy machine. */
 const caseMsMax = 20_000;
-const lookMs = 500;
+const pollMs = 500;
 /** Allows for caches and compiled code. A leak of 64 bytes per case exceeds it within a million cases. */
 const grownBytesMax = 32 << 20;
 const seedWord = 0;
@@ -96,7 +96,7 @@ function watch(progress: Int32Array): void {
     if (performance.now() - sinceMs < caseMsMax) return;
     writeSync(2, `case ${done} hangs; replay: --seed ${Atomics.load(progress, seedWord)} --count 1\n`);
     process.kill(process.pid, "SIGKILL");
-  }, lookMs);
+  }, pollMs);
 }
 
 if (!isMainThread && workerData?.progress instanceof Int32Array) watch(workerData.progress);

@@ -107,15 +107,15 @@ export async function dnsSubject(): Promise<FuzzSubject> {
     const out = Buffer.alloc(Math.max(2048, bytes.length));
     out.set(bytes);
     if (!replies.find(out, 0, bytes.length, out.length, view)) return false;
-    const said = out.subarray(0, replies.write(out, 0, random(0xffffffff), view));
+    const response = out.subarray(0, replies.write(out, 0, random(0xffffffff), view));
     if (!reply)
       throw new Error(`the fast path answers what the general path does not: ${bytes.toString("hex")}`);
-    const seen = decodeMessage(said);
+    const seen = decodeMessage(response);
     const expected = decodeMessage(reply);
     const inOrder = encodeMessage({ ...expected, answers: seen.answers });
     const sorted = ({ answers }: Message) => answers.map((each) => JSON.stringify(each)).sort();
     deepStrictEqual(sorted(seen), sorted(expected), bytes.toString("hex"));
-    deepStrictEqual(said.toString("hex"), Buffer.from(inOrder).toString("hex"), bytes.toString("hex"));
+    deepStrictEqual(response.toString("hex"), Buffer.from(inOrder).toString("hex"), bytes.toString("hex"));
     return true;
   }
 }
@@ -140,9 +140,9 @@ async function makeServer() {
   const clock = new ManualClock();
   const cookies = new CookieJar({ secrets: [secret], required: false });
   const rate = { perSecond: 0, slip: 0, entriesMax: 16, prefix4Bits: 24, prefix6Bits: 56 };
-  const gate = new RateAdmission(rate, 1, clock, () => []);
+  const admission = new RateAdmission(rate, 1, clock, () => []);
   const random = () => 0.5;
-  const ready = new ResponseCache(bounds, random, { cookies, gate });
+  const ready = new ResponseCache(bounds, random, { cookies, gate: admission });
   const table = new AnswerTable(bounds, ready.uses);
   const replies = new CachedReplies(table, cookies);
   ready.follow((step) => applyStep(table, replies, step));
@@ -168,7 +168,7 @@ async function makeServer() {
       mayForward: () => false,
       facts: { recursionAvailable: true, udpBytesMax },
       cookies,
-      gate,
+      gate: admission,
       idleTimeoutMs: 1000,
       staleSinceMs: () => undefined,
       staleTtlSeconds: 30,
@@ -241,10 +241,11 @@ function checkReply(query: Uint8Array, message: Message | undefined, reply: Uint
   const hex = Buffer.from(query).toString("hex");
   if (silent !== (reply === undefined)) throw new Error(`${silent ? "a" : "no"} reply to ${hex}`);
   if (!reply) return;
-  const said = decodeMessage(reply);
+  const response = decodeMessage(reply);
   const id = ((query[0] as number) << 8) | (query[1] as number);
-  if (said.id !== id || !said.response) throw new Error(`a reply with another id, or none, to ${hex}`);
-  if ((said.edns !== undefined) !== (message?.edns !== undefined))
+  if (response.id !== id || !response.response)
+    throw new Error(`a reply with another id, or none, to ${hex}`);
+  if ((response.edns !== undefined) !== (message?.edns !== undefined))
     throw new Error(`OPT lost or made up: ${hex}`);
   const limit = Math.max(512, Math.min(udpBytesMax, message?.edns?.udpBytes ?? 0));
   if (message && message.questions.length <= 1 && reply.length > limit) {
@@ -262,9 +263,9 @@ function agreesWithDnsPacket(bytes: Buffer, message: Message): boolean {
   }
   const plain = (name: string) => /^[\w.-]*$/.test(name);
   if (theirs.id !== message.id) throw new Error(`dns-packet sees another id: ${bytes.toString("hex")}`);
-  const asked = message.questions.map(({ name }) => name);
+  const questions = message.questions.map(({ name }) => name);
   const theirNames = (theirs.questions ?? []).map(({ name }) => (name === "." ? "" : name));
-  if (asked.every(plain)) deepStrictEqual(asked, theirNames, bytes.toString("hex"));
+  if (questions.every(plain)) deepStrictEqual(questions, theirNames, bytes.toString("hex"));
   const ours = message.answers.filter(({ name }) => plain(name)).map(briefly);
   const others = (theirs.answers ?? []).flatMap((each) =>
     "ttl" in each && plain(each.name) ? [{ name: each.name === "." ? "" : each.name, ttl: each.ttl }] : [],
@@ -305,7 +306,7 @@ function checkFrames(random: Random, corpus: readonly Buffer[]): number {
   const broken = random(3) === 0 ? mutate(stream, random, corpus, words) : stream;
   const messagesMaxBytes = 4096;
   const frames = new FrameReader(messagesMaxBytes);
-  const whole = new FrameReader(messagesMaxBytes).push(broken);
+  const messages = new FrameReader(messagesMaxBytes).push(broken);
   const got: Buffer[] = [];
   let refused = false;
   for (let at = 0; at < broken.length && !refused; ) {
@@ -315,9 +316,9 @@ function checkFrames(random: Random, corpus: readonly Buffer[]): number {
     else refused = true;
     at = end;
   }
-  if (refused !== (whole === undefined)) throw new Error(`pieces decide: ${broken.toString("hex")}`);
+  if (refused !== (messages === undefined)) throw new Error(`pieces decide: ${broken.toString("hex")}`);
   const hex = (messages: readonly Uint8Array[]) => messages.map((each) => Buffer.from(each).toString("hex"));
-  if (whole) deepStrictEqual(hex(got), hex(whole));
+  if (messages) deepStrictEqual(hex(got), hex(messages));
   if (broken === stream) deepStrictEqual(hex(got), hex(sent));
   return got.length;
 }

@@ -27,7 +27,9 @@ export interface HttpFuzzResult {
 }
 
 const port = 18_580;
-const [concurrency, timeoutMs, failuresMax] = [32, 15_000, 10];
+const concurrency = 32;
+const timeoutMs = 15_000;
+const failuresMax = 10;
 
 export async function fuzzHttp({ count, seed }: HttpFuzzOptions): Promise<HttpFuzzResult> {
   const directory = mkdtempSync(join(tmpdir(), "heddle-fuzz-"));

@@ -19,8 +19,13 @@ import { invalidMethod, loginDenied, type Verifier } from "./verifier.ts";
 /** A misspelt `BoundIssuer` would accept every issuer, so other fields are refused. */
 const fields = new Set([
   ...signingKeyFields,
-  ...["jwtsupportedalgs", "boundissuer", "boundaudiences", "claimmappings", "listclaimmappings"],
-  ...["clockskewleeway", "expirationleeway"],
+  "jwtsupportedalgs",
+  "boundissuer",
+  "boundaudiences",
+  "claimmappings",
+  "listclaimmappings",
+  "clockskewleeway",
+  "expirationleeway",
 ]);
 const knownAlgorithms = "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA".split(" ");
 
@@ -47,10 +52,10 @@ export function jwtVerifier(config: BodyFields): Verifier {
         mappings
           .map(([path, name]) => ({ path, name, claim: claimAt(claims, path) ?? undefined }))
           .filter(({ claim }) => claim !== undefined);
-      const listOf = (claim: unknown, path: string) => [claim].flat().map((item) => textOf(item, path));
+      const listOf = (claim: unknown, path: string) => [claim].flat().map((item) => claimText(item, path));
       const attributes = {
         value: Object.fromEntries(
-          present(values).map(({ path, name, claim }) => [name, textOf(claim, path)]),
+          present(values).map(({ path, name, claim }) => [name, claimText(claim, path)]),
         ),
         list: Object.fromEntries(present(lists).map(({ path, name, claim }) => [name, listOf(claim, path)])),
       };
@@ -124,7 +129,7 @@ function claimAt(claims: JWTPayload, path: string): unknown {
   return value;
 }
 
-function textOf(value: unknown, path: string): string {
+function claimText(value: unknown, path: string): string {
   if (typeof value === "string") return value;
   // JSON has rounded larger numbers, so two ids could become the same.
   if (typeof value === "boolean" || Number.isSafeInteger(value)) return JSON.stringify(value);

@@ -20,7 +20,8 @@ export interface Provider {
 
 /** Returns undefined if the configuration has no such URL. @throws API_BAD_REQUEST */
 export function readProvider(config: BodyFields, urlField: string, caField: string): Provider | undefined {
-  const [url, ca] = [config.text(urlField.toLowerCase()), config.text(caField.toLowerCase())];
+  const url = config.text(urlField.toLowerCase());
+  const ca = config.text(caField.toLowerCase());
   if (!url) return undefined;
   if (!/^https?:\/\//.test(url) || !URL.canParse(url))
     throw invalidMethod(`${urlField} must be an HTTP or HTTPS URL`);

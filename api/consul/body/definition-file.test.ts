@@ -24,7 +24,11 @@ test("a service and its check, as Consul's users write them", () => {
       kind: "service",
       line: 2,
       service: {
-        ...{ id: "web1", name: "web", port: 80, tags: ["v1"], meta: { team: "shop" } },
+        id: "web1",
+        name: "web",
+        port: 80,
+        tags: ["v1"],
+        meta: { team: "shop" },
         checks: [
           { probe: { kind: "http", intervalMs: 10_000 }, deregisterCriticalServiceAfterMs: 3_600_000 },
         ],

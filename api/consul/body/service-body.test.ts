@@ -15,18 +15,21 @@ test("an unknown field is rejected by name, in a service and in a check", () => 
 
 test("a response can be sent back, and fields of other kinds of checks may be empty", () => {
   const answer = {
-    ...{
-      ID: "web1",
-      Service: "web",
-      Name: "web",
-      Tags: [],
-      Meta: {},
-      Port: 80,
-      Address: "",
-      Namespace: "default",
-    },
-    ...{ Weights: { Passing: 1, Warning: 1 }, EnableTagOverride: false, CreateIndex: 1, ModifyIndex: 2 },
-    ...{ ContentHash: "00", Datacenter: "dc1", TaggedAddresses: {} },
+    ID: "web1",
+    Service: "web",
+    Name: "web",
+    Tags: [],
+    Meta: {},
+    Port: 80,
+    Address: "",
+    Namespace: "default",
+    Weights: { Passing: 1, Warning: 1 },
+    EnableTagOverride: false,
+    CreateIndex: 1,
+    ModifyIndex: 2,
+    ContentHash: "00",
+    Datacenter: "dc1",
+    TaggedAddresses: {},
   };
   expect(service(answer)).toMatchObject({ id: "web1", name: "web", port: 80 });
   expect(

@@ -22,21 +22,26 @@ const echoed = ["namespace", "partition", "peername", "datacenter", "createindex
 const ignored = ["token"];
 const serviceFields = new Set([
   ...ignored,
-  ...[
-    "id",
-    "name",
-    "service",
-    "tags",
-    "address",
-    "port",
-    "ports",
-    "meta",
-    "weights",
-    "taggedaddresses",
-    "check",
-    "checks",
-  ],
-  ...["enabletagoverride", "kind", "proxy", "connect", "socketpath", "locality", "contenthash", ...echoed],
+  "id",
+  "name",
+  "service",
+  "tags",
+  "address",
+  "port",
+  "ports",
+  "meta",
+  "weights",
+  "taggedaddresses",
+  "check",
+  "checks",
+  "enabletagoverride",
+  "kind",
+  "proxy",
+  "connect",
+  "socketpath",
+  "locality",
+  "contenthash",
+  ...echoed,
 ]);
 const localityFields = new Set(["region", "zone"]);
 const weightFields = new Set(["passing", "warning"]);
@@ -44,11 +49,34 @@ const taggedAddressFields = new Set(["address", "port"]);
 const portFields = new Set(["name", "port", "default"]);
 const checkFields = new Set([
   ...ignored,
-  ...["id", "checkid", "name", "status", "notes", "output", "serviceid", "node", "type", "definition"],
-  ...["interval", "timeout", "ttl", "aliasnode", "aliasservice"],
-  ...["successbeforepassing", "failuresbeforewarning", "failuresbeforecritical"],
-  ...["deregistercriticalserviceafter", "outputmaxsize", "exposedport", "osservice", "script"],
-  ...["proxyhttp", "proxygrpc", "servicename", "servicetags", ...echoed],
+  "id",
+  "checkid",
+  "name",
+  "status",
+  "notes",
+  "output",
+  "serviceid",
+  "node",
+  "type",
+  "definition",
+  "interval",
+  "timeout",
+  "ttl",
+  "aliasnode",
+  "aliasservice",
+  "successbeforepassing",
+  "failuresbeforewarning",
+  "failuresbeforecritical",
+  "deregistercriticalserviceafter",
+  "outputmaxsize",
+  "exposedport",
+  "osservice",
+  "script",
+  "proxyhttp",
+  "proxygrpc",
+  "servicename",
+  "servicetags",
+  ...echoed,
   ...probeFields,
 ]);
 
@@ -120,7 +148,8 @@ export function readStatus(text: string): CheckStatus {
 
 function readLocality(fields: BodyFields | undefined): ServiceDefinition["locality"] {
   fields?.refuseUnknown(localityFields);
-  const [region, zone] = [fields?.text("region") ?? "", fields?.text("zone") ?? ""];
+  const region = fields?.text("region") ?? "";
+  const zone = fields?.text("zone") ?? "";
   return region === "" && zone === "" ? undefined : { region, zone };
 }
 

@@ -34,11 +34,13 @@ export function compileFilter(text: string, omitted: Omitted = omittedValue): Fi
 function compile(expression: Expression, omitted: Omitted): Filter {
   switch (expression.kind) {
     case "and": {
-      const [left, right] = [compile(expression.left, omitted), compile(expression.right, omitted)];
+      const left = compile(expression.left, omitted);
+      const right = compile(expression.right, omitted);
       return (item) => left(item) && right(item);
     }
     case "or": {
-      const [left, right] = [compile(expression.left, omitted), compile(expression.right, omitted)];
+      const left = compile(expression.left, omitted);
+      const right = compile(expression.right, omitted);
       return (item) => left(item) || right(item);
     }
     case "not": {
@@ -73,22 +75,22 @@ function compileMatch(expression: Extract<Expression, { kind: "match" }>, omitte
 
 function compileLeaf({ comparison, isNegated, value }: Extract<Expression, { kind: "match" }>): Leaf {
   const holds = positiveLeaf(comparison, value);
-  return (held) => holds(held) !== isNegated;
+  return (actual) => holds(actual) !== isNegated;
 }
 
 function positiveLeaf(comparison: Extract<Expression, { kind: "match" }>["comparison"], value: string): Leaf {
   switch (comparison) {
     case "==":
-      return (held) => isEqual(held, value);
+      return (actual) => isEqual(actual, value);
     case "in":
-      return (held) => isIn(held, value);
+      return (actual) => isIn(actual, value);
     case "empty":
       return isEmpty;
     case "matches": {
       const regex = compileRegex(value);
-      return (held) => {
-        if (typeof held !== "string") throw invalidFilter(`"matches" needs a text, not ${typeOf(held)}`);
-        return regex.test(held);
+      return (actual) => {
+        if (typeof actual !== "string") throw invalidFilter(`"matches" needs a text, not ${typeOf(actual)}`);
+        return regex.test(actual);
       };
     }
     default:
@@ -104,35 +106,35 @@ function compileRegex(pattern: string): LinearRegex {
   }
 }
 
-function isEqual(held: unknown, value: string): boolean {
-  if (typeof held === "string") return held === value;
-  if (typeof held === "number") {
-    const wanted = Number(value);
-    if (value.trim() === "" || Number.isNaN(wanted))
+function isEqual(actual: unknown, value: string): boolean {
+  if (typeof actual === "string") return actual === value;
+  if (typeof actual === "number") {
+    const expected = Number(value);
+    if (value.trim() === "" || Number.isNaN(expected))
       throw invalidFilter(`${JSON.stringify(value)} is no number`);
-    return held === wanted;
+    return actual === expected;
   }
-  if (typeof held === "boolean") {
-    if (/^(1|t|true)$/i.test(value)) return held;
-    if (/^(0|f|false)$/i.test(value)) return !held;
+  if (typeof actual === "boolean") {
+    if (/^(1|t|true)$/i.test(value)) return actual;
+    if (/^(0|f|false)$/i.test(value)) return !actual;
     throw invalidFilter(`${JSON.stringify(value)} is not true or false`);
   }
-  throw invalidFilter(`"==" needs a text, a number or a truth value, not ${typeOf(held)}`);
+  throw invalidFilter(`"==" needs a text, a number or a truth value, not ${typeOf(actual)}`);
 }
 
-function isIn(held: unknown, value: string): boolean {
-  if (typeof held === "string") return held.includes(value);
-  if (Array.isArray(held)) return held.some((item) => item === value);
-  if (typeof held === "object" && held !== null) return Object.hasOwn(held, value);
-  throw invalidFilter(`"in" and "contains" need a text, a list or a map, not ${typeOf(held)}`);
+function isIn(actual: unknown, value: string): boolean {
+  if (typeof actual === "string") return actual.includes(value);
+  if (Array.isArray(actual)) return actual.some((item) => item === value);
+  if (typeof actual === "object" && actual !== null) return Object.hasOwn(actual, value);
+  throw invalidFilter(`"in" and "contains" need a text, a list or a map, not ${typeOf(actual)}`);
 }
 
-function isEmpty(held: unknown): boolean {
-  if (typeof held === "string") return held === "";
-  if (typeof held === "object") return held === null || Object.keys(held).length === 0;
-  throw invalidFilter(`"is empty" needs a text, a list or a map, not ${typeOf(held)}`);
+function isEmpty(actual: unknown): boolean {
+  if (typeof actual === "string") return actual === "";
+  if (typeof actual === "object") return actual === null || Object.keys(actual).length === 0;
+  throw invalidFilter(`"is empty" needs a text, a list or a map, not ${typeOf(actual)}`);
 }
 
-function typeOf(held: unknown): string {
-  return Array.isArray(held) ? "a list" : held === null ? "nothing" : `of type ${typeof held}`;
+function typeOf(actual: unknown): string {
+  return Array.isArray(actual) ? "a list" : actual === null ? "nothing" : `of type ${typeof actual}`;
 }

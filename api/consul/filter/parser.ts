@@ -19,7 +19,7 @@ import { type Token, tokensOf } from "./lexer.ts";
 export function parseFilter(text: string): Expression {
   if (text.length > filterCharsMax) throw invalidFilter(`it is longer than ${filterCharsMax} characters`);
   const parser = new Parser(tokensOf(text));
-  return parser.whole();
+  return parser.parse();
 }
 
 class Parser {
@@ -31,7 +31,7 @@ class Parser {
     this.#tokens = tokens;
   }
 
-  whole(): Expression {
+  parse(): Expression {
     const expression = this.#or();
     if (this.#peek().kind !== "end") throw this.#unexpected();
     return expression;

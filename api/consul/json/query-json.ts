@@ -88,7 +88,8 @@ function readFailover(
   const failoverNearestN = body?.number("nearestn") ?? 0;
   const failoverDatacenters = body?.texts("datacenters") ?? [];
   const failoverTargets = (body?.list("targets") ?? []).map((target) => {
-    const [service, tags] = [target.text("service"), target.texts("tags")];
+    const service = target.text("service");
+    const tags = target.texts("tags");
     return {
       peer: target.text("peer") ?? "",
       datacenter: target.text("datacenter") ?? "",

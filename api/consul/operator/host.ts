@@ -3,7 +3,8 @@ import { statfs } from "node:fs/promises";
 import { cpus, freemem, hostname, machine, platform, release, totalmem, uptime } from "node:os";
 
 export async function hostJson(wallMs: number) {
-  const [total, available] = [totalmem(), freemem()];
+  const total = totalmem();
+  const available = freemem();
   const { bsize, blocks, bfree, bavail } = await statfs("/");
   return {
     Memory: { total, available, ...usage(total - available, available) },

@@ -5,7 +5,8 @@ import { consulServerPort } from "../../../registry/index.ts";
 export const consulVersion = "1.22.0";
 
 const gossipPort = 8301;
-const [aliveStatus, failedStatus] = [1, 4];
+const aliveStatus = 1;
+const failedStatus = 4;
 
 export interface Member {
   readonly name: string;

@@ -55,7 +55,8 @@ describe("the servers and agents", () => {
 
   test("have the same leader on every route", async () => {
     const { get } = await fabric();
-    const [leader, { id }] = ["[2001:db8::1]:8300", nodeRecord("s1")];
+    const leader = "[2001:db8::1]:8300";
+    const { id } = nodeRecord("s1");
     expect(await get("status/leader")).toBe(leader);
     expect(await get("status/peers")).toEqual([leader, "127.0.0.1:8300"]);
     expect(await get("agent/self")).toMatchObject({

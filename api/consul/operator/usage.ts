@@ -6,7 +6,7 @@ const meshKinds = ["api-gateway", "connect-proxy", "ingress-gateway", "mesh-gate
 export function usageOf(registry: Pick<RegistryReads, "serviceNames" | "service" | "status">) {
   const names = new Set([...registry.serviceNames().keys()].map((name) => name.toLowerCase()));
   const instances = [...names].flatMap((name) => registry.service(name).map(({ service }) => service));
-  const ofKind = (wanted: string) => instances.filter(({ kind }) => kind === wanted);
+  const ofKind = (name: string) => instances.filter(({ kind }) => kind === name);
   return {
     Nodes: registry.status().nodes,
     Services: names.size,

@@ -69,7 +69,8 @@ export function agentHealthRoutes(agentOf: (call: Call) => AgentView, self: Self
 }
 
 function respond(call: Call, status: Aggregated, details: object) {
-  const [code, headers] = [statusCodes[status], { "X-Consul-Reason": status }];
+  const code = statusCodes[status];
+  const headers = { "X-Consul-Reason": status };
   return isText(call) ? plainText(code, status, headers) : json(call, details, headers, code);
 }
 

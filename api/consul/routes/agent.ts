@@ -76,9 +76,9 @@ export function agentRoutes(context: AgentWaitContext, self: SelfInfo): readonly
 
   const deregisterService = async (call: Call) => {
     const id = argument(call, "Missing service ID");
-    return known("service", id, (held) => {
-      assertNotReserved("deregister service", held);
-      return agentOf(call).deregisterService(held);
+    return known("service", id, (registered) => {
+      assertNotReserved("deregister service", registered);
+      return agentOf(call).deregisterService(registered);
     });
   };
 

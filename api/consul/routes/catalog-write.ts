@@ -43,7 +43,7 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
   const register = async (call: Call) => {
     const { body, node } = bodyOf(call);
     const reads = context.reads(call);
-    const held = reads.node(node);
+    const existing = reads.node(node);
     const entries = readEntries(body, node);
     const withNode = (verb: "set" | "cas"): TxnOperation[] => {
       const record = readNode(body, reads, { id: derivedNodeId(node), address: unknownAddress });
@@ -51,15 +51,15 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
     };
     if (body.boolean("skipnodeupdate")) {
       // The node may exist although the token cannot read it.
-      let refusal = held || entries.length > 0 ? await attempt(call, entries) : missingNode;
+      let refusal = existing || entries.length > 0 ? await attempt(call, entries) : missingNode;
       if (refusal === missingNode) {
         refusal = await attempt(call, withNode("cas"));
         // Another client may have created the node meanwhile.
         if (refusal && reads.node(node)) refusal = await attempt(call, entries);
       }
       assertAccepted(refusal);
-    } else if (held?.fabric) {
-      assertUnchanged(held, body);
+    } else if (existing?.fabric) {
+      assertUnchanged(existing, body);
       assertAccepted(await attempt(call, entries));
     } else {
       if (!body.text("address")) throw badRequest("Must provide address if SkipNodeUpdate is not set");
@@ -92,7 +92,8 @@ export function catalogWriteRoutes(context: ReadContext): readonly Route[] {
 
 /** Returns the writes of a registration's service and checks. */
 function readEntries(body: BodyFields, node: string): TxnOperation[] {
-  const [service, check] = [body.object("service"), body.object("check")];
+  const service = body.object("service");
+  const check = body.object("check");
   const set = { verb: "set", index: 0 } as const;
   const entries: TxnOperation[] = [];
   if (service) entries.push({ kind: "service", ...set, record: readCatalogService(service, node) });

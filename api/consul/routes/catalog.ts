@@ -68,8 +68,8 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
     const filter = filterOf(call.query);
     const read = (headers: Record<string, string>, reads: ContentReads) => {
       const found = reads.node(name);
-      const held = found ? reads.servicesOfNode(found.name) : [];
-      const services = held
+      const entries = found ? reads.servicesOfNode(found.name) : [];
+      const services = entries
         .filter(({ kind }) => kind !== containerNameKind)
         .map(addressedService(reads))
         .map(serviceJson)

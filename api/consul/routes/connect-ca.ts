@@ -14,7 +14,8 @@ import type { Query } from "../../http/query.ts";
 import { type ApiHandler, type ApiResponse, changed } from "../../http/request.ts";
 import { type Call, json, type Route } from "../../http/route.ts";
 
-const [path, agentPath] = ["/v1/connect/ca/roots", "/v1/agent/connect/ca/roots"];
+const path = "/v1/connect/ca/roots";
+const agentPath = "/v1/agent/connect/ca/roots";
 
 export interface ConsulRoots {
   readonly ActiveRootID: string;

@@ -72,8 +72,8 @@ export function coordinateRoutes(context: ReadContext): readonly Route[] {
 }
 
 function inSegment(query: Query): (entry: CoordinateRecord) => boolean {
-  const wanted = query.get("segment");
-  return ({ segment }) => !query.has("segment") || segment === wanted;
+  const requested = query.get("segment");
+  return ({ segment }) => !query.has("segment") || segment === requested;
 }
 
 function coordinateJson({ node, segment, coordinate }: CoordinateRecord) {

@@ -40,7 +40,8 @@ export function eventRoutes(context: ReadContext, clock: Clock): readonly Route[
   const list = async (call: Call) => {
     const { query, request } = call;
     const mode = readMode(query, registry.datacenter, ["filter"]);
-    const [name, filter] = [query.get("name"), filterOf(query)];
+    const name = query.get("name");
+    const filter = filterOf(query);
     const listed = (reads: ContentReads) =>
       reads.events().filter((event) => (name === "" || event.name === name) && filter(eventJson(event)));
 

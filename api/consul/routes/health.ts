@@ -39,8 +39,8 @@ export function healthRoutes(context: ReadContext): readonly Route[] {
 
   /** An unknown state is not an error; the list is then empty. */
   const state = (call: Call) => {
-    const wanted = argument(call, "Missing check state");
-    const known: CheckStatus | "any" | undefined = isState(wanted) ? wanted : undefined;
+    const requested = argument(call, "Missing check state");
+    const known: CheckStatus | "any" | undefined = isState(requested) ? requested : undefined;
     return blockingList(context, call, { kind: "checks", state: known ?? "any" }, checkJson, (reads) =>
       known ? inOrder(reads, call, reads.checksInState(known)) : [],
     );

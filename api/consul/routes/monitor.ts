@@ -82,7 +82,8 @@ class LogQueue {
   }
 
   #take(): string {
-    const [text, dropped] = [this.#text, this.#dropped];
+    const text = this.#text;
+    const dropped = this.#dropped;
     this.#text = "";
     this.#bytes = 0;
     this.#dropped = undefined;

@@ -65,8 +65,8 @@ export function queryRoutes(context: ReadContext, backends: RouteBackends): read
     const connect = call.query.flag("connect", "Invalid value for ?connect");
     const resolved = context.reads(call).resolveQuery(nameOrId);
     if (!resolved) return plainText(404, "Query not found");
-    const asked = connect ? { ...resolved, connect } : resolved;
-    const { remote, query, failovers } = backends.targetOf(call, asked);
+    const effective = connect ? { ...resolved, connect } : resolved;
+    const { remote, query, failovers } = backends.targetOf(call, effective);
     const reads = remote?.reads ?? context.reads(call);
     const near = call.query.get("near");
     const instances = runQuery(reads, query, {

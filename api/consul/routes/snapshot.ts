@@ -42,8 +42,8 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const { query, request } = call;
     call.rights().assert("acl", "", "write");
     assertDatacenter(query, registry.datacenter);
-    const { head, records } = await unpackSnapshot(request.upload ?? whole(request.body));
-    if (head.version === 2) throw isWhole();
+    const { head, records } = await unpackSnapshot(request.upload ?? asStream(request.body));
+    if (head.version === 2) throw backupRefused();
     await context.writes(call).restoreSnapshot(records);
     return empty();
   };
@@ -51,14 +51,14 @@ export function snapshotRoute(context: SnapshotContext): Route {
   return { path: "/v1/snapshot", methods: { GET: save, PUT: restore } };
 }
 
-function isWhole(): FabricError {
+function backupRefused(): FabricError {
   return new FabricError(
     "REGISTRY_SNAPSHOT_INVALID",
     "restore snapshot: the file holds a complete store; stop the servers and run `heddle snapshot restore FILE --store …`. Nothing was changed",
   );
 }
 
-async function* whole(body: Uint8Array) {
+async function* asStream(body: Uint8Array) {
   yield body;
 }
 

@@ -18,12 +18,12 @@ export function txnRoute(context: ReadContext): Route {
   const { registry } = context;
   const run = async (call: Call) => {
     const { query, request } = call;
-    const asked = readMode(query, registry.datacenter);
+    const requestedMode = readMode(query, registry.datacenter);
     if (request.body.length > txnBytesMax) return tooLarge(request.body.length);
     const operations = readTxn(request.body, context.reads(call));
-    const mode = isReadOnlyTxn(operations) ? asked : "leader";
+    const mode = isReadOnlyTxn(operations) ? requestedMode : "leader";
     // `?stale` has skipped the confirmation that the rights for a write need.
-    if (asked === "stale" && mode !== "stale") await registry.barrier();
+    if (requestedMode === "stale" && mode !== "stale") await registry.barrier();
     const writes = context.writes(call);
     const running = mode === "stale" ? writes.staleTxn(operations) : writes.txn(operations);
     const answer = await refusedAsErrors(running, registry.index);

@@ -71,13 +71,13 @@ export async function unpackSnapshot(archive: ByteStream, bytesMax = snapshotByt
 async function readEither(content: AsyncGenerator<Uint8Array>): Promise<Snapshot> {
   const first = await content.next();
   if (first.done) throw damaged("the file is empty");
-  async function* whole(start: Uint8Array) {
+  async function* prepended(start: Uint8Array) {
     yield start;
     yield* content;
   }
   const read =
     first.value[0] === tarStart ? (await import("./consul-archive.ts")).readConsulArchive : readLines;
-  return read(whole(first.value));
+  return read(prepended(first.value));
 }
 
 async function discard(parts: ByteStream): Promise<void> {

@@ -69,8 +69,10 @@ test("rejects modified, cut and oversized content", async () => {
 });
 
 test("encodes only as fast as the client reads, and stops when it leaves", async () => {
-  const [total, noise] = [1000, randomBytes(64 * 1024)];
-  let [encoded, open] = [0, 0];
+  const total = 1000;
+  const noise = randomBytes(64 * 1024);
+  let encoded = 0;
+  let open = 0;
   function* many() {
     open++;
     try {

@@ -72,7 +72,7 @@ export class ExportedCatalog {
 
   #mark(names: readonly string[]): void {
     for (const name of names) if (this.#isExported(name) || this.#keys.has(name)) this.#dirty.add(name);
-    if (this.#dirty.size > 0) this.#pace.ask();
+    if (this.#dirty.size > 0) this.#pace.schedule();
   }
 
   #refresh(): void {

@@ -66,7 +66,7 @@ export class Exporter {
   }
 
   async #renew({ node: name, request }: RenewRequest) {
-    const issued = await this.#context.issuer.comeBack(linkHolder(name), request).catch((error: unknown) => {
+    const issued = await this.#context.issuer.readmit(linkHolder(name), request).catch((error: unknown) => {
       if (!isFabricError(error, "CONTROL_IDENTITY_REFUSED")) throw error;
       throw new FabricError(
         "CONTROL_LINK_REFUSED",

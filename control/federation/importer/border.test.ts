@@ -8,11 +8,9 @@ const ranges = {
   hostNetworks: [parseCidr("10.0.1.0/24"), parseCidr("127.0.0.0/8")],
   nodes: [parseIp("10.0.2.5")],
 };
-const [wan, lan_ipv4, lan_ipv6] = [
-  { address: "192.0.2.9", port: 443 },
-  { address: "10.9.0.1" },
-  { address: "fd01::5" },
-];
+const wan = { address: "192.0.2.9", port: 443 };
+const lan_ipv4 = { address: "10.9.0.1" };
+const lan_ipv6 = { address: "fd01::5" };
 
 /** Returns address, port and remaining tags, or the reason for leaving the instance out. */
 function seen(service: object, node: object = {}, server = "192.0.2.1"): string {

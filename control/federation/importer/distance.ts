@@ -2,7 +2,8 @@
 
 const samplesMax = 7;
 /** Two datacenters change places only for a clear difference; otherwise jitter would move failed-over clients. */
-const [marginMs, marginShare] = [2, 0.2];
+const marginMs = 2;
+const marginShare = 0.2;
 
 export class RoundTrips {
   #samplesMs: readonly number[] = [];

@@ -37,7 +37,7 @@ export class FailoverMemory {
 
   #mark(names: readonly string[]): void {
     for (const name of names) if (isDnsLabel(name)) this.#dirty.add(name.toLowerCase());
-    if (this.#dirty.size > 0) this.#pace.ask();
+    if (this.#dirty.size > 0) this.#pace.schedule();
   }
 
   #isSaved(name: string): boolean {

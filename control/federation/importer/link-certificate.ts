@@ -62,9 +62,9 @@ export async function enrollLink(servers: readonly string[], token: string): Pro
 /** Returns the message of an error; that of a failed connection loses its advice, which is written for agents. */
 export function causeOf(error: unknown): string {
   const message = messageOf(error);
-  const isOfAgent =
+  const hasAgentAdvice =
     isFabricError(error, "CONTROL_UNAVAILABLE") || isFabricError(error, "CONTROL_IDENTITY_REFUSED");
-  return isOfAgent ? message.replace(/;.*$/s, "").replace(openSslError, "TLS failed ($1)") : message;
+  return hasAgentAdvice ? message.replace(/;.*$/s, "").replace(openSslError, "TLS failed ($1)") : message;
 }
 
 export class LinkCertificate {
@@ -96,9 +96,9 @@ export class LinkCertificate {
 
   /** Whether the certificate is old, or the other datacenter is rotating its authority. */
   isDue(authorities: TrustSummary | undefined): boolean {
-    const { dueMs, believed } = this.#facts;
+    const { dueMs, believed: trusted } = this.#facts;
     // The authority that signs comes first in both lists.
-    return this.#context.clock.wallMs() >= dueMs || (authorities?.believed.join() ?? believed) !== believed;
+    return this.#context.clock.wallMs() >= dueMs || (authorities?.believed.join() ?? trusted) !== trusted;
   }
 
   /** Renews at most once per `linkRenewRetryMs`, also after expiry. @throws CONTROL_LINK_REFUSED, CONTROL_UNAVAILABLE */
@@ -138,7 +138,8 @@ function usable(record: LinkRecord): LinkRecord {
 
 function factsOf({ chain, authority }: LinkRecord) {
   const certificate = new X509Certificate(chain);
-  const [fromMs, untilMs] = [Date.parse(certificate.validFrom), Date.parse(certificate.validTo)];
+  const fromMs = Date.parse(certificate.validFrom);
+  const untilMs = Date.parse(certificate.validTo);
   return {
     name: linkOfHolder(identityOf(certificate)?.name ?? "") ?? "",
     untilMs,

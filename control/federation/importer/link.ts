@@ -128,7 +128,8 @@ export class Link implements LinkedDatacenter {
 
   status(): LinkStatus {
     const { roundTripMs, certificate } = this;
-    const [ageMs, error] = [this.ageMs(), this.#refusal ?? this.#error];
+    const ageMs = this.ageMs();
+    const error = this.#refusal ?? this.#error;
     return {
       ...this.summary(),
       servers: certificate.record.servers,

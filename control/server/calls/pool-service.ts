@@ -9,7 +9,7 @@ import type {
 
 export interface PoolService {
   /** @throws IPAM_RECOVERING */
-  joinNode(node: string, heldEpoch?: number, storeId?: string): Promise<NodeLease>;
+  joinNode(node: string, previousEpoch?: number, storeId?: string): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */
   renewNode(node: string, epoch: number): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */
@@ -20,5 +20,5 @@ export interface PoolService {
   releaseStatic(claim: StaticClaim): Promise<void>;
   relinquish(node: string, epoch: number): Promise<void>;
   /** Records a node's inventory while the address plan is recovered. @throws IPAM_RECOVERY_STATE, IPAM_REQUEST_INVALID */
-  restate(node: string, statement: string, record: unknown): Promise<void>;
+  restate(node: string, inventory: string, record: unknown): Promise<void>;
 }

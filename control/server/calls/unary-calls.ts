@@ -77,7 +77,7 @@ export function unaryCalls({ pools, http, ask, datacenter, calls }: UnaryContext
     }),
     restate: counted<"restate">(async ({ node, hello, statement }) => {
       const agent = readHello(hello ?? create(HelloSchema));
-      if (agent.name !== node) throw strangeStatement(node);
+      if (agent.name !== node) throw foreignInventory(node);
       await pools.restate(node, statement, nodeRecordOf(agent, datacenter, Number(hello?.epoch ?? 0)));
       return create(ReleaseReplySchema);
     }),
@@ -92,7 +92,7 @@ export function unaryCalls({ pools, http, ask, datacenter, calls }: UnaryContext
   };
 }
 
-function strangeStatement(node: string): FabricError {
+function foreignInventory(node: string): FabricError {
   return new FabricError(
     "CONTROL_PROTOCOL",
     `record the addresses of node "${node}": the report names another node; install the same release on agent and server`,

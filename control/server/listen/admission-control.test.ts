@@ -33,17 +33,17 @@ function fixture() {
     passMaxMs: 500,
   });
   const inside: number[] = [];
-  const knock = (port: number) => {
+  const connect = (port: number) => {
     const socket = new FakeSocket(port);
     admission.arrive(socket as unknown as Socket, () => inside.push(port));
     return socket;
   };
-  return { clock, admission, inside, knock };
+  return { clock, admission, inside, connect };
 }
 
 test("admits up to the limit; others follow in order of arrival after a welcome, a close or a timeout", async () => {
-  const { clock, admission, inside, knock } = fixture();
-  const sockets = [1, 2, 3, 4, 5].map(knock);
+  const { clock, admission, inside, connect } = fixture();
+  const sockets = [1, 2, 3, 4, 5].map(connect);
   expect(inside).toEqual([1, 2]);
   admission.passed(sockets[1]?.peer ?? "");
   expect(inside).toEqual([1, 2, 3]);
@@ -55,14 +55,14 @@ test("admits up to the limit; others follow in order of arrival after a welcome,
 });
 
 test("skips closed connections, and closes those queued too long or beyond the queue limit", async () => {
-  const { clock, admission, inside, knock } = fixture();
-  const [first, second, gone] = [1, 2, 3].map(knock);
+  const { clock, admission, inside, connect } = fixture();
+  const [first, second, gone] = [1, 2, 3].map(connect);
   gone?.destroy();
   admission.passed(first?.peer ?? "");
   expect([inside, admission.status().entering]).toEqual([[1, 2], 1]);
-  knock(4);
-  for (const port of [5, 6, 7]) knock(port);
-  expect(knock(8).destroyed).toBe(true);
+  connect(4);
+  for (const port of [5, 6, 7]) connect(port);
+  expect(connect(8).destroyed).toBe(true);
   await clock.advance(400);
   admission.passed(second?.peer ?? "");
   expect(inside).toEqual([1, 2, 4, 5]);
@@ -77,7 +77,8 @@ test("a connection queued longer than waitMaxMs is closed instead of admitted", 
     waitMaxMs: 1000,
     passMaxMs: 5000,
   });
-  const [first, second] = [new FakeSocket(1), new FakeSocket(2)];
+  const first = new FakeSocket(1);
+  const second = new FakeSocket(2);
   let entered = 0;
   for (const socket of [first, second]) admission.arrive(socket as unknown as Socket, () => (entered += 1));
   await clock.advance(1001);
@@ -86,8 +87,8 @@ test("a connection queued longer than waitMaxMs is closed instead of admitted", 
 });
 
 test("a connection frees its slot only once", () => {
-  const { admission, inside, knock } = fixture();
-  const [first] = [1, 2, 3, 4].map(knock);
+  const { admission, inside, connect } = fixture();
+  const [first] = [1, 2, 3, 4].map(connect);
   admission.passed(first?.peer ?? "");
   first?.destroy();
   admission.passed(first?.peer ?? "");

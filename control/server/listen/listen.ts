@@ -58,7 +58,7 @@ export interface ListenOptions {
   readonly clock: Clock;
   readonly acceptQueueMax: number;
   /** For connections over TCP. */
-  readonly gate: AdmissionControl;
+  readonly admission: AdmissionControl;
   /** Time for connections to end by themselves when the listener closes. */
   readonly graceMs: number;
 }
@@ -84,7 +84,7 @@ export async function listen(address: string, options: ListenOptions): Promise<L
 
 type Place = { readonly path: string } | { readonly host: string; readonly port: number };
 
-async function bind({ grpc, clock, acceptQueueMax, gate: admission, graceMs }: ListenOptions, place: Place) {
+async function bind({ grpc, clock, acceptQueueMax, admission, graceMs }: ListenOptions, place: Place) {
   const sockets = new Set<Socket>();
   const isTcp = "port" in place;
   const server = createServer({ noDelay: true, pauseOnConnect: isTcp }, (socket) => {

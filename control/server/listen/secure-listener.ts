@@ -19,9 +19,9 @@ import {
   type RenewRequest,
 } from "../../proto/gen/fabric_pb.ts";
 import {
+  type Admission,
   assertOwnName,
   type CertificateIssuer,
-  type ConnectionGate,
   namesOfNode,
   Revocations,
   TlsListener,
@@ -35,7 +35,7 @@ export interface SecureListenerOptions {
   /** The control service. */
   readonly grpc: GrpcServer;
   /** A separate server for peers without a certificate. */
-  readonly strangers: GrpcServer;
+  readonly unauthenticated: GrpcServer;
   /** A separate server for links of other datacenters. */
   readonly links: GrpcServer;
   /** Server name in the certificate. */
@@ -43,7 +43,7 @@ export interface SecureListenerOptions {
   readonly trust: CertificateIssuer;
   readonly registry: Pick<RegistryReads, "node">;
   readonly store: Store;
-  readonly gate: ConnectionGate;
+  readonly admission: Admission;
   readonly clock: Clock;
   readonly log: (event: TrustEvent) => void;
 }
@@ -65,10 +65,10 @@ export async function listenSecurely(
   address: string,
   options: SecureListenerOptions,
 ): Promise<SecureListener> {
-  const { grpc, strangers, name, trust, store, gate, clock, log } = options;
+  const { grpc, unauthenticated, name, trust, store, admission, clock, log } = options;
   const { host, port } = splitHostPort(address);
   const { serverCertificateMs } = tlsListenerLimits;
-  serveEnrollment(strangers, options);
+  serveEnrollment(unauthenticated, options);
   let listener: TlsListener | undefined;
   const revocations = await Revocations.open(store, clock, (node) => listener?.drop(node));
   try {
@@ -84,8 +84,8 @@ export async function listenSecurely(
       revocations,
       nodes: grpc,
       links: options.links,
-      strangers,
-      gate,
+      unauthenticated,
+      admission,
       clock,
       onRefused: (peer, why) => log({ kind: "peerRefused", address: peer, why }),
       onUncertified: (error) => log({ kind: "certifyFailed", error }),
@@ -102,7 +102,7 @@ export async function listenSecurely(
       stop();
       revocations.close();
       await bound.close();
-      await strangers.close(0);
+      await unauthenticated.close(0);
       await options.links.close(0);
     },
   };
@@ -120,15 +120,15 @@ function serveEnrollment(grpc: GrpcServer, { trust, registry, log }: SecureListe
     log({ kind: "enrolled", node });
     return create(CertificateReplySchema, issued);
   }, failed);
-  const comeBack = unary(async ({ node, request }: RenewRequest) => {
-    const issued = await trust.comeBack(readNodeName(node), request);
+  const readmit = unary(async ({ node, request }: RenewRequest) => {
+    const issued = await trust.readmit(readNodeName(node), request);
     log({ kind: "cameBack", node });
     return create(CertificateReplySchema, issued);
   }, failed);
   grpc
     .serve(enrollmentService.authorities, authorities)
     .serve(enrollmentService.enroll, enroll)
-    .serve(enrollmentService.return, comeBack);
+    .serve(enrollmentService.return, readmit);
 }
 
 /** Serves certificate renewals for nodes with a valid certificate, on the control service's own server. */

@@ -34,8 +34,8 @@ test("a node whose blocks are freed after its node lease was renewed is not welc
   const { epoch } = await pools.joinNode("n1");
   await pools.claimBlock("n1", epoch, { network: "web", pool });
   const racing = Object.create(pools) as PoolService;
-  racing.joinNode = async (node, held) => {
-    const nodeLease = await pools.joinNode(node, held);
+  racing.joinNode = async (node, previousEpoch) => {
+    const nodeLease = await pools.joinNode(node, previousEpoch);
     if (nodeLease.epoch !== epoch) return nodeLease;
     await pools.forgetNode("n1", { force: true });
     return nodeLease;

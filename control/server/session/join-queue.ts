@@ -6,7 +6,7 @@
 export class JoinQueue {
   readonly #max: number;
   readonly #waiting: (() => void)[] = [];
-  #underWay = 0;
+  #running = 0;
 
   constructor(max: number) {
     this.#max = max;
@@ -14,14 +14,14 @@ export class JoinQueue {
 
   /** Runs `join` when its turn comes, unless the agent is gone by then. @throws what `join` throws */
   async take(isGone: () => boolean, join: () => Promise<void>): Promise<void> {
-    if (this.#underWay >= this.#max) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#underWay += 1;
+    if (this.#running >= this.#max) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#running += 1;
     try {
       if (!isGone()) await join();
     } finally {
       const next = this.#waiting.shift();
       if (next) next();
-      else this.#underWay -= 1;
+      else this.#running -= 1;
     }
   }
 }

@@ -24,62 +24,67 @@ async function fixture() {
   const confirm = async () => undefined;
   const liveness = () =>
     new Liveness("n1", {
-      ...{ store, writer, registry, clock, ttlMs, confirm },
+      store,
+      writer,
+      registry,
+      clock,
+      ttlMs,
+      confirm,
       onFailure: (error) => failures.push(error),
     });
-  const beat = async (live: Liveness, forMs: number) => {
+  const sendHeartbeats = async (live: Liveness, forMs: number) => {
     for (let ms = 0; ms < forMs; ms += 1000) {
-      live.beat();
+      live.heartbeat();
       await clock.advance(1000);
     }
   };
-  return { clock, store, registry, liveness, beat, failures };
+  return { clock, store, registry, liveness, sendHeartbeats, failures };
 }
 
 test("a node is alive while it sends heartbeats, and dead when its TTL has expired", async () => {
-  const { registry, liveness, beat, clock } = await fixture();
+  const { registry, liveness, sendHeartbeats, clock } = await fixture();
   const live = liveness();
   await live.start();
-  await beat(live, 60_000);
+  await sendHeartbeats(live, 60_000);
   expect(registry.isLive("n1")).toBe(true);
   await clock.advance(ttlMs + 1000);
   expect(registry.isLive("n1")).toBe(false);
 });
 
 test("a session that was suspended past its TTL and overwrites a newer one cannot mark a live node as dead", async () => {
-  const { registry, liveness, beat, clock, failures } = await fixture();
+  const { registry, liveness, sendHeartbeats, clock, failures } = await fixture();
   const stale = liveness();
   await stale.start();
   await clock.advance(ttlMs + 1000);
   const current = liveness();
   await current.start();
   // The resumed process finds one heartbeat in its socket, and then the end of the session.
-  stale.beat();
+  stale.heartbeat();
   await stale.stop(false);
-  await beat(current, 2 * ttlMs);
+  await sendHeartbeats(current, 2 * ttlMs);
   expect([registry.isLive("n1"), failures]).toEqual([true, []]);
 });
 
 test("a delayed join at another server does not mark a live node as dead when its lease ends", async () => {
-  const { registry, liveness, beat } = await fixture();
+  const { registry, liveness, sendHeartbeats } = await fixture();
   const current = liveness();
   await current.start();
-  await beat(current, 5000);
+  await sendHeartbeats(current, 5000);
   const late = liveness();
   await late.start();
   await late.stop(false);
   for (let second = 0; second < 20; second++) {
-    await beat(current, 1000);
+    await sendHeartbeats(current, 1000);
     expect(registry.isLive("n1")).toBe(true);
   }
 });
 
 test("a lease that the store lost is replaced at the next heartbeat", async () => {
-  const { registry, liveness, beat, clock } = await fixture();
+  const { registry, liveness, sendHeartbeats, clock } = await fixture();
   const live = liveness();
   await live.start();
   await clock.advance(3 * ttlMs);
   expect(registry.isLive("n1")).toBe(false);
-  await beat(live, 1000);
+  await sendHeartbeats(live, 1000);
   expect(registry.isLive("n1")).toBe(true);
 });

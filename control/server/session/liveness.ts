@@ -31,7 +31,7 @@ export class Liveness {
   readonly #options: LivenessOptions;
   readonly #node: string;
   #lease: string | undefined;
-  #keptAtMs = 0;
+  #renewedAtMs = 0;
   #busy: Promise<void> = Promise.resolve();
   #isBusy = false;
   #ended = false;
@@ -44,7 +44,7 @@ export class Liveness {
   /** Marks the node as alive. @throws errors of the store and the registry */
   async start(): Promise<void> {
     const { store, writer, clock, ttlMs } = this.#options;
-    this.#keptAtMs = clock.monotonicMs();
+    this.#renewedAtMs = clock.monotonicMs();
     const lease = await store.grantLease(ttlMs);
     this.#lease = lease.id;
     await this.#write(writer, lease.id);
@@ -54,17 +54,17 @@ export class Liveness {
    * Time since the last lease renewal. If renewals fail, the node will count as dead although its agent sends
    * heartbeats.
    */
-  get unkeptMs(): number {
-    return this.#options.clock.monotonicMs() - this.#keptAtMs;
+  get sinceRenewalMs(): number {
+    return this.#options.clock.monotonicMs() - this.#renewedAtMs;
   }
 
   /** Handles a heartbeat of the agent. Never rejects. */
-  beat(): void {
+  heartbeat(): void {
     const { clock, ttlMs } = this.#options;
-    const isDue = clock.monotonicMs() - this.#keptAtMs >= ttlMs / 3;
-    if (this.#isBusy || this.#ended || !(isDue || this.#isAnothers())) return;
+    const isDue = clock.monotonicMs() - this.#renewedAtMs >= ttlMs / 3;
+    if (this.#isBusy || this.#ended || !(isDue || this.#hasForeignLease())) return;
     this.#isBusy = true;
-    this.#busy = this.#keep()
+    this.#busy = this.#renew()
       .catch(this.#options.onFailure)
       .finally(() => {
         this.#isBusy = false;
@@ -83,18 +83,18 @@ export class Liveness {
     await this.#options.confirm();
   }
 
-  #isAnothers(): boolean {
+  #hasForeignLease(): boolean {
     const lease = this.#options.registry.liveLease(this.#node);
     return lease !== undefined && lease !== this.#lease;
   }
 
-  async #keep(): Promise<void> {
+  async #renew(): Promise<void> {
     const { store, clock, writer, registry } = this.#options;
     const atMs = clock.monotonicMs();
     try {
       if (this.#lease === undefined) return;
       await store.keepAlive(this.#lease);
-      this.#keptAtMs = atMs;
+      this.#renewedAtMs = atMs;
       if (registry.liveLease(this.#node) !== this.#lease) await this.#write(writer, this.#lease);
     } catch (error) {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;

@@ -37,7 +37,7 @@ export class NodeLeaseRenewal {
     return this.#nodeLease.epoch;
   }
 
-  beat(sequence: bigint): void {
+  heartbeat(sequence: bigint): void {
     const { clock, pools, onRenewed, onEnded, onFailure } = this.#options;
     if (this.#isBusy || clock.monotonicMs() < this.#dueAtMs) return;
     this.#isBusy = true;

@@ -60,7 +60,7 @@ export class NodeQuestions {
     if (!pending) return;
     this.#pending.delete(number);
     pending.timer.cancel();
-    if (error !== "") pending.reject(decodeError(error) ?? unreached(this.#node, "older"));
+    if (error !== "") pending.reject(decodeError(error) ?? nodeUnreachable(this.#node, "older"));
     else if (Buffer.byteLength(json) > this.#limits.answerMaxBytes)
       pending.reject(this.#tooMuch("answerMaxBytes", "ask for less"));
     else pending.resolve(json);
@@ -69,37 +69,37 @@ export class NodeQuestions {
   close(): void {
     for (const { reject, timer } of this.#pending.values()) {
       timer.cancel();
-      reject(unreached(this.#node, "absent"));
+      reject(nodeUnreachable(this.#node, "absent"));
     }
     this.#pending.clear();
   }
 
-  #tooMuch(limit: keyof Limits, cure: string): FabricError {
+  #tooMuch(limit: keyof Limits, advice: string): FabricError {
     return new FabricError(
       "CONTROL_LIMIT",
-      `ask node "${this.#node}": the limit ${limit} is reached; ${cure}`,
+      `ask node "${this.#node}": the limit ${limit} is reached; ${advice}`,
       { details: { limit, max: this.#limits[limit] } },
     );
   }
 }
 
-interface Asked {
+interface Askable {
   ask(json: string): Promise<string>;
 }
 
 /** Passes the question to the node's session on this server. @throws CONTROL_NODE_UNREACHED, what `ask` throws */
 export async function askNode(
-  sessions: { get(node: string): Asked | undefined },
+  sessions: { get(node: string): Askable | undefined },
   node: string,
   json: string,
 ): Promise<string> {
   const session = sessions.get(node);
-  if (!session) throw unreached(node, "absent");
+  if (!session) throw nodeUnreachable(node, "absent");
   return session.ask(json);
 }
 
 /** `older`: the agent is of a release that answers no questions. */
-export function unreached(node: string, reason: "absent" | "older"): FabricError {
+export function nodeUnreachable(node: string, reason: "absent" | "older"): FabricError {
   const why =
     reason === "absent"
       ? "its agent is not connected to this server; start the agent"

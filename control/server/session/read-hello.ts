@@ -19,12 +19,12 @@ const capabilitiesMax = 128;
 const capabilityName = /^[a-z0-9-]{1,32}$/;
 
 /** A node as its hello describes it. */
-export interface GreetingNode extends AgentIdentity {
+export interface HelloNode extends AgentIdentity {
   readonly release: Release;
 }
 
 /** @throws CONTROL_PROTOCOL, CONTROL_INVALID_NODE */
-export function readHello(hello: Hello): GreetingNode {
+export function readHello(hello: Hello): HelloNode {
   if (hello.protocol !== protocolVersion) {
     throw new FabricError(
       "CONTROL_PROTOCOL",
@@ -66,7 +66,7 @@ export function readHello(hello: Hello): GreetingNode {
   }
 }
 
-export function nodeRecordOf(agent: GreetingNode, datacenter: string, epoch: number): NodeRecord {
+export function nodeRecordOf(agent: HelloNode, datacenter: string, epoch: number): NodeRecord {
   const { name, id, address, meta, taggedAddresses, zone, underlay, vtepMac, vxlanPort, wireguard } = agent;
   const fabric = {
     zone,

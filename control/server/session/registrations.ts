@@ -39,8 +39,8 @@ export async function handleRegistrations(
   try {
     switch (body.case) {
       case "probe": {
-        const held = { services: servicesOf(target), checks: checksOf(target) };
-        return { revision: registry.index, inSync: registrationDigest(held) === body.value, error: "" };
+        const stored = { services: servicesOf(target), checks: checksOf(target) };
+        return { revision: registry.index, inSync: registrationDigest(stored) === body.value, error: "" };
       }
       case "full":
         return { ...(await write(target, true, body.value)), inSync: true, error: "" };

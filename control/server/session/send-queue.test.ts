@@ -16,7 +16,7 @@ function connection(windowBytes: number) {
 
 const messageOf = (frame: Uint8Array) => frame.subarray(5);
 
-const beat = (sequence: bigint) =>
+const heartbeat = (sequence: bigint) =>
   ({
     case: "heartbeat",
     value: { $typeName: "heddle.control.v1.Heartbeat", sequence },
@@ -25,24 +25,24 @@ const beat = (sequence: bigint) =>
 describe("Outbox", () => {
   test("sends no more than the window, and builds an update only when it can be sent", () => {
     const { queue, sent, take } = connection(10);
-    const asked: string[] = [];
+    const taken: string[] = [];
     const update = (name: string) => () => {
-      asked.push(name);
+      taken.push(name);
       return [new Uint8Array(6)];
     };
     for (const name of ["a", "b", "c"]) queue.mark(name, update(name));
-    expect(asked).toEqual(["a", "b"]);
+    expect(taken).toEqual(["a", "b"]);
     queue.mark("c", update("c"));
     take();
-    expect(asked).toEqual(["a", "b", "c"]);
+    expect(taken).toEqual(["a", "b", "c"]);
     expect(sent).toHaveLength(3);
   });
 
   test("sends other messages between the parts of an update, only the newest of each slot", () => {
     const { queue, sent, take } = connection(1);
     queue.mark("a", () => [Uint8Array.of(1), Uint8Array.of(2), Uint8Array.of(3)]);
-    queue.send("heartbeat", beat(1n));
-    queue.send("heartbeat", beat(2n));
+    queue.send("heartbeat", heartbeat(1n));
+    queue.send("heartbeat", heartbeat(2n));
     for (let n = 0; n < 4; n += 1) take();
     expect(sent.map((bytes) => bytes.length)).toEqual([1, expect.any(Number), 1, 1]);
     expect(fromBinary(ServerMessageSchema, messageOf(sent[1] as Uint8Array)).kind.value).toMatchObject({

@@ -8,12 +8,12 @@ const agent = (id: string, kernel?: string) =>
   ({ name: "n1", id, ...(kernel !== undefined && { kernel }) }) as AgentIdentity;
 
 /** Returns a table in which the agent has a session. */
-function tableWith(held: AgentIdentity) {
+function tableWith(agent: AgentIdentity) {
   const table = new SessionTable({ node: () => undefined, isLive: () => false });
   const session = (of: AgentIdentity) =>
     ({ id: of.id, kernel: of.kernel, end: vi.fn() }) as unknown as Session;
-  const first = session(held);
-  table.add(held, first);
+  const first = session(agent);
+  table.add(agent, first);
   return { first, table, join: (of: AgentIdentity) => table.add(of, session(of)) };
 }
 

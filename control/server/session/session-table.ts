@@ -34,11 +34,11 @@ export class SessionTable<Session extends NodeSession> {
   add({ name, id, kernel }: AgentIdentity, session: Session): void {
     assertOwnName(this.#registry, name);
     const key = name.toLowerCase();
-    const held = this.#sessions.get(key);
+    const existing = this.#sessions.get(key);
     const known = this.#registry.node(name);
     const knownId =
       known?.name.toLowerCase() === key && this.#registry.isLive(known.name) ? known.id : undefined;
-    const liveId = held ? held.id : knownId?.toLowerCase();
+    const liveId = existing ? existing.id : knownId?.toLowerCase();
     if (liveId !== undefined && liveId !== id) {
       throw new FabricError(
         "CONTROL_NODE_NAME_TAKEN",
@@ -46,7 +46,7 @@ export class SessionTable<Session extends NodeSession> {
         { details: { node: name, id: liveId } },
       );
     }
-    if (held?.kernel !== undefined && kernel !== undefined && held.kernel !== kernel) {
+    if (existing?.kernel !== undefined && kernel !== undefined && existing.kernel !== kernel) {
       throw new FabricError(
         "CONTROL_NODE_NAME_TAKEN",
         `join node "${name}": another machine uses the identity of this node; if this one is a copy, empty its data directory and join with a new token`,
@@ -54,7 +54,7 @@ export class SessionTable<Session extends NodeSession> {
       );
     }
     this.#sessions.set(key, session);
-    held?.end(
+    existing?.end(
       new FabricError(
         "CONTROL_REPLACED",
         `keep session of node "${name}": a newer connection of the node replaced it; no action is needed`,

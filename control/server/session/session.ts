@@ -34,7 +34,7 @@ import type { ViewHub } from "../views/view-hub.ts";
 import type { JoinQueue } from "./join-queue.ts";
 import { Liveness } from "./liveness.ts";
 import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
-import { NodeQuestions, unreached } from "./node-questions.ts";
+import { NodeQuestions, nodeUnreachable } from "./node-questions.ts";
 import { nodeRecordOf, readHello } from "./read-hello.ts";
 import { handleRegistrations } from "./registrations.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -78,7 +78,7 @@ type Phase =
   | {
       readonly kind: "open";
       readonly agent: AgentIdentity;
-      readonly keeper: NodeLeaseRenewal;
+      readonly renewal: NodeLeaseRenewal;
       readonly live: Liveness;
     };
 
@@ -88,11 +88,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
   readonly #sendQueue: SendQueue;
   readonly #subscriptions: Subscriptions;
   #phase: Phase = { kind: "new" };
-  #heardAtMs: number;
+  #contactAtMs: number;
   /** Timeout for the hello. */
   #deadline: Timer | undefined;
   /** Deadline of the next silence check. */
-  #look: number | undefined;
+  #checkAtMs: number | undefined;
   #agent: AgentIdentity | undefined;
   #registrations: Promise<void> = Promise.resolve();
   #registrationsPending = 0;
@@ -106,7 +106,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#context = context;
     this.#sendQueue = new SendQueue(stream, limits.sendWindowBytes);
     this.#subscriptions = new Subscriptions(hub, this.#sendQueue, clock, limits);
-    this.#heardAtMs = clock.monotonicMs();
+    this.#contactAtMs = clock.monotonicMs();
     this.#deadline = clock.setTimer(limits.helloTimeoutMs, () => this.end(silent("hello")));
     stream.read(this);
   }
@@ -130,7 +130,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     if (phase.kind === "closed") return;
     this.#phase = { kind: "closed" };
     this.#deadline?.cancel();
-    if (this.#look !== undefined) this.#context.deadlines.remove(this, this.#look);
+    if (this.#checkAtMs !== undefined) this.#context.deadlines.remove(this, this.#checkAtMs);
     this.#subscriptions.close();
     this.#questions?.close();
     this.#sendQueue.close();
@@ -153,7 +153,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     const { clock, deadlines } = this.#context;
     const leftMs = this.#silenceLeftMs();
     if (leftMs > 0) {
-      this.#look = deadlines.add(this, leftMs);
+      this.#checkAtMs = deadlines.add(this, leftMs);
     } else {
       this.#deadline = clock.setTimer(0, () => {
         if (this.#silenceLeftMs() > 0) this.due();
@@ -174,8 +174,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
    */
   async ask(json: string): Promise<string> {
     const { clock, limits } = this.#context;
-    if (this.#phase.kind !== "open" || !this.#agent) throw unreached(this.#agent?.name ?? "", "absent");
-    if (!this.#answersQuestions) throw unreached(this.#agent.name, "older");
+    if (this.#phase.kind !== "open" || !this.#agent) throw nodeUnreachable(this.#agent?.name ?? "", "absent");
+    if (!this.#answersQuestions) throw nodeUnreachable(this.#agent.name, "older");
     this.#questions ??= new NodeQuestions(this.#agent.name, clock, limits, (value) =>
       this.#sendQueue.send(`question/${value.number}`, { case: "question", value }),
     );
@@ -194,7 +194,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
   message({ kind }: AgentMessage): void {
     const phase = this.#phase;
     if (phase.kind === "closed") return;
-    this.#heardAtMs = this.#context.clock.monotonicMs();
+    this.#contactAtMs = this.#context.clock.monotonicMs();
     if (kind.case === "hello") {
       if (phase.kind !== "new") {
         this.end(broken("a second hello"));
@@ -216,10 +216,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
     }
     switch (kind.case) {
       case "heartbeat":
-        this.#sayStoreLost(phase.live);
+        this.#reportStoreLost(phase.live);
         this.#sendQueue.send("heartbeat", { case: "heartbeat", value: kind.value });
-        phase.live.beat();
-        phase.keeper.beat(kind.value.sequence);
+        phase.live.heartbeat();
+        phase.renewal.heartbeat(kind.value.sequence);
         return;
       case "subscribe":
         this.#subscriptions.subscribe(kind.value);
@@ -228,7 +228,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
         this.#subscriptions.unsubscribe(kind.value.view);
         return;
       case "registrations":
-        this.#queueRegistrations(kind.value, phase.agent.name, phase.keeper.epoch);
+        this.#queueRegistrations(kind.value, phase.agent.name, phase.renewal.epoch);
         return;
       case "answer":
         this.#questions?.answered(kind.value);
@@ -251,11 +251,12 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#agent = agent;
     this.#answersQuestions = hello.answers;
     const { storeId } = hello;
-    const held = storeId !== "" && hello.epoch > 0n ? Number(hello.epoch) : undefined;
-    const nodeLease = await (held === undefined
+    const previousEpoch = storeId !== "" && hello.epoch > 0n ? Number(hello.epoch) : undefined;
+    const nodeLease = await (previousEpoch === undefined
       ? pools.joinNode(agent.name)
-      : pools.joinNode(agent.name, held, storeId));
-    const isTakenOver = storeId !== store.id && nodeLease.epoch === held && nodeLease.madeIn === storeId;
+      : pools.joinNode(agent.name, previousEpoch, storeId));
+    const isTakenOver =
+      storeId !== store.id && nodeLease.epoch === previousEpoch && nodeLease.madeIn === storeId;
     await writer.upsertNode(nodeRecordOf(agent, registry.datacenter, nodeLease.epoch));
     const onFailure = (error: unknown) => {
       if (isFabricError(error, "IPAM_STALE_EPOCH")) this.end(error);
@@ -283,11 +284,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
       onEnded: (error) => this.end(error),
       onFailure: (error) => this.#failed("renew the node lease", error),
     });
-    this.#phase = { kind: "open", agent, keeper: renewal, live };
+    this.#phase = { kind: "open", agent, renewal, live };
     this.#deadline?.cancel();
     this.due();
     this.#welcome(nodeLease, isTakenOver);
-    this.#sayStoreLost(live);
+    this.#reportStoreLost(live);
     this.#context.joined(this.#stream);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
   }
@@ -314,9 +315,9 @@ export class Session implements Due, MessageReader<AgentMessage> {
    * Reports the older of the last lease renewal and the last contact with the store, as one may recover before the
    * other.
    */
-  #sayStoreLost(live: Liveness): void {
+  #reportStoreLost(live: Liveness): void {
     const { registry, limits } = this.#context;
-    const silentMs = Math.max(live.unkeptMs, registry.contact().lastContactMs);
+    const silentMs = Math.max(live.sinceRenewalMs, registry.contact().lastContactMs);
     if (silentMs < limits.liveTtlMs / 2) return;
     const value = create(StoreLostSchema, { silentMs: BigInt(Math.round(silentMs)) });
     this.#sendQueue.send("storeLost", { case: "storeLost", value });
@@ -324,7 +325,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
 
   #silenceLeftMs(): number {
     const { clock, limits } = this.#context;
-    return this.#heardAtMs + limits.deadAfterMs - clock.monotonicMs();
+    return this.#contactAtMs + limits.deadAfterMs - clock.monotonicMs();
   }
 
   #queueRegistrations(message: Registrations, node: string, epoch: number): void {
@@ -361,9 +362,9 @@ export class Session implements Due, MessageReader<AgentMessage> {
 /** Returns a longer heartbeat interval the more agents there are. */
 function heartbeatIntervalMs(
   agents: number,
-  { heartbeatIntervalMs: mostMs, heartbeatMinMs, heartbeatsPerSecond }: ControlServerLimits,
+  { heartbeatIntervalMs: maxMs, heartbeatMinMs, heartbeatsPerSecond }: ControlServerLimits,
 ): number {
-  return Math.min(mostMs, Math.max(heartbeatMinMs, (agents * 1000) / heartbeatsPerSecond));
+  return Math.min(maxMs, Math.max(heartbeatMinMs, (agents * 1000) / heartbeatsPerSecond));
 }
 
 function silent(what: string): FabricError {

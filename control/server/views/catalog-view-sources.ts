@@ -33,12 +33,12 @@ export function catalogViewSources(
     const keys = [...dirty];
     dirty.clear();
     // Collected first, because a view may leave a topic and join it again while it is computed.
-    const moved = new Set(keys.flatMap((key) => [...(openViews.get(key) ?? [])]));
-    for (const recompute of moved) recompute();
+    const affected = new Set(keys.flatMap((key) => [...(openViews.get(key) ?? [])]));
+    for (const recompute of affected) recompute();
   });
   const mark = (topics: Iterable<string>) => {
     for (const topic of topics) if (openViews.has(topic)) dirty.add(topic);
-    if (dirty.size > 0) pace.ask();
+    if (dirty.size > 0) pace.schedule();
   };
   registry.onChange(({ topics }) => mark(topics));
   federation?.onChange(mark);
@@ -53,13 +53,13 @@ export function catalogViewSources(
       follow([...topics.map(topicKey), ...federationTopics]);
       sink.load(Math.max(1, ...topics.map((topic) => registry.indexOf(topic))), items);
     };
-    const follow = (wanted: readonly string[]) => {
+    const follow = (next: readonly string[]) => {
       for (const key of keys) {
         const views = openViews.get(key);
         views?.delete(recompute);
         if (views?.size === 0) openViews.delete(key);
       }
-      keys = wanted;
+      keys = next;
       for (const key of keys) openViews.set(key, (openViews.get(key) ?? new Set()).add(recompute));
     };
     recompute();

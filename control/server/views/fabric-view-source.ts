@@ -70,7 +70,7 @@ async function load(store: Store, sink: ViewSink): Promise<number> {
     do {
       const page = await store.range(prefix, { limit: pageItems, ...(from === undefined ? {} : { from }) });
       first ??= page.revision;
-      for (const item of page.items) items.set(item.key, textOf(item));
+      for (const item of page.items) items.set(item.key, valueText(item));
       const last = page.items.at(-1);
       from = page.more && last ? `${last.key}\0` : undefined;
     } while (from !== undefined);
@@ -85,12 +85,12 @@ function emit(batch: WatchBatch, sink: ViewSink): void {
   for (const event of batch.events) {
     const key = event.kind === "put" ? event.item.key : event.key;
     if (!prefixes.some((prefix) => key.startsWith(prefix))) continue;
-    if (event.kind === "put") puts.set(key, textOf(event.item));
+    if (event.kind === "put") puts.set(key, valueText(event.item));
     else deletes.push(key);
   }
   if (puts.size > 0 || deletes.length > 0) sink.change(batch.revision, puts, deletes);
 }
 
-function textOf(item: StoreItem): string {
+function valueText(item: StoreItem): string {
   return decoder.decode(item.value);
 }

@@ -21,7 +21,7 @@ export function nodeListViewSource(registry: RegistryReads, clock: Clock): ViewS
   registry.onChange(({ topics }) => {
     if (!recompute || dirty) return;
     dirty = topics.has(nodesTopic) || [...topics].some((topic) => topic.startsWith(checksTopic));
-    if (dirty) pace.ask();
+    if (dirty) pace.schedule();
   });
   return {
     prefix: "nodes",

@@ -30,11 +30,11 @@ export function queryReader(registry: RegistryReads, name: string, datacenters?:
   const far = serviceItems();
   const near = serviceItems(coordinateOf);
   return () => {
-    const asked = registry.resolveQuery(name);
-    if (!asked) return { topics: [{ kind: "queries" }], items: new Map() };
-    const { query, link, instances, failovers } = placeQuery(registry, asked, datacenters);
-    const services = [asked, ...asked.failoverTargets].map(({ service = asked.service }) =>
-      queryTopic({ ...asked, service }),
+    const resolved = registry.resolveQuery(name);
+    if (!resolved) return { topics: [{ kind: "queries" }], items: new Map() };
+    const { query, link, instances, failovers } = placeQuery(registry, resolved, datacenters);
+    const services = [resolved, ...resolved.failoverTargets].map(({ service = resolved.service }) =>
+      queryTopic({ ...resolved, service }),
     );
     const topics: Topic[] = [{ kind: "queries" }, ...services];
     if (query.near !== "") topics.push({ kind: "coordinates" });

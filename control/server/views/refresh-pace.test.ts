@@ -22,10 +22,10 @@ function fixture(tookMs: number) {
 
 test("several requests in one turn cause one refresh in the next", async () => {
   const { pace, runs } = fixture(0);
-  for (let n = 0; n < 3; n++) pace.ask();
+  for (let n = 0; n < 3; n++) pace.schedule();
   expect(runs()).toBe(0);
   await pace.settled();
-  pace.ask();
+  pace.schedule();
   await pace.settled();
   expect(runs()).toBe(2);
 });
@@ -36,9 +36,9 @@ test("after a long refresh the next one waits four times as long, up to the maxi
     [10_000, refreshPauseMaxMs],
   ] as const) {
     const { clock, pace, runs } = fixture(tookMs);
-    pace.ask();
+    pace.schedule();
     await pace.settled();
-    pace.ask();
+    pace.schedule();
     await clock.advance(restMs - 1);
     expect(runs()).toBe(1);
     await clock.advance(1);

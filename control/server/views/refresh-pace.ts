@@ -6,13 +6,13 @@
  */
 import type { Clock } from "../../../base/clock/index.ts";
 
-const restFactor = 4;
+const pauseFactor = 4;
 export const refreshPauseMaxMs = 500;
 
 export class RefreshPace {
   readonly #clock: Clock;
   readonly #refresh: () => void;
-  #asked: PromiseWithResolvers<void> | undefined;
+  #scheduled: PromiseWithResolvers<void> | undefined;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, refresh: () => void) {
@@ -21,26 +21,26 @@ export class RefreshPace {
   }
 
   /** Schedules a refresh; further calls until it runs have no effect. */
-  ask(): void {
-    if (this.#asked) return;
-    this.#asked = Promise.withResolvers();
-    const restMs = this.#notBeforeMs - this.#clock.monotonicMs();
-    if (restMs > 0) this.#clock.setTimer(restMs, () => this.#run());
+  schedule(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = Promise.withResolvers();
+    const pauseMs = this.#notBeforeMs - this.#clock.monotonicMs();
+    if (pauseMs > 0) this.#clock.setTimer(pauseMs, () => this.#run());
     else setImmediate(() => this.#run());
   }
 
   /** Resolves when the scheduled refresh is done. */
   settled(): Promise<void> {
-    return this.#asked?.promise ?? Promise.resolve();
+    return this.#scheduled?.promise ?? Promise.resolve();
   }
 
   #run(): void {
-    const asked = this.#asked;
-    this.#asked = undefined;
+    const scheduled = this.#scheduled;
+    this.#scheduled = undefined;
     const startMs = this.#clock.monotonicMs();
     this.#refresh();
     const endMs = this.#clock.monotonicMs();
-    this.#notBeforeMs = endMs + Math.min(refreshPauseMaxMs, (endMs - startMs) * restFactor);
-    asked?.resolve();
+    this.#notBeforeMs = endMs + Math.min(refreshPauseMaxMs, (endMs - startMs) * pauseFactor);
+    scheduled?.resolve();
   }
 }

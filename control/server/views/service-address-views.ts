@@ -34,7 +34,7 @@ export function serviceAddressViewSources(registry: RegistryReads, clock: Clock)
   registry.onChange(({ topics }) => {
     if (open.size === 0) return;
     for (const topic of topics) if (topic.startsWith(topicPrefix)) dirty.add(topic.slice(topicPrefix.length));
-    if (dirty.size > 0) pace.ask();
+    if (dirty.size > 0) pace.schedule();
   });
 
   function follow(view: OpenView): ViewFeed {

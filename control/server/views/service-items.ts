@@ -15,7 +15,7 @@ import type { CheckBrief, NodeViewItem, ServiceViewItem } from "../../view-items
 
 export type Items = ReadonlyMap<string, string>;
 
-interface Known {
+interface CachedItem {
   readonly instance: ServiceInstance;
   readonly coordinate: Coordinate | undefined;
   readonly key: string;
@@ -30,16 +30,19 @@ interface Known {
 export function serviceItems(
   coordinateOf: (node: string) => Coordinate | undefined = () => undefined,
 ): (instances: readonly ServiceInstance[]) => Items {
-  let before = new Map<ServiceEntry, Known>();
+  let before = new Map<ServiceEntry, CachedItem>();
   return (instances) => {
     const now: typeof before = new Map();
     const items = new Map<string, string>();
     for (const instance of instances) {
       const coordinate = coordinateOf(instance.node.name);
-      const held = before.get(instance.service);
-      const known = held && isSame(held, instance, coordinate) ? held : read(instance, coordinate, held?.key);
-      now.set(instance.service, known);
-      items.set(known.key, known.json);
+      const previous = before.get(instance.service);
+      const cached =
+        previous && isSame(previous, instance, coordinate)
+          ? previous
+          : read(instance, coordinate, previous?.key);
+      now.set(instance.service, cached);
+      items.set(cached.key, cached.json);
     }
     before = now;
     return items;
@@ -47,20 +50,20 @@ export function serviceItems(
 }
 
 function isSame(
-  known: Known,
+  cached: CachedItem,
   { node, checks }: ServiceInstance,
   coordinate: Coordinate | undefined,
 ): boolean {
-  const { instance } = known;
+  const { instance } = cached;
   return (
     instance.node === node &&
-    known.coordinate === coordinate &&
+    cached.coordinate === coordinate &&
     instance.checks.length === checks.length &&
     checks.every((check, i) => check === instance.checks[i])
   );
 }
 
-function read(instance: ServiceInstance, coordinate: Coordinate | undefined, key?: string): Known {
+function read(instance: ServiceInstance, coordinate: Coordinate | undefined, key?: string): CachedItem {
   return {
     instance,
     coordinate,
@@ -104,11 +107,11 @@ export function nodeItems(registry: RegistryReads, name: string): Items {
       ?.node;
   if (node?.name.toLowerCase() !== name.toLowerCase()) return new Map();
   const checks = registry.checksOfNode(node.name, "");
-  const [held] = registry.coordinatesOfNode(node.name);
+  const [located] = registry.coordinatesOfNode(node.name);
   const item: NodeViewItem = {
     node: withoutIndexes(node),
     checks: checks.map(checkBrief),
-    ...(held && { coordinate: held.coordinate }),
+    ...(located && { coordinate: located.coordinate }),
   };
   return new Map([["node", JSON.stringify(item)]]);
 }

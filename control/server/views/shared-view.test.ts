@@ -74,9 +74,9 @@ describe("a view and its mirrors", () => {
                 const mirror = mirrors[each.to] as ViewMirror;
                 if (each.kind === "replace") mirrors[each.to] = new ViewMirror();
                 if (each.kind !== "send") {
-                  const asking = mirrors[each.to] as ViewMirror;
-                  asking.forgetStaged();
-                  positions[each.to] = view.locate(asking.revision, asking.digest);
+                  const subscriber = mirrors[each.to] as ViewMirror;
+                  subscriber.forgetStaged();
+                  positions[each.to] = view.locate(subscriber.revision, subscriber.digest);
                   break;
                 }
                 const before = mirror.revision;

@@ -68,7 +68,7 @@ export class SharedView implements ViewSink {
     this.#cached = [];
     this.#remember({ number: this.#change, revision: this.#revision, digest: this.#digest, items: changed });
     if (this.#round) this.#changedAgain = true;
-    else this.#tell(this.#listeners.values());
+    else this.#notify(this.#listeners.values());
   }
 
   /**
@@ -125,24 +125,24 @@ export class SharedView implements ViewSink {
     return encodeItems(this.#content(), "delta", puts, deletes, viewPartBytes);
   }
 
-  #tell(round: IterableIterator<() => void>): void {
+  #notify(round: IterableIterator<() => void>): void {
     this.#round = round;
-    for (let told = 0; told < toldPerTurn; told++) {
+    for (let notified = 0; notified < listenersPerTurn; notified++) {
       const { done, value: listener } = round.next();
       if (done) {
-        this.#told();
+        this.#endRound();
         return;
       }
       listener();
     }
-    setImmediate(() => this.#tell(round));
+    setImmediate(() => this.#notify(round));
   }
 
-  #told(): void {
+  #endRound(): void {
     this.#round = undefined;
     if (!this.#changedAgain) return;
     this.#changedAgain = false;
-    this.#tell(this.#listeners.values());
+    this.#notify(this.#listeners.values());
   }
 
   #content(): ViewContent {
@@ -175,4 +175,4 @@ export class SharedView implements ViewSink {
 /** Number of encoded updates kept until the next change; one change behind, and a snapshot, serve nearly all subscribers. */
 const cachedUpdatesMax = 4;
 /** Each notification is a write to a connection, about 25 µs. */
-const toldPerTurn = 256;
+const listenersPerTurn = 256;

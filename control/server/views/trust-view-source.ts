@@ -14,11 +14,11 @@ export function trustViewSource(trust: CertificateIssuer, store: Pick<Store, "ra
     async open(_rest, sink) {
       const load = async () => {
         const { revision } = await store.range(trustView, { limit: 1, keysOnly: true });
-        const brief = await trust.authorities.state().then(trustSummary, (error: unknown) => {
+        const summary = await trust.authorities.state().then(trustSummary, (error: unknown) => {
           if (isFabricError(error, "CONTROL_AUTHORITY_LOST")) return undefined;
           throw error;
         });
-        sink.load(revision, new Map(brief && [[authoritiesItem, JSON.stringify(brief)]]));
+        sink.load(revision, new Map(summary && [[authoritiesItem, JSON.stringify(summary)]]));
       };
       await load();
       // The next change repeats one that could not be read; at the latest the agent learns of it when it renews.

@@ -32,12 +32,12 @@ export function encodeMarker(marker: RestoreMarker): Buffer {
 export function decodeMarker(value: Uint8Array): RestoreMarker {
   const marker = parse(value) as Partial<RestoreMarker>;
   const { phase, owner, done, parts } = marker;
-  const isWhole =
+  const isValid =
     (phase === "staging" || phase === "applying") &&
     typeof owner === "string" &&
     Number.isSafeInteger(done) &&
     Number.isSafeInteger(parts);
-  if (isWhole) return marker as RestoreMarker;
+  if (isValid) return marker as RestoreMarker;
   throw damaged();
 }
 

@@ -40,7 +40,7 @@ import {
 const modTarget = 2;
 const action = "restore";
 
-export interface StandingMarker {
+export interface StoredMarker {
   readonly marker: RestoreMarker;
   readonly modRevision: bigint;
 }
@@ -70,33 +70,33 @@ export class Restorer {
   async replace(plan: () => Promise<readonly ReplacementWrite[]>): Promise<number | undefined> {
     const owner = randomUUID();
     const begun: RestoreMarker = { phase: "staging", owner, done: 0, parts: 0 };
-    let held = await this.#step({ marker: undefined, modRevision: 0n }, begun, []);
-    if (!held) throw restoring("restore a snapshot");
+    let current = await this.#step({ marker: undefined, modRevision: 0n }, begun, []);
+    if (!current) throw restoring("restore a snapshot");
     try {
       const parts = partsOf(await plan());
       for (const [index, part] of parts.entries()) {
         const next: RestoreMarker = { ...begun, done: index + 1, parts: parts.length };
         const put = putOp(this.#options.space.restoreChunk(index), encodePart(part));
-        held = await this.#step(held, next, [put]);
-        if (!held) throw restoring("restore a snapshot");
+        current = await this.#step(current, next, [put]);
+        if (!current) throw restoring("restore a snapshot");
       }
       const applying: RestoreMarker = { phase: "applying", owner, done: 0, parts: parts.length };
-      const standing: StandingMarker | undefined = await this.#step(held, applying, []);
-      if (!standing) throw restoring("restore a snapshot");
-      held = standing;
+      const stored: StoredMarker | undefined = await this.#step(current, applying, []);
+      if (!stored) throw restoring("restore a snapshot");
+      current = stored;
     } catch (error) {
-      if (held) await this.#end(held).catch(() => undefined);
+      if (current) await this.#end(current).catch(() => undefined);
       throw error;
     }
     try {
-      return await this.#apply(held);
+      return await this.#apply(current);
     } catch (error) {
       throw ambiguous(error);
     }
   }
 
   /** Returns the marker at a revision of etcd; 0 is the current one. */
-  async standing(revision = 0): Promise<StandingMarker | undefined> {
+  async readMarker(revision = 0): Promise<StoredMarker | undefined> {
     const { cluster, space } = this.#options;
     const { kvs } = await cluster.call(
       calls.range,
@@ -120,12 +120,12 @@ export class Restorer {
 
   /** Undoes or completes an abandoned replacement, unless it has made progress since. */
   async takeOver(modRevision: bigint): Promise<void> {
-    const standing = await this.standing();
-    if (standing?.modRevision !== modRevision) return;
-    const held = await this.#step(standing, { ...standing.marker, owner: randomUUID() }, []);
-    if (!held) return;
-    if (held.marker.phase === "staging") await this.#end(held);
-    else await this.#apply(held);
+    const stored = await this.readMarker();
+    if (stored?.modRevision !== modRevision) return;
+    const current = await this.#step(stored, { ...stored.marker, owner: randomUUID() }, []);
+    if (!current) return;
+    if (current.marker.phase === "staging") await this.#end(current);
+    else await this.#apply(current);
   }
 
   close(): void {
@@ -133,11 +133,11 @@ export class Restorer {
     this.#timer?.cancel();
   }
 
-  async #apply(from: StandingMarker): Promise<number | undefined> {
+  async #apply(from: StoredMarker): Promise<number | undefined> {
     const { cluster, space } = this.#options;
-    let held = from;
-    while (held.marker.done < held.marker.parts) {
-      const { done } = held.marker;
+    let current = from;
+    while (current.marker.done < current.marker.parts) {
+      const { done } = current.marker;
       const { kvs } = await cluster.call(
         calls.range,
         create(RangeRequestSchema, { key: space.restoreChunk(done) }),
@@ -151,15 +151,15 @@ export class Restorer {
           ? putOp(space.key(write.key), write.value)
           : deleteOp({ key: space.key(write.key) }),
       );
-      const next = await this.#step(held, { ...held.marker, done: done + 1 }, writes);
+      const next = await this.#step(current, { ...current.marker, done: done + 1 }, writes);
       if (!next) return undefined;
-      held = next;
+      current = next;
     }
-    return this.#end(held);
+    return this.#end(current);
   }
 
   /** Returns undefined when another server took over. */
-  async #end({ modRevision }: StandingMarker): Promise<number | undefined> {
+  async #end({ modRevision }: StoredMarker): Promise<number | undefined> {
     const { space } = this.#options;
     const { succeeded, revision } = await this.#txn(modRevision, [
       deleteOp(space.restoreChunks()),
@@ -170,15 +170,15 @@ export class Restorer {
 
   /** Runs one transaction if the marker is unchanged; otherwise returns undefined. */
   async #step(
-    held: { readonly marker: RestoreMarker | undefined; readonly modRevision: bigint },
+    current: { readonly marker: RestoreMarker | undefined; readonly modRevision: bigint },
     next: RestoreMarker,
     writes: readonly RequestOp[],
-  ): Promise<StandingMarker | undefined> {
+  ): Promise<StoredMarker | undefined> {
     const put = putOp(this.#options.space.restoreKey, encodeMarker(next));
-    const { succeeded, revision } = await this.#txn(held.modRevision, [...writes, put]);
+    const { succeeded, revision } = await this.#txn(current.modRevision, [...writes, put]);
     if (succeeded) return { marker: next, modRevision: BigInt(revision) };
     // The first attempt may have succeeded although its reply was lost.
-    const now = await this.standing();
+    const now = await this.readMarker();
     const isOurs =
       now?.marker.owner === next.owner && now.marker.phase === next.phase && now.marker.done === next.done;
     return isOurs ? now : undefined;

@@ -13,31 +13,31 @@ class Etcd {
 
   change({ key, value }: Change): WatchBatch {
     const revision = ++this.revision;
-    const held = this.items.get(key);
+    const previous = this.items.get(key);
     if (value === undefined) {
       this.items.delete(key);
-      return { revision, events: held ? [{ kind: "delete", key, modRevision: revision }] : [] };
+      return { revision, events: previous ? [{ kind: "delete", key, modRevision: revision }] : [] };
     }
     const item = {
       value,
-      createRevision: held?.createRevision ?? revision,
-      version: (held?.version ?? 0) + 1,
+      createRevision: previous?.createRevision ?? revision,
+      version: (previous?.version ?? 0) + 1,
     };
     this.items.set(key, item);
     const { createRevision, version } = item;
-    const told = { key, value: Buffer.from(value), createRevision, modRevision: revision, version };
-    return { revision, events: [{ kind: "put", item: told, created: createRevision === revision }] };
+    const stored = { key, value: Buffer.from(value), createRevision, modRevision: revision, version };
+    return { revision, events: [{ kind: "put", item: stored, created: createRevision === revision }] };
   }
 }
 
-function follow(held: Map<string, string>, events: readonly StoreEvent[]): void {
+function follow(copy: Map<string, string>, events: readonly StoreEvent[]): void {
   for (const event of events) {
     if (event.kind === "delete") {
-      expect(held.has(event.key), `delete of ${event.key}, which nobody was told of`).toBe(true);
-      held.delete(event.key);
+      expect(copy.has(event.key), `delete of ${event.key}, which nobody was told of`).toBe(true);
+      copy.delete(event.key);
     } else {
-      expect(event.created, event.item.key).toBe(!held.has(event.item.key));
-      held.set(event.item.key, Buffer.from(event.item.value).toString());
+      expect(event.created, event.item.key).toBe(!copy.has(event.item.key));
+      copy.set(event.item.key, Buffer.from(event.item.value).toString());
     }
   }
 }
@@ -49,8 +49,10 @@ const change = fc.record({
 
 describe("a torn history", () => {
   test("holds back the changes of a replacement and publishes them at its end", () => {
-    const [etcd, torn] = [new Etcd(), new TornHistory()];
-    const [a, b] = [etcd.change({ key: "a", value: "1" }), etcd.change({ key: "b", value: "2" })];
+    const etcd = new Etcd();
+    const torn = new TornHistory();
+    const a = etcd.change({ key: "a", value: "1" });
+    const b = etcd.change({ key: "b", value: "2" });
     expect(torn.take(a, "applying")).toBeUndefined();
     expect(torn.take(b, undefined)).toBeUndefined();
     const events = [...a.events, ...b.events];
@@ -62,30 +64,30 @@ describe("a torn history", () => {
       fc.property(fc.array(change), fc.array(change), fc.array(change), (before, between, after) => {
         const etcd = new Etcd();
         const torn = new TornHistory();
-        const held = new Map<string, string>();
-        const tell = (batch: WatchBatch, marker?: "applying" | "gone") => {
-          const told = torn.take(batch, marker);
-          if (told) follow(held, told.events);
-          return told;
+        const copy = new Map<string, string>();
+        const publish = (batch: WatchBatch, marker?: "applying" | "gone") => {
+          const published = torn.take(batch, marker);
+          if (published) follow(copy, published.events);
+          return published;
         };
-        for (const each of before) tell(etcd.change(each));
+        for (const each of before) publish(etcd.change(each));
         const from = ++etcd.revision;
-        tell({ revision: from, events: [] }, "applying");
-        for (const each of between) expect(tell(etcd.change(each))).toBeUndefined();
+        publish({ revision: from, events: [] }, "applying");
+        for (const each of between) expect(publish(etcd.change(each))).toBeUndefined();
         const last = etcd.revision;
         const to = ++etcd.revision;
         expect(torn.isTorn(last)).toBe(true);
-        expect(tell({ revision: to, events: [] }, "gone")?.revision).toBe(to);
+        expect(publish({ revision: to, events: [] }, "gone")?.revision).toBe(to);
         const values = () => new Map([...etcd.items].map(([key, { value }]) => [key, value]));
-        expect(held).toEqual(values());
+        expect(copy).toEqual(values());
         expect([from - 1, from, last, to].map((each) => torn.isTorn(each))).toEqual([
           false,
           true,
           true,
           false,
         ]);
-        for (const each of after) tell(etcd.change(each));
-        expect(held).toEqual(values());
+        for (const each of after) publish(etcd.change(each));
+        expect(copy).toEqual(values());
       }),
     );
   });

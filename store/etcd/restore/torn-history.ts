@@ -17,7 +17,7 @@ interface Span {
 
 export class TornHistory {
   #from: number | undefined;
-  #held: StoreEvent[] = [];
+  #withheld: StoreEvent[] = [];
   #past: Span[] = [];
 
   /** True while events are held back. */
@@ -41,19 +41,19 @@ export class TornHistory {
     const { revision, events } = batch;
     if (marker === "applying") this.#from ??= revision;
     if (this.#from === undefined) return batch;
-    for (const event of events) this.#held.push(event);
+    for (const event of events) this.#withheld.push(event);
     if (marker !== "gone") return undefined;
-    const whole = { revision, events: merged(this.#held) };
+    const combined = { revision, events: merged(this.#withheld) };
     this.#past = [...this.#past.slice(1 - pastMax), { from: this.#from, to: revision }];
     this.#from = undefined;
-    this.#held = [];
-    return whole;
+    this.#withheld = [];
+    return combined;
   }
 
   /** Records a gap in the history; no replacement is in progress after it. */
   reset(): void {
     this.#from = undefined;
-    this.#held = [];
+    this.#withheld = [];
   }
 }
 
@@ -62,15 +62,15 @@ export class TornHistory {
  */
 function merged(events: readonly StoreEvent[]): readonly StoreEvent[] {
   const last = new Map<string, StoreEvent>();
-  const stoodBefore = new Map<string, boolean>();
+  const existedBefore = new Map<string, boolean>();
   for (const event of events) {
     const key = event.kind === "put" ? event.item.key : event.key;
-    if (!stoodBefore.has(key)) stoodBefore.set(key, event.kind === "delete" || !event.created);
+    if (!existedBefore.has(key)) existedBefore.set(key, event.kind === "delete" || !event.created);
     last.delete(key);
     last.set(key, event);
   }
   return [...last].flatMap(([key, event]): StoreEvent[] => {
-    if (event.kind === "delete") return stoodBefore.get(key) ? [event] : [];
-    return [{ ...event, created: !stoodBefore.get(key) }];
+    if (event.kind === "delete") return existedBefore.get(key) ? [event] : [];
+    return [{ ...event, created: !existedBefore.get(key) }];
   });
 }

@@ -13,7 +13,8 @@ import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
 import { loginLimits } from "../../../access/login/verifier.ts";
 
 const newKeys = () => generateKeyPairSync("ec", { namedCurve: "P-256" });
-const [issuer, other] = [newKeys(), generateKeyPairSync("ed25519")];
+const issuer = newKeys();
+const other = generateKeyPairSync("ed25519");
 const JWTValidationPubKeys = [other, issuer].map(({ publicKey }) =>
   publicKey.export({ type: "spki", format: "pem" }),
 );
@@ -70,7 +71,8 @@ async function provider(answer: (path: string, body: string, authorization?: str
 
 test("a login returns a token that works until its logout or its expiry", async () => {
   const { login, writesKeys, call, acl, clock } = await withMethod();
-  const [first, second] = [await login(), await login(`${jwt()}\n`)];
+  const first = await login();
+  const second = await login(`${jwt()}\n`);
   expect(await acl("GET", "tokens?authmethod=ci")).toEqual([first, second]);
   expect(await call("PUT", `acl/token/${first.AccessorID}/clone`)).toEqual(refusal(400, "Cannot clone"));
   await call("POST", "acl/logout", undefined, first.SecretID);

@@ -177,7 +177,8 @@ test("the case of an id is kept and does not matter, but that of a secret does",
 
 test("a filter lists only its tokens, and a faulty filter is refused", async () => {
   const { acl, call } = await aclApi();
-  const [role, policy] = [await acl("PUT", "role", deploy), await acl("GET", "policy/name/keys")];
+  const role = await acl("PUT", "role", deploy);
+  const policy = await acl("GET", "policy/name/keys");
   const expected = {
     [`role=${role.ID.toUpperCase()}`]: [await acl("PUT", "token", { Roles })],
     [`policy=${policy.ID}&stale`]: [await acl("PUT", "token", { Policies })],

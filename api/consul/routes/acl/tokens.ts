@@ -98,7 +98,10 @@ function copyOf(acl: AclReads, token: TokenEntry, description: string | undefine
   const { policies, roles, serviceIdentities, nodeIdentities, templates, local, expiresAtMs } = token;
   if (token.authMethod !== undefined) throw badRequest("Cannot clone a token created from an auth method");
   return {
-    ...{ serviceIdentities, nodeIdentities, templates, local },
+    serviceIdentities,
+    nodeIdentities,
+    templates,
+    local,
     description: description || token.description,
     policies: policies.filter((id) => acl.policies.get(id)),
     roles: roles.filter((id) => acl.roles.get(id)),

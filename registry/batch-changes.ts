@@ -12,13 +12,13 @@ export type MarkedTopic =
   | Extract<Topic, { kind: "events" | "queries" | "acl" }>;
 
 /** Everything that one batch changed. */
-export interface Moved {
+export interface BatchChanges {
   readonly topics: ReadonlyMap<string, MarkedTopic>;
   readonly kvKeys: readonly string[];
   /** Keys released by the end of a session, with the delay during which nobody can lock them. */
   readonly delayed: readonly { readonly key: string; readonly lockDelayMs: number }[];
   /** Leases that have lost their key, or whose TTL mark was deleted. */
-  readonly partedLeases: readonly string[];
+  readonly releasedLeases: readonly string[];
   /** Individual changes, sorted by path. */
   readonly changes: readonly Change[];
 }

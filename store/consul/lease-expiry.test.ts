@@ -1,21 +1,21 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { LeaseSightings } from "./lease-judge.ts";
+import { LeaseAges } from "./lease-expiry.ts";
 
 const limits = { gapMaxMs: 5000, strayMs: 60_000 };
 const ttlOf = (id: string) => (id === "stray" ? undefined : 10_000);
 
-function looks(found: readonly (readonly [atMs: number, rows: Record<string, number>])[]): string[] {
-  const sightings = new LeaseSightings(limits);
+function polls(found: readonly (readonly [atMs: number, rows: Record<string, number>])[]): string[] {
+  const ages = new LeaseAges(limits);
   return found.flatMap(([atMs, rows]) =>
-    [...sightings.look(new Map(Object.entries(rows)), ttlOf, atMs).keys()].map((id) => `${atMs}: ${id}`),
+    [...ages.observe(new Map(Object.entries(rows)), ttlOf, atMs).keys()].map((id) => `${atMs}: ${id}`),
   );
 }
 
 describe("lease sightings", () => {
   test("report a lease as overdue when it was unchanged for its TTL", () => {
     const rows = Array.from({ length: 12 }, (_, second) => [second * 1000, { a: 7 }] as const);
-    expect(looks(rows)).toEqual(["10000: a", "11000: a"]);
+    expect(polls(rows)).toEqual(["10000: a", "11000: a"]);
   });
 
   test("count from the check that found the lease renewed", () => {
@@ -23,30 +23,30 @@ describe("lease sightings", () => {
       { length: 15 },
       (_, second) => [second * 1000, { a: second < 4 ? 7 : 9 }] as const,
     );
-    expect(looks(rows)).toEqual(["14000: a"]);
+    expect(polls(rows)).toEqual(["14000: a"]);
   });
 
   test("start over after a long gap or a failed check", () => {
     const seconds = [0, 1, 2, 3, 4, 5, 11, 12, 15, 20];
-    expect(looks(seconds.map((second) => [second * 1000, { a: 7 }] as const))).toEqual([]);
-    const sightings = new LeaseSightings(limits);
-    const look = (second: number) => sightings.look(new Map([["a", 7]]), ttlOf, second * 1000).size;
-    for (const second of [0, 4, 8]) expect(look(second)).toBe(0);
-    sightings.forget();
-    for (const second of [12, 16, 20]) expect(look(second)).toBe(0);
-    expect(look(22)).toBe(1);
+    expect(polls(seconds.map((second) => [second * 1000, { a: 7 }] as const))).toEqual([]);
+    const ages = new LeaseAges(limits);
+    const poll = (second: number) => ages.observe(new Map([["a", 7]]), ttlOf, second * 1000).size;
+    for (const second of [0, 4, 8]) expect(poll(second)).toBe(0);
+    ages.forget();
+    for (const second of [12, 16, 20]) expect(poll(second)).toBe(0);
+    expect(poll(22)).toBe(1);
   });
 
   test("keep a key for a minute while its lease is not yet in the log", () => {
     const rows = Array.from({ length: 62 }, (_, second) => [second * 1000, { stray: 1 }] as const);
-    expect(looks(rows)).toEqual(["60000: stray", "61000: stray"]);
+    expect(polls(rows)).toEqual(["60000: stray", "61000: stray"]);
   });
 
   test("never report a lease as overdue within its TTL after a renewal", () => {
     const step = fc.record({ afterMs: fc.integer({ min: 1, max: 7000 }), renews: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
-        const sightings = new LeaseSightings(limits);
+        const ages = new LeaseAges(limits);
         let nowMs = 0;
         let renewedAtMs = 0;
         let index = 1;
@@ -57,7 +57,7 @@ describe("lease sightings", () => {
             index++;
           }
           nowMs += afterMs;
-          const overdue = sightings.look(new Map([["a", index]]), ttlOf, nowMs);
+          const overdue = ages.observe(new Map([["a", index]]), ttlOf, nowMs);
           if (overdue.size > 0) expect(nowMs - renewedAtMs).toBeGreaterThanOrEqual(10_000);
         }
       }),

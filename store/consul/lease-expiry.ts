@@ -11,22 +11,22 @@ import type { ConsulLimits } from "./limits.ts";
 import type { LogTailOptions } from "./log-tail.ts";
 import { Repeat } from "./repeat.ts";
 
-export interface LeaseJudgeOptions extends LogTailOptions {
+export interface LeaseExpiryOptions extends LogTailOptions {
   readonly limits: ConsulLimits;
   end(lease: string): Promise<void>;
 }
 
-export function judgeLeases(options: LeaseJudgeOptions): Repeat {
+export function expireLeases(options: LeaseExpiryOptions): Repeat {
   const { api, keys, clock, limits, replica, end } = options;
-  const sightings = new LeaseSightings({ gapMaxMs: limits.leaseGapMaxMs, strayMs: limits.leaseStrayMs });
+  const ages = new LeaseAges({ gapMaxMs: limits.leaseGapMaxMs, strayMs: limits.leaseStrayMs });
   let missedBefore: ReadonlySet<string> = new Set();
-  const look = async () => {
+  const poll = async () => {
     // Also detects a restored Consul within one check; a blocking query may not.
     await replica.catchUp();
-    const { leases } = replica.held.state;
+    const { leases } = replica.current.state;
     const rows = await api.indexes(keys.leases);
     const found = new Map([...rows].map(([key, index]) => [key.slice(keys.leases.length), index]));
-    const overdue = sightings.look(found, (id) => leases.get(id)?.ttlMs, clock.monotonicMs());
+    const overdue = ages.observe(found, (id) => leases.get(id)?.ttlMs, clock.monotonicMs());
     const ended = await api.deleteUnchanged(
       new Map([...overdue].map(([id, index]) => [keys.lease(id), index])),
     );
@@ -35,19 +35,19 @@ export function judgeLeases(options: LeaseJudgeOptions): Repeat {
     const left = [...mine, ...[...missed].filter((id) => missedBefore.has(id))];
     missedBefore = missed;
     // Another server may already have ended them.
-    await Promise.all(left.filter((id) => replica.held.state.leases.get(id)).map(end));
+    await Promise.all(left.filter((id) => replica.current.state.leases.get(id)).map(end));
   };
   return new Repeat({
     ...options,
     turn: async (signal) => {
       await clock.sleep(limits.leaseLookMs, signal);
-      await look();
+      await poll();
     },
-    failed: () => sightings.forget(),
+    failed: () => ages.forget(),
   });
 }
 
-interface SightingLimits {
+interface AgeLimits {
   /** Maximum time between two checks. */
   readonly gapMaxMs: number;
   /** Lifetime of a key whose lease never reached the log because its server failed in between. */
@@ -61,12 +61,12 @@ interface SightingLimits {
  * TTL, each made after its last renewal. Time in which Consul was unreachable does not count, since no client could
  * renew.
  */
-export class LeaseSightings {
-  readonly #limits: SightingLimits;
+export class LeaseAges {
+  readonly #limits: AgeLimits;
   #seen: ReadonlyMap<string, { readonly index: number; readonly sinceMs: number }> = new Map();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limits: SightingLimits) {
+  constructor(limits: AgeLimits) {
     this.#limits = limits;
   }
 
@@ -74,27 +74,27 @@ export class LeaseSightings {
    * Takes the result of a check: id → Consul's index of the last renewal, and the time at which it arrived. Returns the
    * overdue leases, each with the index that its key must still have when it is deleted.
    */
-  look(
+  observe(
     found: ReadonlyMap<string, number>,
     ttlOf: (id: string) => number | undefined,
     nowMs: number,
   ): ReadonlyMap<string, number> {
-    const isFresh = nowMs - this.#lookedAtMs > this.#limits.gapMaxMs;
+    const isFresh = nowMs - this.#polledAtMs > this.#limits.gapMaxMs;
     const seen = new Map<string, { readonly index: number; readonly sinceMs: number }>();
     const overdue = new Map<string, number>();
     for (const [id, index] of found) {
       const before = isFresh ? undefined : this.#seen.get(id);
-      const sighting = before?.index === index ? before : { index, sinceMs: nowMs };
-      seen.set(id, sighting);
-      if (nowMs - sighting.sinceMs >= (ttlOf(id) ?? this.#limits.strayMs)) overdue.set(id, index);
+      const renewal = before?.index === index ? before : { index, sinceMs: nowMs };
+      seen.set(id, renewal);
+      if (nowMs - renewal.sinceMs >= (ttlOf(id) ?? this.#limits.strayMs)) overdue.set(id, index);
     }
     this.#seen = seen;
-    this.#lookedAtMs = nowMs;
+    this.#polledAtMs = nowMs;
     return overdue;
   }
 
   /** A check failed: all times start over. */
   forget(): void {
-    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+    this.#polledAtMs = Number.NEGATIVE_INFINITY;
   }
 }

@@ -1,20 +1,34 @@
-/** Test configuration: one process a file where kernel state is touched, so that setns never meets another test. */
+/** Configuration of `npm test`, and of the rules that `npm run check` runs. The other suites derive theirs from it. */
 import { defineConfig } from "vitest/config";
 import { FailureSummary } from "./test/failure-summary.ts";
 import { LongestFirst } from "./test/order.ts";
+import { testFiles } from "./test/test-files.ts";
+
+export const files = testFiles();
+
+export const unitProjects = [
+  { test: { name: "isolated", include: files.isolatedUnit } },
+  { test: { name: "unit", include: files.sharedUnit, isolate: false } },
+];
 
 export default defineConfig({
   test: {
-    include: ["**/*.test.ts"],
-    exclude: ["node_modules/**", "test/long/**"],
+    root: import.meta.dirname,
+    projects: [
+      { test: { name: "system", include: files.system } },
+      ...unitProjects,
+      { test: { name: "rules", include: ["test/rules/**/*.test.ts"] } },
+    ],
+    // Processes and not threads, so that setns(2) cannot affect another test.
     pool: "forks",
     globalSetup: ["test/bundled.ts"],
-    setupFiles: ["test/own-namespace.ts", "test/patience.ts", "test/property-seed.ts"],
+    setupFiles: ["test/own-namespace.ts", "test/wait-timeout.ts", "test/property-seed.ts"],
     reporters: ["default", new FailureSummary()],
     sequence: { sequencer: LongestFirst },
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
-    maxWorkers: 2,
+    // A system test waits for about a third of its time, so three workers fill two cores.
+    maxWorkers: 3,
   },
 });

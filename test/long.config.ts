@@ -1,13 +1,13 @@
-/** Configuration of `npm run test:long`: the matrices of `test/long`, with the settings of `npm test`. */
-import { join } from "node:path";
+/** Configuration of `npm run test:long`: the files of `test/long`, and those that import `test/suite.ts`. */
 import { defineConfig } from "vitest/config";
-import short from "../vitest.config.ts";
+import short, { files } from "../vitest.config.ts";
 
 export default defineConfig({
   test: {
     ...short.test,
-    root: join(import.meta.dirname, ".."),
-    include: ["test/long/**/*.test.ts"],
-    exclude: ["node_modules/**"],
+    projects: [{ test: { name: "long", include: files.long } }],
+    env: { HEDDLE_TEST_SUITE: "long" },
+    // Many of these tests depend on real leases, elections and deadlines, so each worker has a core.
+    maxWorkers: 2,
   },
 });

@@ -5,56 +5,63 @@
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Files that take more than 20 s, the longest first. */
-export const longest: readonly string[] = [
-  "test/e2e/docker-restarts-engine.test.ts",
-  "test/e2e/docker-restarts-elsewhere.test.ts",
-  "test/e2e/docker-restarts.test.ts",
-  "test/e2e/docker.test.ts",
-  "test/e2e/clouds.test.ts",
-  "test/chaos/simulation/simulation.test.ts",
-  "test/packages/debian.test.ts",
-  "test/chaos/etcd-faults.test.ts",
-  "test/e2e/compose.test.ts",
-  "test/e2e/registrar.test.ts",
-  "test/e2e/recovery.test.ts",
-  "test/chaos/lab/lab.test.ts",
-  "test/e2e/container-names.test.ts",
-  "test/e2e/authority.test.ts",
-  "test/chaos/etcd-stalled-watch.test.ts",
-  "test/chaos/consul-faults.test.ts",
-  "test/e2e/servers.test.ts",
-  "test/e2e/https.test.ts",
-  "test/e2e/address.test.ts",
-  "test/e2e/names.test.ts",
-  "test/e2e/cli.test.ts",
-  "test/e2e/containerd.test.ts",
-  "test/e2e/podman.test.ts",
-];
+/** The longest files of each suite, the longest first. */
+export const longest = {
+  short: [
+    "test/e2e/docker-restarts.test.ts",
+    "test/e2e/docker.test.ts",
+    "test/packages/debian.test.ts",
+    "test/e2e/clouds.test.ts",
+    "test/e2e/sources.test.ts",
+    "test/e2e/recovery.test.ts",
+    "test/e2e/trace.test.ts",
+    "test/e2e/docker-restarts-engine.test.ts",
+    "test/e2e/authority.test.ts",
+    "test/e2e/cli.test.ts",
+    "test/e2e/container-names.test.ts",
+    "test/e2e/bgp.test.ts",
+    "test/chaos/simulation/simulation.test.ts",
+    "overlay/real-kernel.test.ts",
+    "dns/server.test.ts",
+  ],
+  long: [
+    "test/long/releases.test.ts",
+    "test/chaos/simulation/simulation.test.ts",
+    "test/long/boot.test.ts",
+    "test/long/docker-restarts-elsewhere.test.ts",
+    "test/e2e/docker-restarts-engine.test.ts",
+    "test/long/sources.test.ts",
+    "test/e2e/docker-restarts.test.ts",
+    "test/e2e/clouds.test.ts",
+    "test/e2e/docker.test.ts",
+    "test/e2e/trace.test.ts",
+    "test/long/policies.test.ts",
+    "test/e2e/recovery.test.ts",
+    "test/long/compose.test.ts",
+    "test/long/slow-store.test.ts",
+    "test/chaos/etcd-faults.test.ts",
+    "test/e2e/cli.test.ts",
+    "test/hosts/networks.test.ts",
+    "test/long/fault-lab.test.ts",
+    "test/long/data-plane.test.ts",
+  ],
+} satisfies Record<string, readonly string[]>;
 
-/** Folders whose files come next, because they mostly wait for processes. */
-const slow = [
-  "test/e2e/",
-  "test/chaos/",
-  "test/conformance/",
-  "test/contract/",
-  "test/hosts/",
-  "test/packages/",
-];
+/** The files of these folders come next: most of them start a fabric. */
+const slowFolders = /^test\/(?:chaos|e2e|hosts|long|manual|packages)\//;
 
+/** Keeps Vitest's order otherwise. It has the files of a project together, so that unit tests can reuse a process. */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    return sorted.toSorted((a, b) => rank(this.#path(a)) - rank(this.#path(b)));
+    return sorted.toSorted((a, b) => this.#rank(a) - this.#rank(b));
   }
 
-  #path({ moduleId }: TestSpecification): string {
-    return relative(this.ctx.config.root, moduleId);
+  #rank({ moduleId, project }: TestSpecification): number {
+    const path = relative(this.ctx.config.root, moduleId);
+    const first = project.name === "long" ? longest.long : longest.short;
+    if (first.includes(path)) return first.indexOf(path);
+    if (slowFolders.test(path)) return first.length;
+    return first.length + (project.name === "system" ? 1 : 2);
   }
-}
-
-function rank(path: string): number {
-  const at = longest.indexOf(path);
-  if (at >= 0) return at;
-  return longest.length + (slow.some((folder) => path.startsWith(folder)) ? 0 : 1);
 }

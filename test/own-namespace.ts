@@ -1,7 +1,7 @@
 /**
- * Runs before each test file, which has its own process. Inside the sandbox, the process moves to a new network
- * namespace with its own /run/netns, so that files can run side by side and leave nothing behind. unshare(2) moves
- * only the calling thread; processes that it starts inherit the namespace.
+ * Runs before each test file. Inside the sandbox, the process moves to a new network namespace with its own
+ * /run/netns, so that files can run side by side and leave nothing behind. unshare(2) moves only the calling thread;
+ * processes that it starts inherit the namespace.
  */
 import { spawnSync } from "node:child_process";
 import koffi from "koffi";

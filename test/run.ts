@@ -1,6 +1,6 @@
 /**
  * `npm test`: installs missing packages, checks the rules, then runs every test in a sandbox. Arguments go to Vitest:
- * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the tests of `test/long` instead.
+ * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the long suite instead.
  */
 
 import { spawnSync } from "node:child_process";
@@ -31,7 +31,7 @@ function runShort(filters: readonly string[]): number {
     if (check.status !== 0) return check.status ?? 1;
   }
   if (filters.length === 0 || filters.some((filter) => filter.includes("packages"))) prepareDebianRoot();
-  return runVitest(filters.length > 0 ? filters : ["--exclude", "test/rules/**"]);
+  return runVitest(filters.length > 0 ? filters : ["--project=!rules"]);
 }
 
 function runVitest(args: readonly string[]): number {

@@ -1,23 +1,16 @@
-/**
- * Configuration of `npm run test:unit`. The files share one process per worker: most of their time would otherwise go into
- * loading the same modules again.
- */
+/** Configuration of `npm run test:unit`, which needs neither root nor Debian packages. */
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { unitTestFiles } from "./unit-files.ts";
-
-const root = join(import.meta.dirname, "..");
+import short, { unitProjects } from "../vitest.config.ts";
 
 export default defineConfig({
   test: {
-    root,
-    include: [...unitTestFiles(root)],
-    pool: "forks",
-    isolate: false,
+    ...short.test,
+    projects: unitProjects,
+    globalSetup: [],
+    setupFiles: ["test/wait-timeout.ts", "test/property-seed.ts"],
     // One more than the cores, because tests of protocols also wait for timers.
     maxWorkers: availableParallelism() + 1,
-    setupFiles: ["test/patience.ts", "test/property-seed.ts"],
     testTimeout: 60_000,
     expect: { poll: { timeout: 30_000 } },
   },

@@ -15,6 +15,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { Background, tryRun, waitFor } from "../../test/lab/command.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
+import { longTest } from "../../test/suite.ts";
 import { bundle } from "./build.ts";
 import { isCurrent, readInput } from "./inputs.ts";
 
@@ -111,20 +112,23 @@ describe("the bundle", () => {
     }
   });
 
-  test("is rebuilt only after a change, and keeps the previous bundle for running processes", async () => {
-    const made = () => readdirSync(join(root, "dist")).filter((name) => name !== "current");
-    await bundle(root);
-    const first = made();
-    await bundle(root);
-    expect(made()).toEqual(first);
-    for (const text of ["One", "Two"]) {
-      replaceIn(program, /Container networking|One|Two/, text);
+  longTest(
+    "is rebuilt only after a change, and keeps the previous bundle for running processes",
+    async () => {
+      const made = () => readdirSync(join(root, "dist")).filter((name) => name !== "current");
       await bundle(root);
-      expect(heddle("--help").stdout).toContain(text);
-      expect(made()).toHaveLength(2);
-    }
-    expect(made().filter((id) => first.includes(id))).toEqual([]);
-  });
+      const first = made();
+      await bundle(root);
+      expect(made()).toEqual(first);
+      for (const text of ["One", "Two"]) {
+        replaceIn(program, /Container networking|One|Two/, text);
+        await bundle(root);
+        expect(heddle("--help").stdout).toContain(text);
+        expect(made()).toHaveLength(2);
+      }
+      expect(made().filter((id) => first.includes(id))).toEqual([]);
+    },
+  );
 });
 
 function replaceIn(file: string, from: string | RegExp, to: string): void {

@@ -5,6 +5,7 @@ import { systemClock } from "../../base/clock/index.ts";
 import { openKernel } from "../../kernel/index.ts";
 import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
+import { bySuite } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { FilterInput } from "./design-filter.ts";
 import { PolicyFilter } from "./policy-filter.ts";
@@ -73,7 +74,7 @@ test("restarts neither lose nor leak a packet", async () => {
 test("restarts that recreate the table leak no packet", async () => {
   const recreate = () => restart(inputOf(81, true));
   await recreate();
-  expect(await underFlood(200, recreate)).toMatchObject({ leaked: 0 });
+  expect(await underFlood(bySuite({ short: 20, long: 200 }), recreate)).toMatchObject({ leaked: 0 });
 });
 
 test.each(["routed", "layer-2"])(
@@ -86,7 +87,10 @@ test.each(["routed", "layer-2"])(
       input: () => inputOf(last++, kind === "layer-2"),
     });
     await filter.update();
-    expect(await underFlood(1500, () => filter.update())).toEqual({ lost: 0, leaked: 0 });
+    expect(await underFlood(bySuite({ short: 150, long: 1500 }), () => filter.update())).toEqual({
+      lost: 0,
+      leaked: 0,
+    });
     await filter.stop();
   },
 );

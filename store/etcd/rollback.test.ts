@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
+import { longTest } from "../../test/suite.ts";
 import type { EtcdStore } from "./etcd-store.ts";
 
 let etcd: EtcdCluster;
@@ -71,7 +72,7 @@ describe("etcd restored from a backup in place", () => {
     expect(after.id).not.toBe(before.id);
   });
 
-  test("is not assumed after restarts of members and a change of the leader", async () => {
+  longTest("is not assumed after restarts of members and a change of the leader", async () => {
     etcd = await EtcdCluster.start();
     const closed: string[] = [];
     const store = await openStore("store", () => closed.push("store"));

@@ -9,6 +9,7 @@ import type { EtcdStore, WatchBatch } from "../../store/index.ts";
 import { put, write } from "../contract/store-subject.ts";
 import { waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
+import { casesOfSuite, longTest } from "../suite.ts";
 
 let cluster: EtcdCluster;
 let store: EtcdStore;
@@ -170,7 +171,7 @@ const faults: readonly (readonly [what: string, of: (flow: Traffic) => Promise<v
 ];
 
 describe("a store over etcd", () => {
-  test.each(faults)(
+  test.each(casesOfSuite(faults))(
     "loses nothing and invents nothing while %s",
     async (_, fault) => {
       const flow = await traffic();
@@ -181,7 +182,7 @@ describe("a store over etcd", () => {
     90_000,
   );
 
-  test("reports an error when no member can be reached, and recovers", async () => {
+  longTest("reports an error when no member can be reached, and recovers", async () => {
     for (const index of [0, 1, 2]) await cluster.kill(index);
     await expect(store.range("")).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
     await expect(write(store, put("k", "1"))).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });

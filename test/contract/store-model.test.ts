@@ -11,6 +11,7 @@ import { expect, test } from "vitest";
 import { isFabricError } from "../../base/errors/index.ts";
 import { MemoryStore, type Operation, SqliteStore, type Store, type WatchBatch } from "../../store/index.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
+import { longTest } from "../suite.ts";
 import { key, prefix, type Shape, shape } from "./store-shapes.ts";
 
 const limits = { totalBytesMax: 200, keyBytesMax: 12, valueBytesMax: 40, operationsMax: 6 };
@@ -209,7 +210,7 @@ test("SQLite and memory return the same results for a put and a read", async () 
   }
 });
 
-test("SQLite and memory return the same results for any history", async () => {
+longTest("SQLite and memory return the same results for any history", async () => {
   await fc.assert(
     fc.asyncProperty(fc.commands(commands, { maxCommands: 40 }), async (history) => {
       const directory = mkdtempSync(join(tmpdir(), "heddle-store-"));

@@ -6,6 +6,7 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
+import { longDescribe } from "../suite.ts";
 import { joined, reaches } from "./conditions.ts";
 
 let cluster: TestCluster;
@@ -105,7 +106,7 @@ describe("a host with two uplinks", () => {
   });
 });
 
-describe("heddle up under another name", () => {
+longDescribe("heddle up under another name", () => {
   test("is refused while a container is attached, and continues under the old name without one", async () => {
     const solo = cluster.lab.addHost("solo", 1);
     const up = (...options: readonly string[]) =>
@@ -131,7 +132,7 @@ describe("heddle up under another name", () => {
   });
 });
 
-describe("a host that has no address yet", () => {
+longDescribe("a host that has no address yet", () => {
   test("starts, reports it, and joins when the DHCP lease arrives", async () => {
     const late = cluster.lab.addHost("late", 2);
     late.run(["ip", "address", "flush", "dev", "eth0"]);
@@ -151,7 +152,7 @@ describe("a host that has no address yet", () => {
   });
 });
 
-describe("a renamed host", () => {
+longDescribe("a renamed host", () => {
   const start = (...options: readonly string[]) => startAgent(h2, options);
 
   test("is refused while its containers run, which keep their network", async () => {
@@ -174,7 +175,7 @@ describe("a renamed host", () => {
   });
 });
 
-describe("a machine that was cloned", () => {
+longDescribe("a machine that was cloned", () => {
   const identityOf = (host: Host) =>
     JSON.parse(readFileSync(join(host.dataDir, "node.json"), "utf8")) as Record<
       "name" | "id" | "vtepMac",

@@ -16,6 +16,7 @@ import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
 import { difference, TestCluster } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 
 interface Member {
   readonly container: Container;
@@ -222,7 +223,7 @@ describe("a network with backend `bgp`", () => {
 });
 
 describe("the blocks of a node are withdrawn", () => {
-  test("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
+  longTest("when its link is lost: after a second with BFD, else when the hold time ends", async () => {
     for (const host of [h1, h2]) cluster.lab.cable(host, false);
     await waitFor("the router to miss h2", () => routesTo(h2) === "" || undefined);
     expect(routesTo(h1)).toContain("10.95.");

@@ -8,6 +8,7 @@ import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 import { joined } from "./conditions.ts";
 
 const commands = [
@@ -102,7 +103,7 @@ async function up(env: Readonly<Record<string, string>> = {}): Promise<Backgroun
 }
 
 describe("each command", () => {
-  test("has help, refuses an unknown option with a message and status 2", async () => {
+  longTest("has help, refuses an unknown option with a message and status 2", async () => {
     // One command at a time: all at once would starve the test file that runs beside this one.
     for (const command of commands) {
       const [help, wrong] = await Promise.all([

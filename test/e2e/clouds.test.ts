@@ -15,6 +15,7 @@ import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Sniffer } from "../lab/sniffer.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 
 const fabric = new CloudFabric();
 const { a1, a2, b1, b2, c1, c2 } = fabric.hosts;
@@ -143,7 +144,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await sniffer.stop();
   });
 
-  test("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
+  longTest("names a path that is too narrow for IPv6, and gives IPv4 a size that passes", async () => {
     const ends = `{ ${fabric.a.publicAddress}, ${fabric.b.publicAddress} }`;
     const large = `ip saddr ${ends} ip daddr ${ends} ip protocol udp ip length gt 1300`;
     const input = `table ip narrow { chain forward { type filter hook forward priority 0; ${large} drop; }; }`;
@@ -165,7 +166,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
   });
 
-  test("keeps a TCP connection from the direct path to a relay and back", async () => {
+  longTest("keeps a TCP connection from the direct path to a relay and back", async () => {
     const flows = await connect(on(a2), on(b2));
     const direct = "udp sport 51873 udp dport 51873";
     const input = `table ip direct { chain forward { type filter hook forward priority 0; ${direct} drop; }; }`;
@@ -177,7 +178,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await flows();
   });
 
-  test("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
+  longTest("keeps a TCP connection when the relay dies, and when a cloud is cut off and heals", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [dead, spare] = relay === "b1" ? [fabric.b, fabric.c] : [fabric.c, fabric.b];
@@ -198,7 +199,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk(workloads);
   });
 
-  test("moves a TCP connection off a relay that the operator no longer allows", async () => {
+  longTest("moves a TCP connection off a relay that the operator no longer allows", async () => {
     const flows = await connect(on(a2, "secret"), on(c2, "secret"));
     const { relay } = await pathBecomes(a2, c2, { way: "relay" });
     const [refused, allowed] = relay === "b1" ? [b1, c1] : [c1, b1];
@@ -226,7 +227,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await allPairsTalk([on(a2), on(b2), on(c2)]);
   });
 
-  test("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
+  longTest("keeps a TCP connection without the agent, and through a rotation of the key", async () => {
     const flows = await connect(on(a2), on(c2));
     const first = wg(c2, "public-key");
     expect(wg(b1, "peers")).toContain(first);

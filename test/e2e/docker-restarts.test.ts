@@ -3,11 +3,12 @@
  * that Docker gave up on, and operation without a server.
  */
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { DockerFabric } from "../lab/docker-fabric.ts";
 import { refusePlugin } from "../lab/refusing-plugin.ts";
 import { restartMatrix } from "../lab/restart-matrix.ts";
+import { longDescribe } from "../suite.ts";
 
 const lab = new DockerFabric(2);
 const [h1, h2] = [lab.host(0), lab.host(1)];
@@ -16,14 +17,16 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
+    shortSteps: ["an address is requested", "the container joins", "the endpoint is deleted"],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
+    shortSteps: ["the endpoint is created", "a container with --ip is stopped"],
   },
 });
 
-describe("containers whose exit Docker never reported", () => {
+longDescribe("containers whose exit Docker never reported", () => {
   test("have their address again when they start, or leave nothing", async () => {
     const ip = "10.90.211.1";
     lab.run(h1, "demo", "again", "--ip", ip);
@@ -54,7 +57,7 @@ describe("containers whose exit Docker never reported", () => {
   });
 });
 
-describe("without a server", () => {
+longDescribe("without a server", () => {
   test("containers start and stop; calls that need the server are refused in time", async () => {
     lab.run(h1, "demo", "warm");
     lab.docker(

@@ -3,6 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { DockerFabric, type Running } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
+import { longDescribe, longTest } from "../suite.ts";
 
 const lab = new DockerFabric(2);
 const [h1, h2] = [lab.host(0), lab.host(1)];
@@ -97,7 +98,7 @@ describe("containers of two engines", () => {
     expect(lab.pings(container, "fd77:0:0:1::1")).toBe(true);
   });
 
-  test("have the requested MAC address", async () => {
+  longTest("have the requested MAC address", async () => {
     const body = {
       Image: image,
       Cmd: ["/bin/sleep", "1000"],
@@ -130,7 +131,7 @@ describe("a requested address", () => {
     await lab.reaches(lab.run(h2, "demo", "c2"), "10.90.200.7");
   });
 
-  test("is refused to a second container, on either engine, which leaves the first alone", async () => {
+  longTest("is refused to a second container, on either engine, which leaves the first alone", async () => {
     const first = lab.run(h1, "demo", "c1", "--ip", "10.90.200.8");
     for (const host of [h1, h2]) {
       const second = tryDocker(
@@ -170,7 +171,7 @@ describe("a published port", () => {
     );
   });
 
-  test("moves a UDP client that never pauses to the next container", async () => {
+  longTest("moves a UDP client that never pauses to the next container", async () => {
     const who = [process.execPath, new URL("../lab/who.ts", import.meta.url).pathname];
     const client = h2.start([...who, "udp", h1.address, "5140"]);
     await waitFor("a refusal", () => client.stdout.includes("ECONNREFUSED"));
@@ -219,7 +220,7 @@ describe("a published port", () => {
     expect(ours.stderr).toContain("DOCKER_PORT_TAKEN");
   });
 
-  test("is removed with its container, and survives a restart of the agent", async () => {
+  longTest("is removed with its container, and survives a restart of the agent", async () => {
     const { ipv4 } = serve(h1, "web2", "-p", "8082:80");
     await lab.fabric.agent(h1).killHard();
     await lab.startAgent(h1);
@@ -230,7 +231,7 @@ describe("a published port", () => {
   });
 });
 
-describe("several networks of one container", () => {
+longDescribe("several networks of one container", () => {
   test("each reply through their own interface, also as they are connected and disconnected", async () => {
     lab.createNetwork("back", "--subnet", "10.94.0.0/16", "-o", "heddle.network=back");
     const one = lab.run(h1, "demo", "c1");
@@ -258,7 +259,7 @@ describe("several networks of one container", () => {
   });
 });
 
-describe("networks are isolated", () => {
+longDescribe("networks are isolated", () => {
   const addDefaultRoute = (host: typeof h1, name: string) => {
     const pid = lab.docker(host, "inspect", "-f", "{{.State.Pid}}", name);
     host.run(["nsenter", `--net=/proc/${pid}/ns/net`, "ip", "route", "add", "default", "via", "169.254.1.1"]);
@@ -378,7 +379,7 @@ describe("docker network create", () => {
     expect(lab.docker(h1, "network", "ls", "-q", "-f", "name=wrong")).toBe("");
   });
 
-  test("keeps a gateway and auxiliary addresses of a new network free", async () => {
+  longTest("keeps a gateway and auxiliary addresses of a new network free", async () => {
     const options = [
       "--subnet",
       "10.92.0.0/29",
@@ -396,7 +397,7 @@ describe("docker network create", () => {
     lab.docker(h1, "network", "rm", "small");
   });
 
-  test("takes addresses from the --ip-range of the engine", async () => {
+  longTest("takes addresses from the --ip-range of the engine", async () => {
     lab.docker(
       h1,
       "network",

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { longDescribe } from "../suite.ts";
 
 /** TTL of a node lease, and the time allowed from its expiry until the node is critical. */
 const [leaseTtlMs, removalMs] = [10_000, 3000];
@@ -195,7 +196,7 @@ describe("a registration", () => {
   });
 });
 
-describe("a node that dies", () => {
+longDescribe("a node that dies", () => {
   test("is in no answer of another host when its lease has expired", async () => {
     await cluster.fabric.agent(h2).killHard();
     // The deadline is a key in the same store, so a pause of the machine delays it as much as the lease.

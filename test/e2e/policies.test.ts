@@ -9,6 +9,7 @@ import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 
 const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;
@@ -107,7 +108,7 @@ async function nothingChanges(meanwhile: () => Promise<void>): Promise<void> {
   }
 }
 
-test("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
+longTest("nothing leaks and nothing is lost while agents are killed, stopped and started", () =>
   nothingChanges(async () => {
     for (const host of [h1, h2])
       for (const end of ["killHard", "stop"] as const) {
@@ -116,9 +117,10 @@ test("nothing leaks and nothing is lost while agents are killed, stopped and sta
         await cluster.startAgent(host);
         for (const name of ["near", "far"]) await arrives(name);
       }
-  }));
+  }),
+);
 
-test("nor while agents start without a server, and it comes back", () =>
+longTest("nor while agents start without a server, and it comes back", () =>
   nothingChanges(async () => {
     await cluster.fabric.server.killHard();
     for (const host of [h1, h2]) {
@@ -129,7 +131,8 @@ test("nor while agents start without a server, and it comes back", () =>
     await cluster.fabric.startServer();
     await cluster.connected();
     expect(cluster.fabric.ask(h2, "policy", "ls")).toHaveLength(1);
-  }));
+  }),
+);
 
 test("nor while the policy is replaced", () =>
   nothingChanges(async () => {

@@ -6,14 +6,15 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { longDescribe, longTest } from "../suite.ts";
 import { reaches } from "./conditions.ts";
 
 /** Agents wait up to ten seconds between two tries; three rounds of that on a busy machine. */
-const timeoutMs = 120_000;
+vi.setConfig({ testTimeout: 120_000 });
 
 interface Report {
   readonly phase: string;
@@ -192,9 +193,7 @@ describe("a store that is lost without a backup", () => {
   });
   afterAll(() => lab?.dispose());
 
-  test("is rebuilt from the nodes' inventories while containers stay connected", {
-    timeout: timeoutMs,
-  }, async () => {
+  test("is rebuilt from the nodes' inventories while containers stay connected", async () => {
     const [left, right] = members as [Member, Member];
     await lab.registered(h1, { ID: "web-1", Name: "web", Address: left.ipv4, Port: 80 });
     await lab.resolves("web.service.consul", [left.ipv4]);
@@ -219,9 +218,7 @@ describe("a store that is lost without a backup", () => {
     expect(report(lab, h1).phase).toBe("done");
   });
 
-  test("does not finish recovery while a node is missing, even on a different store engine", {
-    timeout: timeoutMs,
-  }, async () => {
+  longTest("does not finish recovery while a node is missing, even on a different store engine", async () => {
     await lab.fabric.server.killHard();
     await lab.fabric.agent(h2).killHard();
     const before = await leased(lab, [h1]);
@@ -263,9 +260,7 @@ describe("a store that is lost with a backup", () => {
 
   const archive = () => join(h1.dataDir, "backup.heddle");
 
-  test("is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup", {
-    timeout: timeoutMs,
-  }, async () => {
+  test("is the same fabric again: keys, trust, networks, and addresses that were handed out after the backup", async () => {
     const [left, right] = members as [Member, Member];
     expect((await lab.http(h1, "PUT", "/v1/kv/a?flags=7", "1")).status).toBe(200);
     const session = JSON.parse((await lab.http(h1, "PUT", "/v1/session/create", { TTL: "60s" })).body) as {
@@ -308,9 +303,7 @@ describe("a store that is lost with a backup", () => {
     expect(networks.map(({ name }) => name)).toEqual(["default", "demo", "other"]);
   });
 
-  test("can also be saved and restored offline, and only into an empty store", {
-    timeout: timeoutMs,
-  }, async () => {
+  longTest("can also be saved and restored offline, and only into an empty store", async () => {
     await joinAgain(lab, h1, [h1, h2]);
     await lab.connected();
     await lab.fabric.server.killHard();
@@ -336,7 +329,7 @@ describe("a store that is lost with a backup", () => {
   });
 });
 
-describe("an etcd that is restored in place under a running server", () => {
+longDescribe("an etcd that is restored in place under a running server", () => {
   let lab: TestCluster;
   let [h1, h2]: [Host, Host] = [] as never;
   let etcd: Etcd;
@@ -360,9 +353,7 @@ describe("an etcd that is restored in place under a running server", () => {
   });
   afterAll(() => lab?.dispose());
 
-  test("is not trusted as the current address plan: nodes report their inventories, and containers are unaffected", {
-    timeout: timeoutMs,
-  }, async () => {
+  test("is not trusted as the current address plan: nodes report their inventories, and containers are unaffected", async () => {
     const backup = join(h1.dataDir, "backup.db");
     etcd.save(backup);
     for (const host of [h1, h2, h1, h2, h1, h2, h1, h2]) members = [...members, await lab.attach(host)];

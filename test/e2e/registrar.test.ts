@@ -7,6 +7,7 @@ import { waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
+import { longDescribe } from "../suite.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -226,7 +227,7 @@ describe("a container", () => {
   });
 });
 
-describe("no stale instance", () => {
+longDescribe("no stale instance", () => {
   test("is left by an agent that was killed while containers came and went", async () => {
     const body = JSON.stringify({ Name: "theirs", Port: 1 });
     host.run(["curl", "-sf", "-X", "PUT", "-d", body, "http://127.0.0.1:8500/v1/agent/service/register"]);

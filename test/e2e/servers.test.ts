@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, run, waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { heddleCommand } from "../lab/heddle.ts";
+import { longDescribe, longTest } from "../suite.ts";
 import { requireSandbox } from "../world.ts";
 
 interface Server {
@@ -139,24 +140,32 @@ describe("two servers over one etcd", () => {
     expect((await status()).filter(({ details }) => details.reclaims)).toHaveLength(1);
   });
 
-  test("lose no registration when one dies: the agent moves, what is registered meanwhile arrives", async () => {
-    await put(`${agentHttp}/v1/agent/service/register`, { Name: "web", Port: 80 });
-    await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
-    await first.process.killHard();
-    const startMs = performance.now();
-    await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
-    await arrivesWhileAlive("late");
-    process.stdout.write(`agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`);
-    await waitFor(
-      "the second server to do the work of both",
-      async () => (await storeStatus(second)).details.reclaims || undefined,
-      40_000,
-    );
-    await waitFor(
-      "the dead server to leave",
-      async () => (await passing(second, "consul")) === 1 || undefined,
-    );
-  });
+  longTest(
+    "lose no registration when one dies: the agent moves, what is registered meanwhile arrives",
+    async () => {
+      await put(`${agentHttp}/v1/agent/service/register`, { Name: "web", Port: 80 });
+      await waitFor(
+        "web at the second server",
+        async () => (await passing(second, "web")) === 1 || undefined,
+      );
+      await first.process.killHard();
+      const startMs = performance.now();
+      await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
+      await arrivesWhileAlive("late");
+      process.stdout.write(
+        `agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`,
+      );
+      await waitFor(
+        "the second server to do the work of both",
+        async () => (await storeStatus(second)).details.reclaims || undefined,
+        40_000,
+      );
+      await waitFor(
+        "the dead server to leave",
+        async () => (await passing(second, "consul")) === 1 || undefined,
+      );
+    },
+  );
 
   test("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {
     const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";
@@ -218,7 +227,7 @@ describe("two servers over one etcd", () => {
     );
   });
 
-  test("report stale data when etcd is down, and refuse other reads", async () => {
+  longTest("report stale data when etcd is down, and refuse other reads", async () => {
     for (const index of [0, 1, 2]) await etcd.kill(index);
     const url = `${second.http}/v1/health/service/web?passing`;
     const old = await waitFor("the server to notice", async () => {
@@ -240,7 +249,7 @@ describe("two servers over one etcd", () => {
   });
 });
 
-describe("heddle server over a store that it cannot use", () => {
+longDescribe("heddle server over a store that it cannot use", () => {
   test("exits with the cause", async () => {
     etcd.ctl(["put", "strange/key", "somebody's"]);
     etcd.ctl(["put", "broken/store", "{"]);

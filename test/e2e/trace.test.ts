@@ -10,6 +10,7 @@ import type { Trace } from "../../api/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
+import { longDescribe, longTest } from "../suite.ts";
 
 const service = "db.service.consul";
 const port = 5432;
@@ -165,7 +166,7 @@ describe("the first broken hop is named when", () => {
     await works(service);
   });
 
-  test("a policy separates the networks", async () => {
+  longTest("a policy separates the networks", async () => {
     cluster.fabric.ask(h2, "network", "create", "vault", "--pool", "10.91.0.0/24", "--policy", "internal");
     const container = cluster.container(h2);
     const { ips = [] } = await cluster
@@ -194,7 +195,7 @@ describe("the first broken hop is named when", () => {
     await works(ip);
   });
 
-  test("a policy admits the address of a node, but not the source of its route", async () => {
+  longTest("a policy admits the address of a node, but not the source of its route", async () => {
     const from = async (peer: object) => {
       restrictIngress({ from: [peer] });
       await waitFor("the policy", () => h2.run(["nft", "list", "ruleset"]).includes("demo/db"));
@@ -224,7 +225,7 @@ describe("the first broken hop is named when", () => {
   test("no node has the address", () =>
     names({ hop: "path", text: "no node has the address", to: () => "10.90.200.200" }));
 
-  test("another program's rule leads elsewhere", async () => {
+  longTest("another program's rule leads elsewhere", async () => {
     const rule = ["to", db.ipv4, "table", "99", "priority", "1"];
     h1.run(["ip", "route", "add", "default", "via", "10.77.1.1", "table", "99"]);
     h1.run(["ip", "rule", "add", ...rule]);
@@ -233,7 +234,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  test("the agent leaves the block to another program's route", async () => {
+  longTest("the agent leaves the block to another program's route", async () => {
     const route = [`${db.ipv4}/32`, "via", "10.77.1.1", "dev", "eth0"];
     h1.run(["ip", "route", "add", ...route]);
     await names({ hop: "path", text: `of node h2 overlaps the route to ${db.ipv4}/32 by eth0` });
@@ -241,7 +242,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  test("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
+  longTest("another program removes the route, the neighbour or the FDB entry, on either node", async () => {
     const { hops } = await trace(web.container.id, db.ipv4);
     const entries = { route: "ip route", neighbour: "ip neigh", fdb: "bridge fdb" };
     const monitors = { route: "ip monitor route", neighbour: "ip monitor neigh", fdb: "bridge monitor fdb" };
@@ -266,7 +267,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  test("a switch between the nodes drops large packets", async () => {
+  longTest("a switch between the nodes drops large packets", async () => {
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
     cluster.lab.router.run([...port1, "1300"]);
     await names({ hop: "size", text: "packets of 1450 bytes do not arrive" });
@@ -276,7 +277,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  test("a switch drops large packets, and a policy drops pings", async () => {
+  longTest("a switch drops large packets, and a policy drops pings", async () => {
     const to = () => `${db.ipv4}:${port}`;
     restrictIngress({ ports: [{ port }] });
     const { stdout } = await waitFor("pings to be dropped", async () => {
@@ -309,7 +310,7 @@ describe("the first broken hop is named when", () => {
     h2.run(["nft", "delete table inet office"]);
   });
 
-  test("the container itself drops packets", async () => {
+  longTest("the container itself drops packets", async () => {
     db.container.run(["nft", "add table inet own"]);
     db.container.run([
       "nft",
@@ -332,7 +333,7 @@ describe("the first broken hop is named when", () => {
     await names({ hop: "interface", node: "h2", text: "no container of this node has", to: () => ipv4 });
   });
 
-  test("the other node is cut off", async () => {
+  longTest("the other node is cut off", async () => {
     cluster.lab.cable(h2, false);
     await names({ hop: "underlay", text: `node h2 does not answer at ${h2.address}` });
     cluster.lab.cable(h2, true);
@@ -375,7 +376,7 @@ describe("a probe of the sender's own host or of the outside", () => {
   });
 });
 
-describe("bad input", () => {
+longDescribe("bad input", () => {
   test.each([
     [["nobody", "10.90.0.1"], 4, "no local container, node or DNS record has this name"],
     [["192.0.2.1", "10.90.0.1"], 4, "no node of the fabric has the address 192.0.2.1"],

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { casesOfSuite, longTest } from "../suite.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {
@@ -46,7 +47,7 @@ describe("a host with a firewall", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  test.each(kinds)(
+  test.each(casesOfSuite(kinds))(
     "$name: doctor cures it, everything works, it is left as it was",
     async ({ name, start }) => {
       trial = new Trial();
@@ -72,7 +73,7 @@ describe("a host with a firewall", () => {
     },
   );
 
-  test("firewalld: the cure lasts when its rules are loaded again", async () => {
+  longTest("firewalld: the cure lasts when its rules are loaded again", async () => {
     trial = new Trial();
     const { own } = trial;
     await startFirewalld(own);
@@ -81,7 +82,7 @@ describe("a host with a firewall", () => {
     expect(trial.doctor()).toMatchObject({ status: 0, obstacles: [] });
   });
 
-  test("nftables: the rules that doctor prints open a table of the host's own", async () => {
+  longTest("nftables: the rules that doctor prints open a table of the host's own", async () => {
     trial = new Trial();
     const { own } = trial;
     const accepted = "ct state established,related accept; tcp dport 22 accept; meta l4proto icmp accept";

@@ -6,6 +6,7 @@ import { afterEach, describe, test } from "vitest";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startNetworkd, startNetworkManager } from "../lab/root/services.ts";
+import { longTest } from "../suite.ts";
 import { Trial } from "./trial.ts";
 
 /** Hands out one address, as a home router does. */
@@ -49,7 +50,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  test("a DHCP client whose lease comes after Heddle has started", async () => {
+  longTest("a DHCP client whose lease comes after Heddle has started", async () => {
     trial = new Trial();
     const { own, lab } = trial;
     await startNetworkd(own, "DHCP=ipv4");
@@ -60,7 +61,7 @@ describe("a host whose links belong to", () => {
     await trial.works();
   });
 
-  test("a DHCP client that gets another address while containers run", async () => {
+  longTest("a DHCP client that gets another address while containers run", async () => {
     trial = new Trial({ ownJoins: true });
     const { own, other, lab } = trial;
     const server = serveLeases(lab.router, own.address);

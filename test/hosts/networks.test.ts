@@ -5,6 +5,7 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { difference } from "../lab/test-cluster.ts";
+import { casesOfSuite } from "../suite.ts";
 import { Trial } from "./trial.ts";
 
 interface Kind {
@@ -75,7 +76,7 @@ describe("a host in a network with", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  test.each(kinds)("$name", async ({ client, prepare, options = [] }) => {
+  test.each(casesOfSuite(kinds))("$name", async ({ client, prepare, options = [] }) => {
     trial = new Trial(client === undefined ? {} : { client });
     const { own } = trial;
     await prepare(trial);

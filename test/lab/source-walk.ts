@@ -296,11 +296,12 @@ export interface WalkStep {
   run(lab: SourceLab): Promise<void>;
 }
 
-/** Each row in both families: with one backend, or with all to which it applies. */
+/** Each row with one backend and family, or with all to which it applies. */
 export function sourceWalk(extent: "short" | "whole"): WalkStep[] {
+  const count = extent === "short" ? 1 : undefined;
   return Object.entries(steps).flatMap(([row, { backends, families = [4, 6] as const, run }]) =>
-    backends.slice(0, extent === "short" ? 1 : undefined).flatMap((backend) =>
-      families.map((family) => ({
+    backends.slice(0, count).flatMap((backend) =>
+      families.slice(0, count).map((family) => ({
         row,
         backend,
         family,

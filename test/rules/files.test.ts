@@ -36,7 +36,7 @@ describe("files", () => {
 
   test("the list of the longest test files names existing files", () => {
     const paths = new Set(sourceFiles().map(({ path }) => path));
-    expect(longest.filter((path) => !paths.has(path))).toEqual([]);
+    expect([...longest.short, ...longest.long].filter((path) => !paths.has(path))).toEqual([]);
   });
 
   test("file names state a concept and are in lower case", () => {

@@ -3,12 +3,14 @@
  * `npm run chaos` runs more seeds and longer.
  */
 import { expect, test } from "vitest";
+import { bySuite, casesOfSuite } from "../../suite.ts";
 import { type RunResult, simulate } from "./simulate.ts";
 import type { PlantedBug } from "./simulation-state.ts";
 
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;
 const huntSteps = 1000;
+const seeds = bySuite({ short: 30, long: 200 });
 
 async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
   for (let seed = 1; seed <= seedsMax; seed++) {
@@ -18,9 +20,9 @@ async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResul
   return undefined;
 }
 
-test("no invariant is violated under any of 200 seeds", { timeout: 600_000 }, async () => {
+test(`no invariant is violated under any of ${seeds} seeds`, { timeout: 600_000 }, async () => {
   const done = { allocated: 0, written: 0, registered: 0, watched: 0 };
-  for (let seed = 1; seed <= 200; seed++) {
+  for (let seed = 1; seed <= seeds; seed++) {
     const result = await simulate({ seed, steps, pace: "minutes" });
     expect(result.violation, `seed ${seed}:\n${result.trace.join("\n")}`).toBeUndefined();
     for (const what of ["allocated", "written", "registered", "watched"] as const)
@@ -51,16 +53,22 @@ test("a seed gives the same run every time, and another seed another one", async
   expect(other.digest).not.toBe(one.digest);
 });
 
-test.each<[PlantedBug, RegExp]>([
+const plantedBugs: readonly [PlantedBug, RegExp][] = [
   ["no fence", /is (held|leased) by|the kernels of/],
   ["early reclaim", /is (held|leased) by|the kernels of/],
   ["no fsync", /the restart of n\d lost the (lease|registration|deregistration)/],
   ["late resume", /shows kv\/|the watch of|the fabric converges/],
   ["no lease", /the lease of n\d ends/],
   ["forgotten entry", /the kernel of n\d is repaired|the fabric converges: the kernel/],
-])("finds the planted bug: %s", { timeout: 600_000 }, async (bug, message) => {
-  const found = await firstFailure(bug, 300);
-  expect(found?.violation).toMatch(message);
-  const replayed = await simulate({ seed: found?.seed ?? 0, steps: huntSteps, bug, pace: "minutes" });
-  expect(replayed).toEqual(found);
-});
+];
+
+test.each(casesOfSuite(plantedBugs))(
+  "finds the planted bug: %s",
+  { timeout: 600_000 },
+  async (bug, message) => {
+    const found = await firstFailure(bug, 300);
+    expect(found?.violation).toMatch(message);
+    const replayed = await simulate({ seed: found?.seed ?? 0, steps: huntSteps, bug, pace: "minutes" });
+    expect(replayed).toEqual(found);
+  },
+);

@@ -1,7 +1,7 @@
 /** A short run of `npm run chaos:lab` with all verdicts and a fixed seed that covers every kind of fault. */
 import { expect, test } from "vitest";
-import { allKinds } from "./faults/plan.ts";
-import { playChaos } from "./play.ts";
+import { allKinds } from "../chaos/lab/faults/plan.ts";
+import { playChaos } from "../chaos/lab/play.ts";
 
 test("under every kind of fault, processes lose, duplicate and leak nothing, and report the true age of answers", async () => {
   const result = await playChaos({ seed: 18, durationMs: 20_000 });

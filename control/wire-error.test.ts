@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type ErrorCode, errorCodes, FabricError } from "../base/errors/index.ts";
+import { errorCodes, FabricError } from "../base/errors/index.ts";
 import { type CallStatus, fromHeaders, statusCode, toHeaders } from "./grpc/status.ts";
 import { decodeError, encodeError, fromServiceError, toWireStatus } from "./wire-error.ts";
 
@@ -20,7 +20,7 @@ describe("errors", () => {
   test("arrive unchanged", () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(...(Object.keys(errorCodes) as ErrorCode[])),
+        fc.constantFrom(...errorCodes),
         fc.string({ unit: "grapheme", maxLength: 200 }),
         fc.dictionary(fc.string(), fc.jsonValue()),
         (code, message, details) => {

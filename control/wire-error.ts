@@ -3,7 +3,7 @@
  * metadata, and becomes a FabricError with the same code on the other side. Any other error becomes CONTROL_INTERNAL,
  * and its text appears only in the server's log.
  */
-import { type ErrorCode, errorCodes, FabricError, isFabricError } from "../base/errors/index.ts";
+import { FabricError, isErrorCode, isFabricError } from "../base/errors/index.ts";
 import { type CallStatus, errorKey, statusCode } from "./grpc/status.ts";
 
 /** HTTP/2 header blocks are small: beyond this size the message is truncated and details are omitted. */
@@ -45,10 +45,9 @@ export function decodeError(text: string, cause?: unknown): FabricError | undefi
     const value: unknown = JSON.parse(text);
     if (typeof value !== "object" || value === null) return undefined;
     const { code, message, details } = value as Record<string, unknown>;
-    if (typeof code !== "string" || !Object.hasOwn(errorCodes, code) || typeof message !== "string")
-      return undefined;
+    if (!isErrorCode(code) || typeof message !== "string") return undefined;
     const known = typeof details === "object" && details !== null ? (details as Record<string, unknown>) : {};
-    return new FabricError(code as ErrorCode, message, { details: known, cause });
+    return new FabricError(code, message, { details: known, cause });
   } catch {
     return undefined;
   }

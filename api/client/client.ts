@@ -10,7 +10,7 @@ import {
   type RequestOptions,
 } from "node:http";
 import { pipeline } from "node:stream/promises";
-import { type ErrorCode, errorCodes, FabricError, messageOf } from "../../base/errors/index.ts";
+import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
 import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
@@ -315,8 +315,8 @@ export function assertDone(response: ClientResponse): ClientResponse {
   let failure: { code?: unknown; message?: unknown; details?: unknown } = {};
   if (text.startsWith("{")) failure = parse(response);
   const { code, message, details } = failure;
-  if (typeof code === "string" && Object.hasOwn(errorCodes, code) && typeof message === "string")
-    throw new FabricError(code as ErrorCode, message, {
+  if (isErrorCode(code) && typeof message === "string")
+    throw new FabricError(code, message, {
       details: (details ?? {}) as Record<string, unknown>,
     });
   // Heddle's own client asks only for paths that its release has.

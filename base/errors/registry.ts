@@ -1,4 +1,9 @@
-/** Error codes of all modules in one closed union. Each module has one file in `codes/`. */
+/**
+ * Error codes of all modules in one closed union. Each module has one file in `codes/`.
+ *
+ * The comment of a code states its cause and, after `Fix:`, what to do. `npm run docs` generates docs/reference/errors.md
+ * from these comments, and the bundle leaves them out.
+ */
 import { addrCodes } from "./codes/addr.ts";
 import { apiCodes } from "./codes/api.ts";
 import { bgpCodes } from "./codes/bgp.ts";
@@ -20,8 +25,7 @@ import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
 import { storeCodes } from "./codes/store.ts";
 
-/** Error code → one sentence that describes it in general. */
-export const errorCodes = {
+export const errorCodes = [
   ...addrCodes,
   ...apiCodes,
   ...bgpCodes,
@@ -42,6 +46,11 @@ export const errorCodes = {
   ...registryCodes,
   ...renderCodes,
   ...storeCodes,
-} as const;
+] as const;
 
-export type ErrorCode = keyof typeof errorCodes;
+export type ErrorCode = (typeof errorCodes)[number];
+
+/** Returns false for codes that only a newer release has. */
+export function isErrorCode(value: unknown): value is ErrorCode {
+  return (errorCodes as readonly unknown[]).includes(value);
+}

@@ -121,6 +121,11 @@ function inAscii(code: string): string {
 const stacksFirst = Buffer.from('import "/cli/bundle/stacks.ts";');
 const isEntry = (path: string) => Object.values(entries).includes(path);
 
+/** esbuild keeps comments inside arrays, and those of the error codes are 50 KB of the manual. Line numbers stay. */
+function withoutComments(source: Buffer): string {
+  return source.toString().replace(/\/\*\*.*?\*\//gs, (comment) => comment.replace(/[^\n]/g, ""));
+}
+
 function ownSources(root: string, read: (path: string) => Buffer): Plugin {
   return {
     name: "own sources",
@@ -131,6 +136,7 @@ function ownSources(root: string, read: (path: string) => Buffer): Plugin {
         if (own.startsWith("..") || own.includes("node_modules/")) return undefined;
         const content = read(own);
         if (own.endsWith(".json")) return { contents: content, loader: "json" };
+        if (own.startsWith("base/errors/codes/")) return { contents: withoutComments(content), loader: "ts" };
         const contents = isEntry(own) ? Buffer.concat([stacksFirst, content]) : content;
         return { contents, loader: "ts" };
       });

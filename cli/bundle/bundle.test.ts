@@ -61,6 +61,12 @@ describe("the bundle", () => {
     expect(stderr).toContain("ECONNREFUSED");
   });
 
+  test("contains the error codes without their comments", () => {
+    const scripts = readdirSync(current).filter((name) => name.endsWith(".js"));
+    const code = scripts.map((name) => readFileSync(join(current, name), "utf8")).join("");
+    expect(/"ADDR_INVALID_IP",\s*"ADDR_INVALID_MAC"/.test(code)).toBe(true);
+  });
+
   test("contains only the zod locale that is used", () => {
     const sources: readonly string[] = JSON.parse(readFileSync(join(current, "sources.json"), "utf8"));
     expect(sources.filter((path) => path.includes("/zod/v4/locales/")).map((path) => basename(path))).toEqual(

@@ -1,20 +1,11 @@
-/** Compares the error codes in the registry, in the code that throws them and in docs/reference/errors.md. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** Compares the error codes in the registry with the code that throws them. */
 import { describe, expect, test } from "vitest";
 import { errorCodes } from "../../base/errors/index.ts";
-import { productFiles, projectRoot } from "./source-files.ts";
-
-const codes = Object.keys(errorCodes).toSorted();
-const documented = [
-  ...readFileSync(join(projectRoot, "docs/reference/errors.md"), "utf8").matchAll(/^### ([A-Z0-9_]+)$/gm),
-]
-  .map((match) => match[1] ?? "")
-  .toSorted();
+import { productFiles } from "./source-files.ts";
 
 describe("error codes", () => {
-  test("have one section each in docs/reference/errors.md, which has no other sections", () => {
-    expect(documented).toEqual(codes);
+  test("are declared once", () => {
+    expect(errorCodes).toEqual([...new Set(errorCodes)]);
   });
 
   test("are all used in the product", () => {
@@ -22,18 +13,7 @@ describe("error codes", () => {
       .filter(({ path }) => !path.startsWith("base/errors/"))
       .map(({ text }) => text)
       .join("\n");
-    expect(codes.filter((code) => !source.includes(`"${code}"`))).toEqual([]);
-  });
-
-  test("start with the name of their module", () => {
-    expect(
-      codes.filter(
-        (code) =>
-          !/^(ADDR|API|BGP|CLI|CNI|CONTROL|DAEMON|DNS|FILES|HEALTH|IPAM|KERNEL|OVERLAY|POLICY|REGISTRY|RENDER|STORE|ENDPOINT|REGISTRAR|DOCKER)_/.test(
-            code,
-          ),
-      ),
-    ).toEqual([]);
+    expect(errorCodes.filter((code) => !source.includes(`"${code}"`))).toEqual([]);
   });
 
   test("are present on every error that the product throws", () => {

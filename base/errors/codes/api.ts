@@ -1,21 +1,105 @@
-/** Codes of `api`. */
-export const apiCodes = {
-  API_BAD_REQUEST: "A request cannot be understood.",
-  API_UNSUPPORTED: "A request asks for something of Consul's that Heddle does not have.",
-  API_NOT_IMPLEMENTED: "A route of Consul's that Heddle does not serve.",
-  API_LIMIT: "The server has as many streams open as it takes.",
-  API_SNAPSHOT_DAMAGED: "An archive is damaged, or no snapshot.",
-  API_SNAPSHOT_FOREIGN: "The snapshot was made by Consul.",
-  API_SNAPSHOT_NEWER: "The snapshot was made by a newer release.",
-  API_CLOSING: "The listener is stopping and gives up requests that wait.",
-  API_SOCKET_ONLY: "A request that only the socket of a server's own host answers came another way.",
-  API_NO_AGENT: "A request to the node's agent reached a process that runs none.",
-  API_NO_DATACENTER: "A request names a datacenter that cannot be reached from here.",
-  API_NO_SERVER: "A request needs a server, and none can be reached.",
-  API_PROVIDER_FAILED: "The identity provider of an auth method gave no usable response.",
-  API_HOST_REFUSED: "A browser called the API for a web page of others, or by a foreign name.",
-  API_LISTEN: "The HTTP listener cannot be opened.",
-  API_UNREACHABLE: "The client cannot reach the API.",
-  API_TIMEOUT: "The API did not answer in time.",
-  API_RESPONSE: "The API answered with something that the client cannot use.",
-} as const;
+/** The HTTP API and its client. */
+export const apiCodes = [
+  /**
+   * A parameter, a header or the body of the request is not valid for the route. The message names it, in Consul's
+   * wording where Consul has one.
+   * Fix: Correct the request.
+   */
+  "API_BAD_REQUEST",
+  /**
+   * The process is stopping and ends requests that wait.
+   * Fix: Send the request again, or use another server.
+   */
+  "API_CLOSING",
+  /**
+   * A client called the HTTP port of a loopback address by an unknown host name, or a browser called it for a page
+   * of another site. A browser also gets this error for a GET that writes.
+   * Fix: Use `localhost`, the name of the host or the node, or an IP address other than `0.0.0.0` and `::`.
+   * `--http-host NAME` allows another name, and `--http-host any` all names. Write with PUT.
+   */
+  "API_HOST_REFUSED",
+  /**
+   * The server has the maximum number of event streams open (`streamsMax`), or of streams of the log and the
+   * metrics (`agentStreamsMax`). A process also records only one profile of each kind at a time.
+   * Fix: Close some streams, wait for the recording to end, or use another server.
+   */
+  "API_LIMIT",
+  /**
+   * The HTTP listener cannot open its address: the address is in use, is not on this machine, or needs more
+   * rights.
+   * Fix: Choose another address, or stop the program that uses it.
+   */
+  "API_LISTEN",
+  /**
+   * Heddle does not serve this Consul route.
+   * Fix: Use the alternative in the message, if there is one.
+   */
+  "API_NOT_IMPLEMENTED",
+  /**
+   * The request needs an agent, and this process does not run one.
+   * Fix: Send it to the agent of the node that runs the workload.
+   */
+  "API_NO_AGENT",
+  /**
+   * The request names a datacenter that this process cannot reach.
+   * Fix: Leave `dc` out, or check its link with `heddle link ls`.
+   */
+  "API_NO_DATACENTER",
+  /**
+   * The request needs a server, and none can be reached. DNS returns SERVFAIL in this case, because a node that
+   * never met a server does not know which names it may return.
+   * Fix: Check the servers and the agent's `--server`.
+   */
+  "API_NO_SERVER",
+  /**
+   * A login needs a key set or the Kubernetes API, and the server got no usable response.
+   * Fix: Check the URL, the certificate authority and the credentials in the auth method's `Config`
+   * (docs/guides/login.md).
+   */
+  "API_PROVIDER_FAILED",
+  /**
+   * The API refused the request, or the client cannot use the response.
+   * Fix: Read the status and the text of the response in the message. If the response is not JSON, check that the
+   * address is Heddle's.
+   */
+  "API_RESPONSE",
+  /**
+   * The file is not a Heddle snapshot, is incomplete or modified, or is larger than `snapshotBytesMax` when
+   * unpacked. Nothing was changed.
+   * Fix: Check it with `heddle snapshot inspect FILE`, and use another snapshot.
+   */
+  "API_SNAPSHOT_DAMAGED",
+  /**
+   * Consul made the snapshot, and Heddle cannot read its records. Nothing was changed.
+   * Fix: Restore it in a Consul, for example `consul agent -dev`. Then run `consul kv export > keys.json` there
+   * and `heddle kv import @keys.json` here. Services, prepared queries and tokens must be registered again.
+   */
+  "API_SNAPSHOT_FOREIGN",
+  /**
+   * A newer release made the snapshot, in a format that this release cannot read. Nothing was changed.
+   * Fix: Use that release or a later one.
+   */
+  "API_SNAPSHOT_NEWER",
+  /**
+   * The request manages which machines may be nodes. Only the Unix socket of a server accepts such requests.
+   * Fix: Run the command on a server's host, as the user that runs the server.
+   */
+  "API_SOCKET_ONLY",
+  /**
+   * The API did not answer in time.
+   * Fix: Run `heddle status` to see whether a server can be reached.
+   */
+  "API_TIMEOUT",
+  /**
+   * The client cannot connect to the API. Heddle does not run, or it listens on another address.
+   * Fix: Start it with `heddle up`, or name its address with `--http`.
+   */
+  "API_UNREACHABLE",
+  /**
+   * The request uses a Consul feature that Heddle does not have, such as service mesh. Ignoring it would give a
+   * wrong answer, so the request is refused.
+   * Fix: Remove the parameter or field that the message names. docs/reference/compatibility.md lists the supported
+   * features.
+   */
+  "API_UNSUPPORTED",
+] as const;

@@ -1,8 +1,31 @@
-/** Codes of `cli`: invalid use of the command line. */
-export const cliCodes = {
-  CLI_USAGE: "An argument of a command is not what it takes.",
-  CLI_PERMISSION: "The user who runs a command may not do what it needs.",
-  CLI_SYSTEM: "The operating system refused something that a command needs.",
-  CLI_CONFLICT: "What a command was to change has changed meanwhile.",
-  CLI_NOT_FOUND: "What a command was asked for does not exist.",
-} as const;
+/** The command line. */
+export const cliCodes = [
+  /**
+   * Another client changed the value after the command had read it, and nothing was written. For `heddle lock`:
+   * the lock was not free in time, was lost, or is in use with another number of holders.
+   * Fix: Read the current value, then run the command again. For a lock, follow the message.
+   */
+  "CLI_CONFLICT",
+  /**
+   * The key, name or node does not exist. Scripts can tell this case from a failure by the exit status.
+   * Fix: Check the name; the message says which command lists the existing ones.
+   */
+  "CLI_NOT_FOUND",
+  /**
+   * Linux refused access to a file, a directory or a process.
+   * Fix: Run the command as root. A process that needs nothing from the kernel (`heddle server`) can run as
+   * another user with its own `--run-dir` and `--data-dir`.
+   */
+  "CLI_PERMISSION",
+  /**
+   * The operating system refused something that the command needs, such as a file or a terminal. The message
+   * contains the system call, the path and the reason.
+   * Fix: Correct that and run the command again.
+   */
+  "CLI_SYSTEM",
+  /**
+   * An argument or option of the command, or a line of the configuration file, is not valid.
+   * Fix: Correct it as the message says. `--help` lists the arguments and options.
+   */
+  "CLI_USAGE",
+] as const;

@@ -1,18 +1,82 @@
-/** Codes of `daemon`: a process cannot start or stop as requested. */
-export const daemonCodes = {
-  DAEMON_OPTION_INVALID: "An option of a process is not what it takes.",
-  DAEMON_INSECURE: "A process was told to listen beyond loopback without saying that this is meant.",
-  DAEMON_DEFINED_IN_FILE: "A client was to change a registration that a definition file declares.",
-  DAEMON_TLS_FAILED:
-    "A certificate, a key or the certificates of clients' authority cannot be used for HTTPS.",
-  DAEMON_ALREADY_RUNNING: "Another process already runs this role on this node.",
-  DAEMON_IDENTITY_DAMAGED: "What a node keeps of who it is cannot be read.",
-  DAEMON_NODE_RENAMED: "A node was started under another name, and would lose what hangs on the one before.",
-  DAEMON_NO_DESCRIPTORS: "A process has run out of file descriptors.",
-  DAEMON_STORE_IN_USE: "A store that was to be filled is not empty.",
-  DAEMON_STOP_FAILED: "A running process did not stop when told.",
-  DAEMON_PURGE_INCOMPLETE: "Something of Heddle's could not be taken off the host.",
-  DAEMON_NAME_UNAVAILABLE:
-    "A name was asked for that this node does not hold, and no server could tell of it in time.",
-  DAEMON_TRACE_END: "An end of a trace is unknown, or the name fits several containers.",
-} as const;
+/** Starting, running and stopping a process. */
+export const daemonCodes = [
+  /**
+   * Another process already runs this role with the same `--run-dir`.
+   * Fix: Stop it with `heddle down`.
+   */
+  "DAEMON_ALREADY_RUNNING",
+  /**
+   * A client tried to replace or remove a service or check that a file in `--services-dir` defines. The file would
+   * bring it back, so the request is refused.
+   * Fix: Edit the file that the message names, or choose another ID.
+   */
+  "DAEMON_DEFINED_IN_FILE",
+  /**
+   * `node.json` in the data directory holds the identity of the node, and it cannot be read.
+   * Fix: Restore it from a backup. Without a backup, remove the file and run `heddle node forget` for the old
+   * node. The node then joins as a new one.
+   */
+  "DAEMON_IDENTITY_DAMAGED",
+  /**
+   * A process would listen without encryption on an address that other machines can reach.
+   * Fix: Use `--https` to serve other hosts. On a network that you trust, add `--insecure`.
+   */
+  "DAEMON_INSECURE",
+  /**
+   * This node does not know the name yet, and no server answered in time, or the name's datacenter is unreachable.
+   * DNS returns SERVFAIL, so resolvers retry.
+   * Fix: Run `heddle status` to see which server the agent uses, and `heddle link ls` for another datacenter.
+   */
+  "DAEMON_NAME_UNAVAILABLE",
+  /**
+   * `--node` gives a new name to a node that has attached containers or a certificate for the old name. Nothing
+   * was changed.
+   * Fix: Start it with the name in the message.
+   *
+   * To rename the node, stop its containers first and start the agent with a new `--join-token`. Then run `heddle
+   * node forget OLD`, which frees the addresses of the old name after 24 h, or at once with `--force`.
+   */
+  "DAEMON_NODE_RENAMED",
+  /**
+   * A process has run out of file descriptors, so it closes new connections, including those of the CNI plugin and
+   * of `heddle status`.
+   * Fix: Find the clients with `ss -tnp`, or raise the limit: at once with `prlimit --pid PID --nofile=N:N`,
+   * permanently with `LimitNOFILE` in the unit. The process recovers without a restart.
+   */
+  "DAEMON_NO_DESCRIPTORS",
+  /**
+   * An option of a process has an invalid value, or two options contradict each other. The message names them.
+   * Fix: Correct the command line or the configuration.
+   */
+  "DAEMON_OPTION_INVALID",
+  /**
+   * Heddle could not remove everything from the host. The message names the first thing that is left.
+   * Fix: Correct the cause and run the purge again.
+   */
+  "DAEMON_PURGE_INCOMPLETE",
+  /**
+   * A process did not stop in time. The message contains its PID.
+   * Fix: Check its log, then stop it with `kill -9 PID`. Stop a process that systemd runs with `systemctl stop`,
+   * as root.
+   */
+  "DAEMON_STOP_FAILED",
+  /**
+   * A full restore needs an empty store, and this one is not empty. Nothing was changed.
+   * Fix: Name a new file or another `--store-prefix`, and start the servers with that.
+   */
+  "DAEMON_STORE_IN_USE",
+  /**
+   * A file of `--https-cert`, `--https-key` or `--https-client-ca` cannot be read or is not PEM, or the
+   * certificate and the key do not match. A starting process stops. A running process logs the error and keeps the
+   * previous files in use.
+   * Fix: Correct the file: the process reads it again every 10 s and on SIGHUP.
+   */
+  "DAEMON_TLS_FAILED",
+  /**
+   * `heddle trace` does not know one of the two ends, or several containers have an ID that starts with the given
+   * text.
+   * Fix: Use the full ID of the container, its address, the name of a service or node, or run the command on the
+   * container's node.
+   */
+  "DAEMON_TRACE_END",
+] as const;

@@ -1,22 +1,114 @@
-/** Codes of `plugins/docker/driver` and `plugins/docker/engine`. */
-export const dockerCodes = {
-  DOCKER_ADDRESS_INVALID: "An endpoint has an address that is not its own.",
-  DOCKER_ENDPOINT_EXISTS: "A Docker endpoint exists with other addresses.",
-  DOCKER_ENDPOINT_NOT_FOUND: "This node has no such Docker endpoint.",
-  DOCKER_ENGINE_ANSWER: "The Docker Engine answered with an error, or with what cannot be read.",
-  DOCKER_ENGINE_UNREACHABLE: "The Docker Engine does not answer its API.",
-  DOCKER_FILE_FOREIGN: "A file that is not Heddle's has the name that the installation needs.",
-  DOCKER_GATEWAY_INVALID: "The gateway asked for is an address that containers may have.",
-  DOCKER_INSTALL_FAILED: "The file of the Docker plugin could not be read, written or removed.",
-  DOCKER_JOURNAL_INVALID: "An entry of the Docker journal cannot be read.",
-  DOCKER_LIMIT: "This node has as many Docker networks, endpoints or interfaces as it may have.",
-  DOCKER_NETWORK_INVALID: "A Docker network cannot be a view on the fabric network that it means.",
-  DOCKER_NETWORK_NOT_FOUND: "This node has no such Docker network.",
-  DOCKER_OPTION_INVALID: "An option of a Docker network is unknown or has no such value.",
-  DOCKER_POOL_INVALID: "Docker asked for a pool that cannot be.",
-  DOCKER_POOL_NOT_FOUND: "This node has no such pool of Docker.",
-  DOCKER_PORT_INVALID: "A port that should be published cannot be.",
-  DOCKER_PORT_TAKEN: "A port of the host is in use already.",
-  DOCKER_SOCKET_IN_USE: "The agent cannot listen on a socket for Docker.",
-  DOCKER_UNDECODABLE: "A call of the Docker Engine cannot be read.",
-} as const;
+/** The Docker plugin and the client of the Docker Engine. */
+export const dockerCodes = [
+  /**
+   * Docker created an endpoint with an address that Heddle did not allocate for this network, or that another
+   * endpoint has.
+   * Fix: Create the network with `--ipam-driver heddle`. If the agent's data directory was lost, recreate the
+   * Docker network.
+   */
+  "DOCKER_ADDRESS_INVALID",
+  /**
+   * Docker created an endpoint that already exists with other addresses.
+   * Fix: Disconnect the container from the network and connect it again.
+   */
+  "DOCKER_ENDPOINT_EXISTS",
+  /**
+   * Docker uses an endpoint that this node does not know. The agent's data directory is new, or the agent removed
+   * the endpoint because Docker did not list it.
+   * Fix: Disconnect the container from the network and connect it again.
+   */
+  "DOCKER_ENDPOINT_NOT_FOUND",
+  /**
+   * The Docker Engine returned an error, or a response that is too long or cannot be read. Networks, endpoints and
+   * registrations stay, and the agent reads everything again after a moment.
+   * Fix: If it persists, check the engine's log.
+   */
+  "DOCKER_ENGINE_ANSWER",
+  /**
+   * The Docker Engine does not answer on its socket. Registrations stay, except for containers whose process has
+   * ended. The agent removes no network or endpoint, because it cannot see which ones Docker still has.
+   * Fix: Start the engine, or name its socket with `--docker`.
+   */
+  "DOCKER_ENGINE_UNREACHABLE",
+  /**
+   * The plugin directory contains a `heddle.spec` that Heddle did not write.
+   * Fix: Move it away, or install into another directory.
+   */
+  "DOCKER_FILE_FOREIGN",
+  /**
+   * `--gateway` names an address that containers of the existing network may get. Routed networks need no gateway
+   * in the pool.
+   * Fix: Leave the option out.
+   */
+  "DOCKER_GATEWAY_INVALID",
+  /**
+   * `heddle.spec` could not be read, written or removed. The message contains the reason.
+   * Fix: Run the command as root, or use another `--plugin-dir`.
+   */
+  "DOCKER_INSTALL_FAILED",
+  /**
+   * An entry in the agent's journal for Docker cannot be read.
+   * Fix: Restore the agent's data directory. Without a backup, stop the containers of Docker's Heddle networks,
+   * delete the entry in the message, and recreate the networks.
+   */
+  "DOCKER_JOURNAL_INVALID",
+  /**
+   * The node has the maximum number of Docker pools, networks or endpoints (docs/reference/limits.md), or a
+   * container has 254 interfaces.
+   * Fix: Remove unused networks and containers.
+   */
+  "DOCKER_LIMIT",
+  /**
+   * The Docker network cannot be created. The causes are:
+   *
+   * - its subnets do not come from Heddle's IPAM driver
+   * - the fabric network exists, and its subnets are missing or different
+   * - its options differ from those of the existing network
+   * - its options and its subnets name two different networks
+   * Fix: Use the option that the message names.
+   */
+  "DOCKER_NETWORK_INVALID",
+  /**
+   * Docker uses a network that this node does not know, because the agent's data directory is new.
+   * Fix: Recreate the Docker network.
+   */
+  "DOCKER_NETWORK_NOT_FOUND",
+  /**
+   * A `heddle.` option of `docker network create -o` is unknown, has an invalid value, or contradicts
+   * `--internal`.
+   * Fix: Correct the option; the message lists the valid ones.
+   */
+  "DOCKER_OPTION_INVALID",
+  /**
+   * Docker requested a subnet that cannot be used. It overlaps a pool of the fabric, its range lies outside the
+   * subnet, no subnet was named for an existing network, or no block is free.
+   * Fix: Name a subnet with `--subnet`, as the message says.
+   */
+  "DOCKER_POOL_INVALID",
+  /**
+   * Docker uses a pool that this node does not know, because the agent's data directory is new.
+   * Fix: Recreate the Docker network.
+   */
+  "DOCKER_POOL_NOT_FOUND",
+  /**
+   * The port cannot be published, because its protocol is not TCP, UDP or SCTP.
+   * Fix: Use one of these protocols.
+   */
+  "DOCKER_PORT_INVALID",
+  /**
+   * The host port is published for another container, or a program on the host listens on it.
+   * Fix: Choose another port with `-p`.
+   */
+  "DOCKER_PORT_TAKEN",
+  /**
+   * The agent cannot listen on its socket for Docker.
+   * Fix: If another agent uses the socket, stop that agent. If the path is not a socket, move it away.
+   */
+  "DOCKER_SOCKET_IN_USE",
+  /**
+   * A call from the engine is not JSON or lacks a required field. The engine is older than 20.10, or another
+   * program uses the socket.
+   * Fix: Upgrade the engine, or stop that program.
+   */
+  "DOCKER_UNDECODABLE",
+] as const;

@@ -1,13 +1,57 @@
-/** Codes of `plugins/endpoint`: container interfaces, for every plugin that uses them. */
-export const endpointCodes = {
-  ENDPOINT_BUSY: "Too many attachments are under way on this node.",
-  ENDPOINT_DEADLINE: "Attaching or detaching a container took longer than its caller may wait.",
-  ENDPOINT_EXISTS: "The container's interface is attached already, with other parameters.",
-  ENDPOINT_HOST_NETWORK: "A container is to be attached in the host's own network namespace.",
-  ENDPOINT_JOURNAL_INVALID: "An entry of the endpoint journal cannot be read.",
-  ENDPOINT_LEASE_LOST: "A container has an address that is not leased to it any more.",
-  ENDPOINT_LIMIT: "This node has as many endpoints as it may have.",
-  ENDPOINT_NOT_FOUND: "This node has no such container interface.",
-  ENDPOINT_PORT_TAKEN: "A port of the host leads to another container already.",
-  ENDPOINT_UNWIND_FAILED: "Attaching a container failed, and so did undoing it.",
-} as const;
+/** Attaching and detaching containers, with any plugin. */
+export const endpointCodes = [
+  /**
+   * Too many attachments are waiting on this node. Nothing was done, and the container runtime tries again.
+   * Fix: If it persists, check which kernel operation hangs.
+   */
+  "ENDPOINT_BUSY",
+  /**
+   * Attaching or detaching a container took longer than the caller may wait. The operation continues to its end.
+   * Fix: Send the call again, or detach the container.
+   */
+  "ENDPOINT_DEADLINE",
+  /**
+   * The container interface is already attached with other parameters.
+   * Fix: Detach it first.
+   */
+  "ENDPOINT_EXISTS",
+  /**
+   * The container uses the host's own network namespace, so attaching it would change the host's interfaces and
+   * routes.
+   * Fix: Give the container its own namespace. Containers on the host network need no plugin.
+   */
+  "ENDPOINT_HOST_NETWORK",
+  /**
+   * An entry of the endpoint journal cannot be read. The agent does not start, because it could lose an address or
+   * allocate it twice.
+   * Fix: Restore the agent's data directory, or remove the container and then delete the entry.
+   */
+  "ENDPOINT_JOURNAL_INVALID",
+  /**
+   * The container uses an address without a lease. Usually its node was disconnected for too long, and its
+   * addresses were reclaimed.
+   * Fix: Recreate the container.
+   */
+  "ENDPOINT_LEASE_LOST",
+  /**
+   * This node has the maximum number of endpoints (`endpointsMax`).
+   * Fix: Remove containers, or run them on another node.
+   */
+  "ENDPOINT_LIMIT",
+  /**
+   * This node has no such container interface, or its attachment is not complete.
+   * Fix: Attach it.
+   */
+  "ENDPOINT_NOT_FOUND",
+  /**
+   * The host port already leads to another container, which the message names, or it is a tunnel or probe port of
+   * the node.
+   * Fix: Choose another port.
+   */
+  "ENDPOINT_PORT_TAKEN",
+  /**
+   * Attaching a container failed, and so did the cleanup. The journal entry stays.
+   * Fix: Detach the container to finish the cleanup.
+   */
+  "ENDPOINT_UNWIND_FAILED",
+] as const;

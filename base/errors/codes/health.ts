@@ -1,9 +1,36 @@
-/** Codes of `health`. */
-export const healthCodes = {
-  HEALTH_INVALID_CHECK: "A check's definition cannot run.",
-  HEALTH_SCRIPTS_DISABLED: "A script check was registered on a node that does not allow scripts.",
-  HEALTH_LIMIT: "A node has as many checks as it may run.",
-  HEALTH_CHECK_NOT_FOUND: "A check that was to be set does not run on this node.",
-  HEALTH_CHECK_NOT_MANUAL: "A check that finds its status itself was to be set by hand.",
-  HEALTH_PROBE_FAILED: "A health probe's connection ended without an answer.",
-} as const;
+/** Health checks. */
+export const healthCodes = [
+  /**
+   * This node runs no check with that ID, so its status cannot be set.
+   * Fix: Send the request to the agent where the check is registered.
+   */
+  "HEALTH_CHECK_NOT_FOUND",
+  /**
+   * The check determines its own status. Only TTL checks and checks without a probe accept a status from a client.
+   * Fix: Register a TTL check instead.
+   */
+  "HEALTH_CHECK_NOT_MANUAL",
+  /**
+   * The definition of a check is not valid: it has no target, a port or a time out of range, or a warning
+   * threshold above the critical one. The previous check with this ID continues.
+   * Fix: Correct the definition and register it again.
+   */
+  "HEALTH_INVALID_CHECK",
+  /**
+   * The node runs the maximum number of checks (`checksMax`).
+   * Fix: Remove some checks, or move services to another node.
+   */
+  "HEALTH_LIMIT",
+  /**
+   * The target of an HTTP check closed the connection without a response, or tried to switch protocols. The output
+   * of the check shows it.
+   * Fix: Check the target.
+   */
+  "HEALTH_PROBE_FAILED",
+  /**
+   * The node does not allow script checks. They are off by default, because anyone who can register a script can
+   * run programs as the agent.
+   * Fix: Use another type of check, or start the agent with `--enable-scripts`.
+   */
+  "HEALTH_SCRIPTS_DISABLED",
+] as const;

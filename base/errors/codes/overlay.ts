@@ -1,12 +1,55 @@
-/** Codes of `overlay`. */
-export const overlayCodes = {
-  OVERLAY_ATTACH_FAILED: "A container's interface could not be made; what was made of it is gone again.",
-  OVERLAY_NAME_TAKEN: "A link that is not Heddle's has the name that Heddle needs.",
-  OVERLAY_ENDPOINT_DRIFT: "A container's interface lacks what its attachment gave it.",
-  OVERLAY_ENDPOINT_LOST: "The host end of a container's interface is gone.",
-  OVERLAY_REMOTE_UNREACHABLE: "No backend that the network allows leads to a node.",
-  OVERLAY_ROW_CONFLICT: "Two nodes or endpoints ask for the same kernel row.",
-  OVERLAY_UNDERLAY_MISSING: "None of the node's underlay addresses stands on a link.",
-  OVERLAY_QUEUE_FULL: "Too many attachments are under way on this node.",
-  OVERLAY_WIREGUARD_PORT_TAKEN: "Another program has the UDP port for WireGuard.",
-} as const;
+/** Container interfaces and paths between nodes. */
+export const overlayCodes = [
+  /**
+   * A container interface could not be created, and everything created for it was removed. The message contains
+   * the kernel's reason, such as a name that the container already has, a namespace that ended, or an option that
+   * the kernel lacks.
+   * Fix: Correct that and start the container again.
+   */
+  "OVERLAY_ATTACH_FAILED",
+  /**
+   * A container interface lacks a part of its configuration. `details.missing` lists the parts in the syntax of
+   * `ip`. Heddle repairs the host's side by itself.
+   * Fix: To repair the container's side, attach the container again.
+   */
+  "OVERLAY_ENDPOINT_DRIFT",
+  /**
+   * The host end of a container interface is gone, but the endpoint is still registered. Usually the container's
+   * namespace ended without a detach.
+   * Fix: Detach the container, or restart it.
+   */
+  "OVERLAY_ENDPOINT_LOST",
+  /**
+   * Heddle needs a link name (`heddle0` or `hd…`) that another program's link already has. Heddle does not change
+   * that link.
+   * Fix: Rename or delete it.
+   */
+  "OVERLAY_NAME_TAKEN",
+  /**
+   * The node is attaching the maximum number of containers.
+   * Fix: None is needed: the container runtime retries by itself.
+   */
+  "OVERLAY_QUEUE_FULL",
+  /**
+   * No backend that the network allows leads to a node. The network is `direct` only and the node is on another
+   * link, or the two nodes have no common underlay address family or VXLAN port.
+   * Fix: Change the network's backend or the node's underlay addresses.
+   */
+  "OVERLAY_REMOTE_UNREACHABLE",
+  /**
+   * Two nodes or endpoints need the same kernel entry, or another program's route is in its place. The other
+   * program's route stays, or the first of the two by name keeps the entry.
+   * Fix: Check whether a node is registered twice, or remove the other route.
+   */
+  "OVERLAY_ROW_CONFLICT",
+  /**
+   * No link of this host has one of the node's underlay addresses.
+   * Fix: Start the agent with the addresses that the host has.
+   */
+  "OVERLAY_UNDERLAY_MISSING",
+  /**
+   * Another program or WireGuard device has the UDP port.
+   * Fix: Free it, or choose another one with `--wireguard-port`.
+   */
+  "OVERLAY_WIREGUARD_PORT_TAKEN",
+] as const;

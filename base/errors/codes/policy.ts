@@ -1,6 +1,19 @@
-/** Codes of network policies. */
-export const policyCodes = {
-  POLICY_INVALID: "A network policy has a field or a value that is not one of its form.",
-  POLICY_NOT_FOUND: "No network policy has this name in this network.",
-  POLICY_LIMIT: "There are as many network policies as the fabric accepts.",
-} as const;
+/** Network policies. */
+export const policyCodes = [
+  /**
+   * The file or request is not a network policy in Kubernetes' form, or the policy is too large. Nothing was
+   * changed.
+   * Fix: Correct the line and field that the message names. docs/guides/policies.md shows an example.
+   */
+  "POLICY_INVALID",
+  /**
+   * The fabric has the maximum number of network policies (`networkPoliciesMax`).
+   * Fix: Remove some policies, or combine the rules of several.
+   */
+  "POLICY_LIMIT",
+  /**
+   * The network has no policy of this name.
+   * Fix: List networks and names with `heddle policy ls`.
+   */
+  "POLICY_NOT_FOUND",
+] as const;

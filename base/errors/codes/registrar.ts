@@ -1,6 +1,19 @@
-/** Codes of `plugins/docker/registrar` and `plugins/docker/engine`. */
-export const registrarCodes = {
-  REGISTRAR_ID_TAKEN: "A container asks for a service ID that something else has.",
-  REGISTRAR_LABEL_INVALID: "A label or variable of a container cannot be read as a service.",
-  REGISTRAR_LIMIT: "More containers or names than this node takes in.",
-} as const;
+/** Services that are registered from the labels of Docker containers. */
+export const registrarCodes = [
+  /**
+   * Two ports of a container have the same service ID.
+   * Fix: Give each port its own ID, or leave the IDs out: the defaults are unique.
+   */
+  "REGISTRAR_ID_TAKEN",
+  /**
+   * A label or variable of a container is not valid for a service, or no address leads to the service. The message
+   * names the cause. Only this service is left out.
+   * Fix: Recreate the container with a corrected label, join it to a network of the fabric, or publish the port.
+   */
+  "REGISTRAR_LABEL_INVALID",
+  /**
+   * A container has more services than the node accepts (docs/reference/limits.md).
+   * Fix: Split the container.
+   */
+  "REGISTRAR_LIMIT",
+] as const;

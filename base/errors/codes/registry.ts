@@ -1,24 +1,120 @@
-/** Codes of `registry`. */
-export const registryCodes = {
-  REGISTRY_LIMIT: "A table or queue of the registry is full.",
-  REGISTRY_CLOSED: "The registry was closed while it was in use.",
-  REGISTRY_CONTENDED: "A write lost against other writers of the same record too often.",
-  REGISTRY_NODE_NOT_FOUND: "The catalog does not hold the node.",
-  REGISTRY_SERVICE_NOT_FOUND: "The service is not registered.",
-  REGISTRY_CHECK_NOT_FOUND: "The check is not registered.",
-  REGISTRY_STALE_EPOCH: "A writer speaks for an earlier term of its node.",
-  REGISTRY_INVALID: "A registration cannot be accepted as it is.",
-  REGISTRY_KEY_INVALID: "A key of the key/value store is empty or too long.",
-  REGISTRY_VALUE_TOO_LARGE: "A value of the key/value store exceeds its limit.",
-  REGISTRY_SESSION_INVALID: "A session cannot be made, or cannot lock.",
-  REGISTRY_SESSION_NOT_FOUND: "The session has ended or never was.",
-  REGISTRY_TXN_TOO_LARGE: "A transaction has too many operations.",
-  REGISTRY_COMPACTED: "The changes or versions asked for are no longer known.",
-  REGISTRY_SNAPSHOT_INVALID: "A snapshot holds what no snapshot holds.",
-  REGISTRY_KEY_NOT_FOUND: "There is no such key, or there was none at that revision.",
-  REGISTRY_PERMISSION_DENIED: "The token of a request does not allow what it asks for.",
-  REGISTRY_TOKEN_UNKNOWN: "A token is not, or no longer, known.",
-  REGISTRY_POLICY_NOT_FOUND: "There is no such policy of access.",
-  REGISTRY_ACL_NOT_FOUND: "There is no such role, auth method or binding rule.",
-  REGISTRY_QUERY_NOT_FOUND: "There is no such prepared query.",
-} as const;
+/** The catalog, keys, sessions, prepared queries and ACLs. */
+export const registryCodes = [
+  /**
+   * No role, auth method or binding rule has that ID or name.
+   * Fix: List them with GET `/v1/acl/roles`, `auth-methods` or `binding-rules`.
+   */
+  "REGISTRY_ACL_NOT_FOUND",
+  /**
+   * The check is not registered on that node.
+   * Fix: List the IDs with GET `/v1/agent/checks`.
+   */
+  "REGISTRY_CHECK_NOT_FOUND",
+  /**
+   * The registry closed during a request, because the server is stopping.
+   * Fix: Use another server.
+   */
+  "REGISTRY_CLOSED",
+  /**
+   * The server does not keep the requested changes or key version. They are too old, or the revision belongs to
+   * another store.
+   * Fix: Follow changes again without a revision, which starts with the current state. For a key, read a newer
+   * version.
+   */
+  "REGISTRY_COMPACTED",
+  /**
+   * Other writers changed the same record too often. Nothing was written.
+   * Fix: Try again.
+   */
+  "REGISTRY_CONTENDED",
+  /**
+   * A registration or an ACL object is not valid. The message contains the field and its allowed values.
+   * Fix: Correct it and send it again.
+   */
+  "REGISTRY_INVALID",
+  /**
+   * A key of the key/value store is empty, longer than 2000 bytes of UTF-8, or not valid Unicode.
+   * Fix: Use another key.
+   */
+  "REGISTRY_KEY_INVALID",
+  /**
+   * The key does not exist, or did not exist at the requested revision.
+   * Fix: Check its history.
+   */
+  "REGISTRY_KEY_NOT_FOUND",
+  /**
+   * A table or a queue of the registry is full, such as waiting readers, pending writes, or the registrations of
+   * one agent. The details contain the limit and its value.
+   * Fix: Try again later, or delete unused entries.
+   */
+  "REGISTRY_LIMIT",
+  /**
+   * The catalog does not contain the node.
+   * Fix: Register the node before its services and checks.
+   */
+  "REGISTRY_NODE_NOT_FOUND",
+  /**
+   * The token of the request does not allow this operation. A request without a token uses the anonymous token.
+   * The message names the missing right. `bootstrap` also returns this error when it was already used.
+   * Fix: Give the token a policy with that right, or send another token (docs/guides/acl.md).
+   */
+  "REGISTRY_PERMISSION_DENIED",
+  /**
+   * No ACL policy has that ID or name.
+   * Fix: List the policies with GET `/v1/acl/policies`.
+   */
+  "REGISTRY_POLICY_NOT_FOUND",
+  /**
+   * No prepared query has that ID.
+   * Fix: List the queries with GET `/v1/query`.
+   */
+  "REGISTRY_QUERY_NOT_FOUND",
+  /**
+   * The service is not registered on that node.
+   * Fix: List the IDs with GET `/v1/agent/services`.
+   */
+  "REGISTRY_SERVICE_NOT_FOUND",
+  /**
+   * The session cannot be created, or it cannot lock the key. The message names the cause in Consul's wording.
+   * Fix: The fix depends on the cause:
+   *
+   * - The TTL is not between 10 s and 24 h: use another TTL.
+   * - The node or one of the checks is missing or critical: correct that first.
+   * - The session does not exist or has ended: create a new one.
+   */
+  "REGISTRY_SESSION_INVALID",
+  /**
+   * The session does not exist or has ended, so it cannot be renewed.
+   * Fix: Create a new session, and lock again with it.
+   */
+  "REGISTRY_SESSION_NOT_FOUND",
+  /**
+   * The snapshot contains a record that cannot be read or does not belong in a snapshot: another release wrote it,
+   * or it was edited. Or the file contains a complete store, which running servers cannot restore. Nothing was
+   * changed.
+   * Fix: Use another snapshot. For a complete store, stop the servers and run `heddle snapshot restore FILE
+   * --store …`.
+   */
+  "REGISTRY_SNAPSHOT_INVALID",
+  /**
+   * The writer uses an earlier node lease. Another agent joined later with the same name, or this agent was
+   * disconnected too long.
+   * Fix: Join again, and stop the other agent if it should not run.
+   */
+  "REGISTRY_STALE_EPOCH",
+  /**
+   * No token has this secret or accessor ID. The token has expired or was deleted, or it belongs to another store.
+   * Fix: List the tokens with GET `/v1/acl/tokens`.
+   */
+  "REGISTRY_TOKEN_UNKNOWN",
+  /**
+   * The transaction has more than 64 operations. Nothing was written.
+   * Fix: Split it.
+   */
+  "REGISTRY_TXN_TOO_LARGE",
+  /**
+   * A value of the key/value store exceeds 512 KiB, or the payload of an event exceeds 8 KiB.
+   * Fix: Split it, or store a reference.
+   */
+  "REGISTRY_VALUE_TOO_LARGE",
+] as const;

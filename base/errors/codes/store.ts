@@ -1,17 +1,90 @@
-/** Codes of `store`. */
-export const storeCodes = {
-  STORE_AMBIGUOUS: "Nobody can say whether a write happened.",
-  STORE_CLOSED: "The store was closed before or during the call.",
-  STORE_COMPACTED: "The history that a watch asked for is gone.",
-  STORE_CORRUPT: "The store's file is damaged or is not a Heddle store.",
-  STORE_DENIED: "The store's engine refuses this user, token or certificate.",
-  STORE_FENCED: "A write came from a server that no longer holds the lock for it.",
-  STORE_INVALID_KEY: "A key is empty or is not well-formed Unicode.",
-  STORE_INVALID_PREFIX: "A store's prefix is no name with a slash at its end.",
-  STORE_LEASE_NOT_FOUND: "A lease has ended or never was.",
-  STORE_LIMIT: "A key, value, transaction or the whole store is larger than its limit.",
-  STORE_LOCKED: "Another process holds the store's file.",
-  STORE_SCHEMA_NEWER: "The store's file was written by a newer version.",
-  STORE_UNAVAILABLE: "The store cannot read or write now.",
-  STORE_UNKNOWN_ENGINE: "A store specification names no engine that is there.",
-} as const;
+/** The embedded store, etcd and Consul. */
+export const storeCodes = [
+  /**
+   * A write was sent to etcd, Consul or the disk, and no response confirmed it. A member failed or was
+   * disconnected, or the request timed out. Heddle does not send such a write again, because it may have
+   * succeeded.
+   * Fix: Read the current value, then decide. Agents repeat their registrations and node leases by themselves.
+   */
+  "STORE_AMBIGUOUS",
+  /**
+   * The store closed before or during the call, because the program is stopping. Confirmed writes are safe.
+   * Fix: Use another server, or retry after the restart.
+   */
+  "STORE_CLOSED",
+  /**
+   * The history that a watch needs is gone. The watch started too far back, its reader was too slow, or the
+   * embedded store was reopened (it keeps history only in memory).
+   * Fix: Read the range again and watch from the revision of the response + 1. Heddle does this by itself.
+   */
+  "STORE_COMPACTED",
+  /**
+   * The store's file, or the keys below `--store-prefix`, are damaged or belong to another program. Or the members
+   * in `--store` belong to different etcd clusters. Nothing was changed.
+   * Fix: For a file: stop every process that uses it, and copy the file and the `-wal` file beside it. Then
+   * restore a backup, or start with an empty path. For etcd or Consul: check `--store`, restore the keys, or use
+   * another `--store-prefix`.
+   */
+  "STORE_CORRUPT",
+  /**
+   * etcd or Consul refuses the user, the token or the certificate, or the user may not read and write the prefix.
+   * Fix: Check `--store-user`, `--store-secret`, `--store-cert` and `--store-key`, and the permissions in the
+   * engine.
+   */
+  "STORE_DENIED",
+  /**
+   * One server at a time reclaims blocks and ends sessions, under a lock. This server was frozen or disconnected,
+   * lost the lock, and then tried to write. Nothing was written.
+   * Fix: None is needed: another server does the work.
+   */
+  "STORE_FENCED",
+  /**
+   * A key is empty or contains half of a surrogate pair, which UTF-8 cannot encode.
+   * Fix: Use another key.
+   */
+  "STORE_INVALID_KEY",
+  /**
+   * `--store-prefix`, which names the place of a fabric's keys in etcd or Consul, is not valid.
+   * Fix: Use a prefix such as `heddle/`. It must end with `/`, must not start with `/`, and must not contain a
+   * space.
+   */
+  "STORE_INVALID_PREFIX",
+  /**
+   * The lease has ended or never existed, so it cannot be renewed or used for a write.
+   * Fix: Request a new lease and write again.
+   */
+  "STORE_LEASE_NOT_FOUND",
+  /**
+   * A key, a value, a transaction, the number of leases or watches, or the whole store exceeds its limit. Nothing
+   * was written. `details.limit` names the limit (docs/reference/limits.md).
+   * Fix: Send less, or delete unused data.
+   */
+  "STORE_LIMIT",
+  /**
+   * Another process uses the store's file. Only one process can use it at a time.
+   * Fix: Stop the other process (`fuser PATH` names it), or use another path.
+   */
+  "STORE_LOCKED",
+  /**
+   * A newer release of Heddle wrote the store. Nothing was changed.
+   * Fix: Install that release or a later one.
+   */
+  "STORE_SCHEMA_NEWER",
+  /**
+   * The store cannot read or write now.
+   * Fix: Check the disk, its permissions and its free space, or the members of etcd or Consul.
+   *
+   * - The disk was full: the transaction was undone, and the next one may succeed.
+   * - Another write failed, for example an fsync: the outcome is unknown. The store refuses writes until it is
+   *   restarted, and continues to answer reads.
+   * - etcd or Consul was restored from a backup: the servers restart within seconds and collect the address plan.
+   *   Run `heddle recover status`, then `heddle recover finish`.
+   */
+  "STORE_UNAVAILABLE",
+  /**
+   * `--store` does not name a valid engine.
+   * Fix: Use `memory`, `sqlite:PATH`, `etcd:URL[,URL]` or `consul:URL[,URL]`. All URLs need the same scheme,
+   * `http` or `https`.
+   */
+  "STORE_UNKNOWN_ENGINE",
+] as const;

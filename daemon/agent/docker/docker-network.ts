@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { ComponentStatus } from "../../../api/index.ts";
 import { hostCidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { type ErrorCode, errorCodes, FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, isErrorCode, isFabricError } from "../../../base/errors/index.ts";
 import type { ControlClient, ViewHandle } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { DockerDriver, type EngineClient, type FabricPlan, Restarter } from "../../../plugins/index.ts";
@@ -198,7 +198,7 @@ function refusalOf(body: Uint8Array): FabricError {
   const text = Buffer.from(body).toString();
   try {
     const { code, message } = JSON.parse(text) as { code: string; message: string };
-    if (code in errorCodes) return new FabricError(code as ErrorCode, message);
+    if (isErrorCode(code)) return new FabricError(code, message);
   } catch {
     // falls through: the text itself is more useful than a JSON syntax error
   }

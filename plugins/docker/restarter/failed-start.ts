@@ -3,7 +3,7 @@
  * `State.Error` until the container runs again (moby, daemon/start.go), also across its own restarts.
  */
 import * as z from "zod";
-import { type ErrorCode, errorCodes } from "../../../base/errors/index.ts";
+import { type ErrorCode, isErrorCode } from "../../../base/errors/index.ts";
 import { isTemporary } from "../../cni/index.ts";
 
 export type FailureCause =
@@ -89,8 +89,4 @@ function causeOf(error: string, on: readonly string[]): FailureCause | undefined
   if (code) return { kind: isTemporary(code) || retriedCodes.has(code) ? "temporary" : "refused" };
   if (noAgent.test(error)) return { kind: "temporary" };
   return on.length > 0 && /non[ -]running container/.test(error) ? { kind: "dependent", on } : undefined;
-}
-
-function isErrorCode(word: string): word is ErrorCode {
-  return word in errorCodes;
 }

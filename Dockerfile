@@ -7,7 +7,7 @@ WORKDIR /opt/heddle
 COPY package.json package-lock.json .npmrc ./
 RUN [ -d node_modules ] || npm ci --ignore-scripts
 COPY . .
-RUN node packaging/prepare.js
+RUN node packaging/prepare.js --this-node
 
 FROM ${BASE}
 RUN for tool in nft haproxy curl nsenter; do command -v "$tool" || missing=yes; done; \

@@ -6,8 +6,8 @@
 import { Command, CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
 import manifest from "../package.json" with { type: "json" };
-import { isRole } from "./config/configured.ts";
 import { findPlaces } from "./config/places.ts";
+import { isRole } from "./config/roles.ts";
 import { defineAcl } from "./definitions/acl.ts";
 import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";

@@ -5,9 +5,8 @@
  * Defaults follow Consul: a check starts as critical, one result is enough to change it, a network probe may take 10 s
  * and a program 30 s.
  */
+import type { CheckStatus } from "./probes/probe.ts";
 import type { TimedProbe } from "./probes/probe-types.ts";
-
-export type CheckStatus = "passing" | "warning" | "critical";
 
 /** The workload reports its status itself; no report for `ttlMs` is critical. */
 export interface TtlProbe {

@@ -3,8 +3,9 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import type { Check, CheckStatus } from "./check.ts";
+import type { Check } from "./check.ts";
 import { HealthRunner, type HealthRunnerOptions } from "./health-runner.ts";
+import type { CheckStatus } from "./probes/probe.ts";
 
 interface Report {
   readonly id: string;
@@ -217,17 +218,17 @@ describe("probes", () => {
   });
 
   test("start one interval after the previous start, however long the run took", async () => {
-    const held: ServerResponse[] = [];
-    const url = await serve((_, response) => void held.push(response));
+    const pending: ServerResponse[] = [];
+    const url = await serve((_, response) => void pending.push(response));
     const runner = start({ random: () => 0 });
     runner.put({ id: "p", probe: { kind: "http", url, intervalMs: 4000 } });
     await clock.advance(0);
-    await vi.waitFor(() => expect(held).toHaveLength(1));
+    await vi.waitFor(() => expect(pending).toHaveLength(1));
     await clock.advance(3000);
-    held[0]?.end();
+    pending[0]?.end();
     await vi.waitFor(() => expect(runner.current("p")?.status).toBe("passing"));
     await clock.advance(1000);
-    await vi.waitFor(() => expect(held).toHaveLength(2));
+    await vi.waitFor(() => expect(pending).toHaveLength(2));
   });
 
   test("report a server that does not respond within interval + timeout", async () => {
@@ -262,15 +263,15 @@ describe("probes", () => {
   });
 
   test("report nothing after remove() and close()", async () => {
-    let asked = 0;
+    let requests = 0;
     const url = await serve(() => {
-      asked += 1;
+      requests += 1;
     });
     const runner = start({ random: () => 0 });
     runner.put({ id: "p", probe: { kind: "http", url, intervalMs: 1000 } });
     runner.put({ ...refused, id: "q" });
     await clock.advance(0);
-    await vi.waitFor(() => expect(asked).toBe(1));
+    await vi.waitFor(() => expect(requests).toBe(1));
     runner.remove("p");
     reports.length = 0;
     await runner.close();

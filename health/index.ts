@@ -5,10 +5,9 @@ export type {
   Check,
   CheckDefinition,
   CheckProbe,
-  CheckStatus,
   StatusSink,
 } from "./check.ts";
 export { HealthRunner, type HealthRunnerOptions } from "./health-runner.ts";
 export { type HealthLimits, healthLimits, probeTimeoutMs, scriptTimeoutMs } from "./limits.ts";
-export type { ContainerExec } from "./probes/probe.ts";
+export type { CheckStatus, ContainerExec } from "./probes/probe.ts";
 export { probeFields, selectedProbes } from "./probes/probe-types.ts";

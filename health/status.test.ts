@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { CheckStatus } from "./check.ts";
+import type { CheckStatus } from "./probes/probe.ts";
 import { initialStatus, type StatusInput, type StatusPolicy, stepStatus, wakeAtMs } from "./status.ts";
 
 const base: StatusPolicy = {

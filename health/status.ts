@@ -9,7 +9,7 @@
  * Always holds: a status change is reported in the step that causes it. A change of only the output waits until
  * `outputIntervalMs` after the last report. `wakeAtMs` is the next time at which a tick has an effect.
  */
-import type { CheckStatus } from "./check.ts";
+import type { CheckStatus } from "./probes/probe.ts";
 
 export interface StatusPolicy {
   readonly successBeforePassing: number;

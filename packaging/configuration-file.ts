@@ -2,9 +2,9 @@
  * `/etc/heddle/heddle.yaml`: every option of `up`, `server` and `agent`, explained and commented out,
  * generated from their definitions. Keys are the flags' names.
  */
+import { roles } from "../cli/config/roles.ts";
 import type { DescribedCommand, DescribedOption } from "./described-command.ts";
 
-const roles = ["up", "server", "agent"];
 /** Options that exist only on the command line. */
 const withoutKey = ["--help", "--json", "--config"];
 const width = 100;

@@ -1,6 +1,6 @@
 /**
  * `npm run package [-- --format deb|rpm] [--arch amd64|arm64] [--output DIR] [--fast]`: Debian and RPM packages for all
- * architectures, in `dist/packages/`. Prints the files.
+ * architectures, in `dist/packages/`. Prints the files, and its progress on standard error.
  */
 
 import { mkdirSync } from "node:fs";
@@ -23,21 +23,30 @@ async function main(): Promise<void> {
       fast: { type: "boolean", default: false },
     },
   });
+  const { fast } = values;
   const root = join(import.meta.dirname, "..");
   const output = resolve(values.output ?? join(root, "dist/packages"));
   mkdirSync(output, { recursive: true });
-  await stage(root);
-  for (const name of values.arch) {
+  const builds = values.arch.flatMap((name) => {
     const architecture = architectures.find(({ debian }) => debian === name);
     if (!architecture)
       throw new Error(
         `package for ${name}: expected ${architectures.map(({ debian }) => debian).join(" or ")}`,
       );
-    for (const format of values.format) {
+    return values.format.map((format) => {
       const build = Object.entries(builders).find(([each]) => each === format)?.[1];
-      if (!build) throw new Error(`make a ${format} package: expected ${Object.keys(builders).join(" or ")}`);
-      process.stdout.write(`${await build(root, architecture, { output, fast: values.fast })}\n`);
-    }
+      if (!build)
+        throw new Error(`build a ${format} package: expected ${Object.keys(builders).join(" or ")}`);
+      return { title: `${format} for ${name}`, run: () => build(root, architecture, { output, fast }) };
+    });
+  });
+  const progress = (step: number, title: string) =>
+    process.stderr.write(`[${step}/${builds.length + 1}] ${Math.round(process.uptime())} s: ${title}\n`);
+  progress(1, "building the bundle, the manual and the list of components");
+  await stage(root);
+  for (const [at, { title, run }] of builds.entries()) {
+    progress(at + 2, `building the ${title}${fast ? "" : "; compressing Node with xz takes minutes"}`);
+    process.stdout.write(`${await run()}\n`);
   }
 }
 

@@ -23,13 +23,13 @@ import { bashCompletion, fishCompletion, zshCompletion } from "./completion.ts";
 import { configurationFile } from "./configuration-file.ts";
 import { describeCommand } from "./described-command.ts";
 import { manual } from "./manual.ts";
-import { notices } from "./notices.ts";
+import { bundledPackages, cycloneDx, notices, pinnedNode } from "./notices.ts";
 
 /** Returns the directory. Rebuilds it only if it is out of date. */
-export async function stage(root: string): Promise<string> {
+export async function stage(root: string, nodeVersion = pinnedNode): Promise<string> {
   const current = await bundle(root);
   const release = join(root, "dist/release");
-  const texts = textsOf(root, current);
+  const texts = generatedFiles(root, current, nodeVersion);
   const madeOf = `${release}.made-of`;
   const content = hash("sha256", JSON.stringify([realpathSync(current), texts]));
   if (existsSync(release) && existsSync(madeOf) && readFileSync(madeOf, "utf8") === content) return release;
@@ -48,12 +48,18 @@ export async function stage(root: string): Promise<string> {
 }
 
 /** Returns the generated files by path in the staged tree. */
-function textsOf(root: string, bundled: string): Readonly<Record<string, string>> {
+function generatedFiles(
+  root: string,
+  bundled: string,
+  nodeVersion: string,
+): Readonly<Record<string, string>> {
   const sources: readonly string[] = JSON.parse(readFileSync(join(bundled, "sources.json"), "utf8"));
+  const packages = bundledPackages(root, sources);
   const program = describeCommand(createProgram());
   return {
     [inputsFile]: "[]",
-    NOTICES: notices(root, sources),
+    NOTICES: notices(packages),
+    "heddle.cdx.json": cycloneDx(packages, nodeVersion),
     "heddle.yaml": configurationFile(program),
     "man/heddle.1": manual(program, manifest.version),
     "completion/heddle.bash": bashCompletion(program),

@@ -6,9 +6,9 @@
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
-import { isRole } from "./configured.ts";
 import { nearest } from "./nearest.ts";
 import { type ConfigEntry, configError, parseConfig } from "./parse-config.ts";
+import { isRole } from "./roles.ts";
 
 const ownOptions: readonly string[] = ["config"];
 

@@ -4,13 +4,6 @@ import type { Command } from "commander";
 
 export const configPath = "/etc/heddle/heddle.yaml";
 
-/** The commands that accept every key of the file. */
-const roles: readonly string[] = ["up", "server", "agent"];
-
-export function isRole(command: Command): boolean {
-  return roles.includes(command.name());
-}
-
 /** Reads the file again and passes on the flags that a restart would use. @throws as `configured` */
 export type Reread<T> = <R>(use: (flags: T) => R) => Promise<R>;
 

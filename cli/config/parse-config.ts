@@ -39,8 +39,8 @@ export function parseConfig(path: string, text: string): readonly ConfigEntry[] 
     const line = lineOf(key);
     if (!yaml.isScalar(key)) throw configError(path, line, "expected the name of a flag before the colon");
     const name = String(key.value);
-    const wanted = yaml.isSeq(value) ? value.items : [value];
-    const texts = wanted.map((item) => {
+    const items = yaml.isSeq(value) ? value.items : [value];
+    const texts = items.map((item) => {
       if (yaml.isScalar(item) && typeof item.value === "string") return item.value;
       if (item === null) return "";
       throw configError(path, lineOf(item), `${name} takes text or a list of texts`);

@@ -28,20 +28,26 @@ export interface NameServer {
   readonly tlsName?: string;
 }
 
-export interface ClientExchangeOptions {
+export interface Codec {
+  encode(message: Message): Uint8Array;
+  /** @throws any error for a malformed message */
+  decode(bytes: Uint8Array): Message;
+}
+
+export const ownCodec: Codec = { encode: encodeMessage, decode: decodeMessage };
+
+interface ExchangeOptions {
   readonly timeoutMs: number;
   readonly clock: Clock;
+  readonly codec?: Codec;
   /** Replies that it rejects are ignored. */
   readonly accept?: (reply: Message) => boolean;
 }
 
 /** @throws DNS_QUERY_FAILED */
-export function exchangeUdp(
-  server: NameServer,
-  query: Message,
-  options: ClientExchangeOptions,
-): Promise<Message> {
-  const bytes = encodeMessage(query);
+export function exchangeUdp(server: NameServer, query: Message, options: ExchangeOptions): Promise<Message> {
+  const { codec = ownCodec } = options;
+  const bytes = codec.encode(query);
   return new Promise((resolve, reject) => {
     const socket = createSocket(server.address.includes(":") ? "udp6" : "udp4");
     const settle = (finish: () => void) => {
@@ -58,7 +64,7 @@ export function exchangeUdp(
     );
     socket.on("error", (error) => fail(error.message, error));
     socket.on("message", (data) => {
-      const reply = readReply(data, query);
+      const reply = readReply(data, query, codec);
       if (reply && options.accept?.(reply) !== false) settle(() => resolve(reply));
     });
     socket.on("connect", () => socket.send(bytes));
@@ -67,11 +73,9 @@ export function exchangeUdp(
 }
 
 /** @throws DNS_QUERY_FAILED */
-export function exchangeTcp(
-  server: NameServer,
-  query: Message,
-  options: ClientExchangeOptions,
-): Promise<Message> {
+export function exchangeTcp(server: NameServer, query: Message, options: ExchangeOptions): Promise<Message> {
+  const { codec = ownCodec } = options;
+  const bytes = codec.encode(query);
   return new Promise((resolve, reject) => {
     const frames = new FrameReader(messageBytesMax);
     const socket = connect({ host: server.address, port: server.port });
@@ -87,34 +91,34 @@ export function exchangeTcp(
     );
     socket.on("error", (error) => fail(error.message, error));
     socket.on("close", () => fail("the server closed the connection"));
-    socket.on("connect", () => socket.write(frame(encodeMessage(query))));
+    socket.on("connect", () => socket.write(frame(bytes)));
     socket.on("data", (chunk: Buffer) => {
       const messages = frames.push(chunk);
       if (!messages) fail("it sent an empty message");
       const reply = messages
-        ?.map((message) => readReply(message, query))
+        ?.map((message) => readReply(message, query, codec))
         .find((message) => message !== undefined);
       if (reply) settle(() => resolve(reply));
     });
   });
 }
 
-export function readReply(bytes: Uint8Array, query: Message): Message | undefined {
+export function readReply(bytes: Uint8Array, query: Message, codec = ownCodec): Message | undefined {
   let reply: Message;
   try {
-    reply = decodeMessage(bytes);
+    reply = codec.decode(bytes);
   } catch {
     return undefined;
   }
-  const [asked] = query.questions;
+  const [question] = query.questions;
   const [repeated] = reply.questions;
   const same =
-    lowerName(asked?.name ?? "") === lowerName(repeated?.name ?? "") &&
-    asked?.type === repeated?.type &&
-    asked?.class === repeated?.class;
+    lowerName(question?.name ?? "") === lowerName(repeated?.name ?? "") &&
+    question?.type === repeated?.type &&
+    question?.class === repeated?.class;
   /** A server that could not parse the query may omit the question. */
-  const unread = reply.questions.length === 0 && reply.rcode !== 0;
-  return reply.response && reply.id === query.id && (same || unread) ? reply : undefined;
+  const unparsed = reply.questions.length === 0 && reply.rcode !== 0;
+  return reply.response && reply.id === query.id && (same || unparsed) ? reply : undefined;
 }
 
 export function queryFailed(server: NameServer, query: Message, why: string, cause?: unknown): FabricError {

@@ -1,4 +1,4 @@
 /** Client for other name servers. */
-export { type ClientExchangeOptions, exchangeTcp, exchangeUdp, type NameServer } from "./exchange.ts";
-export { type DnsQuery, queryDns, queryTimeoutMsDefault } from "./query.ts";
-export { StreamClient, type StreamClientOptions } from "./stream.ts";
+export { exchangeUdp, type NameServer } from "./exchange.ts";
+export { type DnsQuery, queryDns } from "./query.ts";
+export { StreamClient } from "./stream.ts";

@@ -1,6 +1,6 @@
-/** A small DNS client, for the command line and for checking our own server from outside. */
+/** The client of `heddle dns`. It loads dns2 with its first query. */
 import { randomInt } from "node:crypto";
-import { type Clock, systemClock } from "../../base/clock/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import {
   classIn,
@@ -10,7 +10,7 @@ import {
   nameLabels,
   typeNumber,
 } from "../wire/index.ts";
-import { exchangeTcp, exchangeUdp } from "./exchange.ts";
+import { exchangeTcp, exchangeUdp, ownCodec } from "./exchange.ts";
 
 export interface DnsQuery {
   /** Numeric address. */
@@ -24,13 +24,10 @@ export interface DnsQuery {
   readonly timeoutMs?: number;
   /** The RD flag; set by default. */
   readonly recursionDesired?: boolean;
-  /** UDP size to advertise by EDNS; 0 disables EDNS. */
-  readonly udpBytes?: number;
-  readonly clock?: Clock;
 }
 
-export const queryTimeoutMsDefault = 3000;
-const udpBytesDefault = 1232;
+const queryTimeoutMsDefault = 3000;
+const udpBytes = 1232;
 
 /** @throws DNS_INVALID_OPTION, DNS_INVALID_NAME, DNS_QUERY_FAILED */
 export async function queryDns(options: DnsQuery): Promise<Message> {
@@ -43,20 +40,22 @@ export async function queryDns(options: DnsQuery): Promise<Message> {
   }
   // Uses the same notation as the reply, in which bytes outside printable ASCII are escaped.
   const bytes = Buffer.from(options.name.replace(/\.$/, "")).toString("latin1");
-  const name = nameFromLabels(nameLabels(bytes));
-  const udpBytes = options.udpBytes ?? udpBytesDefault;
+  const labels = nameLabels(bytes);
   const query: Message = {
     ...emptyMessage,
     id: randomInt(0x10000),
     recursionDesired: options.recursionDesired ?? true,
-    questions: [{ name, type, class: classIn }],
-    ...(udpBytes > 0 ? { edns: { udpBytes, version: 0, dnssecOk: false, options: [] } } : {}),
+    questions: [{ name: nameFromLabels(labels), type, class: classIn }],
+    edns: { udpBytes, version: 0, dnssecOk: false, options: [] },
   };
   const server = { address: options.server, port: options.port };
-  const limits = {
+  // dns2 cannot express a dot within a label.
+  const hasDot = labels.some((label) => label.includes("."));
+  const exchange = {
     timeoutMs: options.timeoutMs ?? queryTimeoutMsDefault,
-    clock: options.clock ?? systemClock,
+    clock: systemClock,
+    codec: hasDot ? ownCodec : (await import("./dns2-codec.ts")).dns2Codec,
   };
-  const reply = options.tcp ? undefined : await exchangeUdp(server, query, limits);
-  return reply && !reply.truncated ? reply : exchangeTcp(server, query, limits);
+  const reply = options.tcp ? undefined : await exchangeUdp(server, query, exchange);
+  return reply && !reply.truncated ? reply : exchangeTcp(server, query, exchange);
 }

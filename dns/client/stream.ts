@@ -45,15 +45,15 @@ export class StreamClient {
   }
 
   /** @throws DNS_QUERY_FAILED */
-  ask(asked: Message): Promise<Message> {
+  ask(original: Message): Promise<Message> {
     const { clock, timeoutMs } = this.#options;
-    const id = this.#freeId(asked.id);
-    const query = { ...asked, id };
+    const id = this.#freeId(original.id);
+    const query = { ...original, id };
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(timeoutMs, () => {
         this.#pending.delete(id);
         reject(queryFailed(this.#server, query, `no response within ${timeoutMs} ms`));
-        this.#rest();
+        this.#closeWhenIdle();
       });
       const reused = this.#socket !== undefined;
       this.#pending.set(id, { query, resolve, reject, timer, again: reused });
@@ -103,7 +103,7 @@ export class StreamClient {
     pending.timer.cancel();
     for (const each of this.#pending.values()) each.again = false;
     pending.resolve(reply);
-    this.#rest();
+    this.#closeWhenIdle();
   }
 
   #fail(why: string, cause: unknown, mayRetry: boolean): void {
@@ -123,14 +123,14 @@ export class StreamClient {
     }
   }
 
-  #rest(): void {
+  #closeWhenIdle(): void {
     if (this.#pending.size > 0 || !this.#socket) return;
     this.#idle?.cancel();
     this.#idle = this.#options.clock.setTimer(this.#options.idleMs, () => this.close());
   }
 
-  #freeId(wanted: number): number {
-    let id = wanted;
+  #freeId(preferred: number): number {
+    let id = preferred;
     while (this.#pending.has(id)) id = this.#options.randomId();
     return id;
   }

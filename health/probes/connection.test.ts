@@ -91,11 +91,11 @@ describe("TLS", () => {
     process.env["SSL_CERT_FILE"] = join(directory, "bundle.pem");
     writeFileSync(join(directory, "bundle.pem"), authority.certificate);
 
-    const asked: string[] = [];
+    const serverNames: string[] = [];
     const options: SecureContextOptions & TlsOptions = {
       ...(await authority.serve("one.test")),
       SNICallback: (name, done) => {
-        asked.push(name);
+        serverNames.push(name);
         done(null);
       },
     };
@@ -104,14 +104,15 @@ describe("TLS", () => {
       socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"));
     });
     const second = createSecureServer(options);
-    const [port, port2] = [await listen(plain), await listen(second as unknown as Server)];
+    const port = await listen(plain);
+    const port2 = await listen(second as unknown as Server);
     const url = `https://one.test:${port}/`;
     const headers = { Host: ["shop.example"] };
     expect(await run({ kind: "http", url, headers })).toMatchObject({ status: "passing" });
     const target = { host: "one.test", tls: true };
     expect(await run({ kind: "tcp", port, ...target })).toMatchObject({ status: "passing" });
     expect(await run({ kind: "h2ping", port: port2, ...target })).toMatchObject({ status: "passing" });
-    expect(asked).toEqual(["one.test", "one.test", "one.test"]);
+    expect(serverNames).toEqual(["one.test", "one.test", "one.test"]);
     const other = { ...target, host: "no-six.test", port };
     expect((await run({ kind: "tcp", ...other })).output).toContain("no-six.test");
     expect((await run({ kind: "tcp", ...other, tlsServerName: "one.test" })).status).toBe("passing");

@@ -50,15 +50,13 @@ function inSession(
     const fail = (error: Error) => end(() => reject(error));
     const onAbort = () => fail(signal.reason as Error);
     session.on("error", fail);
-    session.once("close", () => fail(probeFailed("connection closed without an answer")));
+    session.once("close", () =>
+      fail(new FabricError("HEALTH_PROBE_FAILED", "connection closed without an answer")),
+    );
     session.once("connect", () => {
       work(session).then((result) => end(() => resolve(result)), fail);
     });
     signal.addEventListener("abort", onAbort, { once: true });
     if (signal.aborted) onAbort();
   });
-}
-
-export function probeFailed(why: string): FabricError {
-  return new FabricError("HEALTH_PROBE_FAILED", why);
 }

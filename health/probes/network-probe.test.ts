@@ -9,23 +9,24 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { healthLimits } from "../limits.ts";
-import { encodeRequest } from "./grpc-probe.ts";
 import type { ContainerExec, ProbeResult } from "./probe.ts";
 import { runProbe, type TimedProbe } from "./probe-types.ts";
 
 const closers: (() => void)[] = [];
 afterEach(() => {
   for (const close of closers.splice(0)) close();
+  vi.unstubAllEnvs();
 });
 
 let directory: string;
 let tls: { readonly key: Buffer; readonly cert: Buffer };
 beforeAll(() => {
   directory = mkdtempSync(join(tmpdir(), "heddle-"));
-  const [key, cert] = [join(directory, "key"), join(directory, "cert")];
+  const key = join(directory, "key");
+  const cert = join(directory, "cert");
   const names = ["-subj", "/CN=web.test", "-addext", "subjectAltName=DNS:web.test"];
   const curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
   const args = ["req", "-x509", "-nodes", ...curve, "-keyout", key, "-out", cert, ...names];
@@ -144,7 +145,7 @@ describe("gRPC", () => {
         path: "/grpc.health.v1.Health/Check",
         requestStream: false,
         responseStream: false,
-        requestSerialize: ({ name }: { readonly name: string }) => encodeRequest(name).subarray(5),
+        requestSerialize: () => Buffer.alloc(0),
         requestDeserialize: (bytes: Buffer) => ({ name: bytes.subarray(2).toString() }),
         responseSerialize: (value: number) => Buffer.from(value === 0 ? [] : [8, value]),
         responseDeserialize: (bytes: Buffer) => bytes[1] ?? 0,
@@ -173,6 +174,43 @@ describe("gRPC", () => {
     const check = { kind: "grpc", port: await health(credentials), service: "", tls: true };
     expect((await run(check)).status).toBe("critical");
     expect((await run({ ...check, tlsSkipVerify: true })).status).toBe("passing");
+  });
+
+  test("verifies the certificate for the server name, and ignores a proxy in the environment", async () => {
+    vi.stubEnv("grpc_proxy", `http://127.0.0.1:${await silent()}`);
+    vi.stubEnv("no_grpc_proxy", "other.test");
+    vi.stubEnv("SSL_CERT_FILE", join(directory, "cert"));
+    const credentials = ServerCredentials.createSsl(null, [{ private_key: tls.key, cert_chain: tls.cert }]);
+    const check = { kind: "grpc", port: await health(credentials), service: "", tls: true };
+    expect((await run({ ...check, tlsServerName: "web.test" })).status).toBe("passing");
+    expect((await run({ ...check, tlsServerName: "other.test" })).output).toContain("other.test");
+    expect((await run(check)).output).toContain("IP: 127.0.0.1 is not in the cert's list");
+  });
+
+  test("names a refused connection", async () => {
+    const port = await silent();
+    closers.pop()?.();
+    expect((await run({ kind: "grpc", port, service: "" })).output).toBe(
+      `gRPC check 127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`,
+    );
+  });
+
+  test.each([false, true])("closes its connection to a server that hangs (TLS: %s)", async (tls) => {
+    const server = createTcpServer({ allowHalfOpen: true });
+    const probe = { kind: "grpc", host: "127.0.0.1", port: await listen(server), service: "", tls };
+    const stop = new AbortController();
+    const context = { clock: systemClock, limits: healthLimits, signal: stop.signal, timeoutMs: 60_000 };
+    const result = runProbe(probe as TimedProbe, context);
+    const [socket] = (await once(server, "connection")) as [Socket];
+    await once(socket, "data");
+    stop.abort();
+    expect((await result).output).toContain("no answer within");
+    // Only a socket that is closed completely responds to data with a reset.
+    socket.on("error", () => undefined);
+    await vi.waitFor(() => {
+      socket.write("\0");
+      expect(socket.destroyed).toBe(true);
+    });
   });
 
   test("is critical when the server has no health service, sends too much data or never replies", async () => {

@@ -47,7 +47,8 @@ function script(...args: string[]): TimedProbe {
 function selfSigned(): { readonly key: Buffer; readonly cert: Buffer } {
   const directory = mkdtempSync(join(tmpdir(), "heddle-"));
   closers.push(() => rmSync(directory, { recursive: true }));
-  const [key, cert] = [join(directory, "key"), join(directory, "cert")];
+  const key = join(directory, "key");
+  const cert = join(directory, "cert");
   const subject = ["-subj", "/CN=web.test", "-addext", "subjectAltName=DNS:web.test"];
   const curve = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"];
   execFileSync("openssl", ["req", "-x509", "-nodes", ...curve, "-keyout", key, "-out", cert, ...subject], {
@@ -108,7 +109,8 @@ describe("HTTP", () => {
       seen.push([headers["x-api-key"], headers.host]);
       response.end();
     };
-    const [plain, secure] = [await serve(note), await listen(createTlsServer(selfSigned(), note))];
+    const plain = await serve(note);
+    const secure = await listen(createTlsServer(selfSigned(), note));
     let location = "";
     const redirect: RequestListener = (request, response) => {
       if (request.url === "/there") note(request, response);

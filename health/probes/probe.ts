@@ -4,8 +4,9 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
-import type { CheckStatus } from "../check.ts";
 import type { HealthLimits } from "../limits.ts";
+
+export type CheckStatus = "passing" | "warning" | "critical";
 
 /** Fields of every probe that runs at an interval. */
 export interface Timing {

@@ -12,19 +12,19 @@ export type Purpose = "run" | "demo" | "test" | "vm" | "bench";
 interface Need {
   readonly name: string;
   /** A program, or the path of a file. */
-  readonly brings: string;
+  readonly provides: string;
   readonly why: string;
 }
 
-const need = (name: string, brings: string, why: string): Need => ({ name, brings, why });
+const need = (name: string, provides: string, why: string): Need => ({ name, provides, why });
 
 const nftables = need("nftables", "nft", "loads Heddle's packet filter rules");
 const curl = need("curl", "curl", "calls the HTTP API");
-const dig = need("bind9-dnsutils", "dig", "asks for names");
-const iproute = need("iproute2", "ip", "makes network namespaces");
+const dig = need("bind9-dnsutils", "dig", "sends DNS queries");
+const iproute = need("iproute2", "ip", "creates network namespaces");
 const busybox = need("busybox-static", "busybox", "runs in containers");
-const iptables = need("iptables", "iptables", "is what Docker filters with");
-const dnsmasq = need("dnsmasq-base", "dnsmasq", "is a name server to talk to, and to measure beside");
+const iptables = need("iptables", "iptables", "loads Docker's packet filter rules");
+const dnsmasq = need("dnsmasq-base", "dnsmasq", "is an upstream DNS server, and a peer in benchmarks");
 const docker = need("docker.io", "dockerd", "starts containers on Heddle's networks");
 const etcd = need("etcd-server", "etcd", "is a store for several servers");
 const ping = need("iputils-ping", "ping", "shows that containers reach each other");
@@ -42,7 +42,11 @@ const wireguard = [
 ];
 
 const demo = [
-  ...[nftables, curl, dig, iproute, busybox],
+  nftables,
+  curl,
+  dig,
+  iproute,
+  busybox,
   ping,
   need("tcpdump", "tcpdump", "shows the packets between hosts"),
   procps,
@@ -54,24 +58,28 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   test: [
     ...demo,
     ...wireguard,
-    ...[cniPlugins, docker, iptables, dnsmasq, etcd],
+    cniPlugins,
+    docker,
+    iptables,
+    dnsmasq,
+    etcd,
     need("podman", "podman", "starts containers on Heddle's networks by CNI"),
     need("containerd", "containerd", "starts pods on Heddle's networks by CNI"),
     need("crun", "crun", "runs podman's containers"),
     need("unbound", "unbound", "is a resolver in front of Heddle"),
     need("etcd-client", "etcdctl", "administers etcd"),
-    need("knot-dnsutils", "kdig", "asks for names over TLS"),
+    need("knot-dnsutils", "kdig", "sends DNS queries over TLS"),
     need("docker-compose", "docker-compose", "starts docker-compose.yml"),
-    need("haproxy", "haproxy", "balances over the services in DNS"),
-    need("openssl", "openssl", "makes certificates"),
+    need("haproxy", "haproxy", "balances load over the services in DNS"),
+    need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
     need("nginx-light", "nginx", "is a web server to compare with"),
     need("prometheus", "prometheus", "discovers services and reads metrics"),
     need("gcc", "gcc", "builds small programs that tests start"),
-    need("libc6-dev", "/usr/include/stdio.h", "is what these are built with"),
-    need("musl-tools", "musl-gcc", "builds them without libraries"),
+    need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
+    need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
-    need("mmdebstrap", "mmdebstrap", "makes an empty Debian to install packages in"),
+    need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),
     need("systemd", "systemd-analyze", "checks units"),
     need("man-db", "man", "reads the manual page"),
     bird,
@@ -86,12 +94,22 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel with WireGuard"),
   ],
   bench: [
-    ...[nftables, iproute, busybox, cniPlugins, docker, iptables, dnsmasq, etcd, ping, procps, bird],
+    nftables,
+    iproute,
+    busybox,
+    cniPlugins,
+    docker,
+    iptables,
+    dnsmasq,
+    etcd,
+    ping,
+    procps,
+    bird,
     need("iperf3", "iperf3", "measures TCP throughput"),
     ...wireguard,
-    need("knot", "knotd", "is a name server to measure beside"),
-    need("unbound", "unbound", "is a resolver to measure beside"),
-    need("dnsperf", "dnsperf", "asks many questions"),
+    need("knot", "knotd", "is a DNS server to compare with"),
+    need("unbound", "unbound", "is a resolver to compare with"),
+    need("dnsperf", "dnsperf", "generates DNS load"),
   ],
 };
 
@@ -100,7 +118,7 @@ export function installFor(purpose: Purpose): void {
   const missing = missingFor(purpose);
   if (missing.length === 0) return;
   const names = missing.map(({ name }) => name);
-  if (process.getuid?.() !== 0) throw new Error(`${complaint(missing)}, or run this as root, which does it`);
+  if (process.getuid?.() !== 0) throw new Error(`${installAdvice(missing)}, or run this command as root`);
   const width = Math.max(...names.map((name) => name.length));
   const reasons = missing.map(({ name, why }) => `  ${name.padEnd(width)}  ${why}\n`);
   process.stderr.write(
@@ -115,26 +133,26 @@ export function installFor(purpose: Purpose): void {
 /** @throws with one sentence that names what is missing and the command that installs it */
 export function requireFor(purpose: Purpose): void {
   const missing = missingFor(purpose);
-  if (missing.length > 0) throw new Error(complaint(missing));
+  if (missing.length > 0) throw new Error(installAdvice(missing));
 }
 
 function missingFor(purpose: Purpose): readonly Need[] {
-  return needs[purpose].filter(({ brings }) => !isThere(brings));
+  return needs[purpose].filter(({ provides }) => !isInstalled(provides));
 }
 
-function complaint(missing: readonly Need[]): string {
-  const programs = missing.map(({ brings }) => brings).join(", ");
+function installAdvice(missing: readonly Need[]): string {
+  const programs = missing.map(({ provides }) => provides).join(", ");
   const names = missing.map(({ name }) => name).join(" ");
   return `${programs}: not installed; run apt install ${names}`;
 }
 
 /** The sbin directories are not in every user's PATH. */
-function isThere(brings: string): boolean {
-  if (brings.startsWith("/")) return existsSync(brings);
+function isInstalled(provides: string): boolean {
+  if (provides.startsWith("/")) return existsSync(provides);
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/sbin"];
   return folders.some((folder) => {
     try {
-      accessSync(join(folder, brings), constants.X_OK);
+      accessSync(join(folder, provides), constants.X_OK);
       return true;
     } catch {
       return false;

@@ -22,7 +22,11 @@ const layers: readonly (readonly string[])[] = [
 const reserved: readonly { readonly module: RegExp; readonly only: RegExp; readonly because: string }[] = [
   { module: /^node:sqlite$/, only: /^store\/sqlite\//, because: "its class names may still change" },
   { module: /^koffi$/, only: /^(kernel\/libc|dns\/fast)\//, because: "only these two folders call libc" },
-  { module: /^@grpc\//, only: /^store\/etcd\//, because: "agents and servers use control/grpc" },
+  {
+    module: /^@grpc\//,
+    only: /^(store\/etcd\/|health\/probes\/grpc-call)/,
+    because: "agents and servers use control/grpc",
+  },
   { module: /^commander$/, only: /^cli\//, because: "only the command line parses the command line" },
   { module: /^pino$/, only: /^(daemon|cli)\//, because: "modules receive a log as a parameter" },
 ];

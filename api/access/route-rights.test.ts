@@ -1,27 +1,22 @@
-/** Calls every registered route with the tokens of docs/guides/acl.md, and compares the results with the table there. */
-import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
+/** Calls every registered route with several tokens, and compares the results with test/reference/route-rights.ts. */
+import { expect, test, vi } from "vitest";
+import { Rights } from "../../registry/index.ts";
 import { coordinate, type GuardedApi, guardedApi } from "../../test/fixtures/guarded-api.ts";
+import { routeRights } from "../../test/reference/route-rights.ts";
 import { routesOf } from "../create-api.ts";
 
-const [, manual = ""] = readFileSync(new URL("../../docs/guides/acl.md", import.meta.url), "utf8").split(
-  "\n## Routes\n",
+const narrowRules = `
+service "web" { policy = "write" }
+key_prefix "web" { policy = "write" }
+node_prefix "" { policy = "read" }`;
+const operatorRules = `
+operator = "write"
+agent_prefix "" { policy = "write" }
+node_prefix "" { policy = "write" }
+service_prefix "" { policy = "read" }`;
+const rows = routeRights.flatMap(({ path, methods, ...intended }) =>
+  methods.map((method) => [method, path, intended] as const),
 );
-const [narrowRules = "", operatorRules = ""] = [...manual.matchAll(/```hcl\n(.*?)```/gs)].map(
-  ([, rules]) => rules,
-);
-const rows = manual
-  .split("\n")
-  .filter((line) => line.startsWith("| `/"))
-  .flatMap((line) => {
-    const [paths = "", methods = "", ...results] = line
-      .split("|")
-      .slice(1, -1)
-      .map((cell) => cell.trim());
-    return paths
-      .split(", ")
-      .flatMap((path) => methods.split(" ").map((method) => [method, path.slice(1, -1), results] as const));
-  });
 
 interface Sample {
   /** Replaces the `*` of the path. Default: the name of the entries. */
@@ -101,26 +96,44 @@ async function send(api: GuardedApi, token: string, method: string, path: string
   return { ...answer, isRefused, names, hasEffect: api.effects() !== before };
 }
 
+/** Sends the request with all rights, and returns the rights that the route checks. */
+async function sendWithAllRights(api: GuardedApi, method: string, path: string) {
+  using asserted = vi.spyOn(Rights.prototype, "assert");
+  using consulted = vi.spyOn(Rights.prototype, "allows");
+  using belowPrefix = vi.spyOn(Rights.prototype, "allowsWritingUnder");
+  const answer = await send(api, api.root, method, path, api.entries.web);
+  const rightsOf = ({ mock }: typeof asserted | typeof consulted) =>
+    mock.calls.map(([resource, , access]) => `${resource}:${access}`);
+  const all = new Set([...rightsOf(asserted), ...belowPrefix.mock.calls.map(() => "key:write")]);
+  const isImplied = (right: string) => right.endsWith(":read") && all.has(right.replace(":read", ":write"));
+  const required = [...all].filter((right) => !isImplied(right)).toSorted();
+  const optional = [...new Set(rightsOf(consulted))].filter((right) => !all.has(right)).toSorted();
+  return { ...answer, required, optional };
+}
+
 /** Returns the cells of a route's row. A list counts as filtered if it lacks a name that a token with all rights gets. */
-async function resultsOf(method: string, path: string): Promise<string[]> {
+async function observe(method: string, path: string) {
   let api = await guardedApi();
-  const sendWith = async (secret: string, name: "web" | "vault" = "web") => {
+  const onUnchangedApi = async <T>(request: () => Promise<T>) => {
     const { index } = api.registry;
-    const answer = await send(api, secret, method, path, api.entries[name]);
+    const answer = await request();
     if (api.registry.index !== index) api = await guardedApi();
     return answer;
   };
   const secretOf = async (rules: string) => (rules === "" ? "" : (await api.tokenFor(rules)).secret);
-  const whole = await sendWith(api.root);
+  const full = await onUnchangedApi(() => sendWithAllRights(api, method, path));
   if (path !== "/v1/acl/bootstrap" && path !== "/v1/acl/logout")
-    expect(whole.isRefused, "the token with all rights is refused").toBe(false);
+    expect(full.isRefused, "the token with all rights is refused").toBe(false);
   const results: string[] = [];
   for (const rules of ["", narrowRules, operatorRules]) {
-    const { status, headers, isRefused, names, hasEffect } = await sendWith(await secretOf(rules));
+    const secret = await secretOf(rules);
+    const { status, headers, isRefused, names, hasEffect } = await onUnchangedApi(() =>
+      send(api, secret, method, path, api.entries.web),
+    );
     if (isRefused) {
       expect(hasEffect, "a refused request has an effect").toBe(false);
       results.push("no");
-    } else if (names.length < whole.names.length) {
+    } else if (names.length < full.names.length) {
       if (!path.includes("/watch/"))
         expect.soft(headers, path).toHaveProperty("X-Consul-Results-Filtered-By-ACLs");
       results.push(names.length === 0 ? "empty" : "part");
@@ -131,10 +144,10 @@ async function resultsOf(method: string, path: string): Promise<string[]> {
   const foreign = await send(api, secret, method, path, api.entries.vault);
   expect(foreign.names, "the narrow token reads entries of others").not.toContain("vault");
   expect(api.registry.index, "the narrow token changes entries of others").toBe(index);
-  return results;
+  return { required: full.required, optional: full.optional, results };
 }
 
-test("every route has one row in docs/guides/acl.md, and every row a route", async () => {
+test("every route has one row in the table of rights, and every row a route", async () => {
   const { options, handle } = await guardedApi();
   const { server: _, ...agent } = options;
   const routes = new Set(
@@ -146,13 +159,14 @@ test("every route has one row in docs/guides/acl.md, and every row a route", asy
   const missing: string[] = [];
   for (const route of [...routes].filter((each) => !listed.includes(each))) {
     const [method = "", path = ""] = route.split(" ");
-    missing.push(`| \`${path}\` | ${method} | ${(await resultsOf(method, path)).join(" | ")} |`);
+    const cells = Object.values(await observe(method, path)).map((words) => words.join(" ") || "-");
+    missing.push([path, method, ...cells].join(" | "));
   }
-  const cure = `Routes without a row in docs/guides/acl.md. Add these rows if the results are as intended; after 400 or 404, add a request to samples() first:\n${missing.join("\n")}\n`;
-  expect(missing.length, cure).toBe(0);
+  const fix = `Routes without a row in test/reference/route-rights.ts. Add these rows if the results are as intended; after 400 or 404, add a request to samples() first:\n${missing.join("\n")}\n`;
+  expect(missing.length, fix).toBe(0);
   expect(listed.toSorted(), "remove repeated rows and rows without a route").toEqual([...routes].sort());
 });
 
-test.each(rows)("%s %s answers as docs/guides/acl.md says", async (method, path, documented) => {
-  expect(await resultsOf(method, path), "no token, narrow token, operator's token").toEqual(documented);
+test.each(rows)("%s %s needs the intended rights", async (method, path, intended) => {
+  expect(await observe(method, path)).toEqual(intended);
 });

@@ -3,7 +3,8 @@ import type { FabricBackend, Metric } from "../api/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryStore } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
-import { type MeasuredNode, nodeMetrics } from "./agent/node/node-meter.ts";
+import { connectionMetrics, type MeasuredConnection } from "./agent/connection/connection-meter.ts";
+import { dataplaneMetrics, type MeasuredDataplane } from "./agent/dataplane/dataplane-meter.ts";
 import { type MeasuredServer, serverMetrics } from "./server/server-meter.ts";
 import { StoreTimes } from "./server/timed-store.ts";
 
@@ -13,20 +14,19 @@ function valuesOf(metrics: readonly Metric[], name: string) {
   return metrics.find((metric) => metric.name === name)?.values;
 }
 
-function node(state: object, untilMs?: number): MeasuredNode {
+function node(state: object, untilMs?: number): MeasuredConnection {
   return {
     client: { state: { connected: true, ...state } },
     trust: { untilMs },
     clock: { wallMs: () => 1000 },
-    dataplane: {
-      ipam: { status: () => [{ ...pool, used: 3, free: 61 }] },
-      reconciler: { status: { passes: 9, operations: 7, repairs: 2, problemCount: 0 } },
-    },
-  } as unknown as MeasuredNode;
+  } as unknown as MeasuredConnection;
 }
 
-test("nodeMetrics() shows the addresses left in a node's blocks, and repairs of the kernel", () => {
-  const metrics = nodeMetrics(node({}));
+test("dataplaneMetrics() shows the addresses left in a node's blocks, and repairs of the kernel", () => {
+  const metrics = dataplaneMetrics({
+    ipam: { status: () => [{ ...pool, used: 3, free: 61 }] },
+    reconciler: { status: { passes: 9, operations: 7, repairs: 2, problemCount: 0 } },
+  } as unknown as MeasuredDataplane);
   expect(valuesOf(metrics, "heddle.node.addresses.free")).toEqual([{ value: 61, labels: pool }]);
   expect(valuesOf(metrics, "heddle.kernel.repairs.total")).toEqual([{ value: 2 }]);
 });
@@ -36,12 +36,12 @@ test.each([
   ["the time since the server lost its store", { storeSilentMs: 3000 }, 3],
   ["the time since the last contact with a server", { connected: false, lastContactMs: 5000 }, 5],
 ])("the age of the views is %s", (_, state, seconds) => {
-  expect(valuesOf(nodeMetrics(node(state)), "heddle.views.age.seconds")).toEqual([{ value: seconds }]);
+  expect(valuesOf(connectionMetrics(node(state)), "heddle.views.age.seconds")).toEqual([{ value: seconds }]);
 });
 
 test("a node's certificate has an expiry once there is one", () => {
   const expiry = (untilMs?: number) =>
-    valuesOf(nodeMetrics(node({}, untilMs)), "consul.agent.tls.cert.expiry");
+    valuesOf(connectionMetrics(node({}, untilMs)), "consul.agent.tls.cert.expiry");
   expect(expiry()).toEqual([]);
   expect(expiry(61_000)).toEqual([{ value: 60 }]);
 });

@@ -2,10 +2,10 @@
 
 import type { ComponentStatus } from "../api/index.ts";
 import type { Cidr } from "../base/addr/index.ts";
-import { type RunningAgent, wireAgent } from "./agent/agent.ts";
+import { type RunningAgent, runAgent } from "./agent/agent.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
-import { startWhole } from "./process/teardown.ts";
-import { openServerCore } from "./server/server.ts";
+import { startOrUnwind } from "./process/teardown.ts";
+import { runServer } from "./server/server.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
@@ -23,24 +23,14 @@ export interface RunningUp extends RunningAgent {
 
 /** @throws errors of `startServer` and `startAgent` */
 export function startUp(options: UpOptions): Promise<RunningUp> {
-  return startWhole(async (teardown) => {
-    const core = await openServerCore(options, teardown);
+  return startOrUnwind(async (teardown) => {
+    const server = await runServer(options, teardown);
     const ignored: readonly ComponentStatus[] =
       options.ignored === undefined
         ? []
         : [{ name: "configuration", state: "degraded", summary: options.ignored }];
-    const local = {
-      api: core.api,
-      trust: core.trust,
-      certificates: core.certificates,
-      registry: core.registry,
-      components: () => [...ignored, ...core.components()],
-      releaseComponents: () => core.releaseComponents(),
-      announce: core.announce,
-      meter: core.meter,
-      grpc: options.grpc,
-    };
-    const agent = await wireAgent({ ...options, servers: [core.localAddress] }, teardown, local);
-    return { ...agent, containerPools: core.containerPools };
+    const local = { ...server, status: async () => [...ignored, ...(await server.status())] };
+    const agent = await runAgent({ ...options, servers: [server.localAddress] }, teardown, local);
+    return { ...agent, containerPools: server.containerPools };
   });
 }

@@ -2,13 +2,14 @@
  * The cleanup steps of a process, for its end or for a failed start. Steps run in reverse order, a failure does not
  * stop the others, and all failures are returned.
  */
+import type { Log } from "./log.ts";
 
-export interface Step {
+interface Step {
   readonly name: string;
   readonly undo: () => void | Promise<void>;
 }
 
-export interface Failure {
+interface Failure {
   readonly name: string;
   readonly error: unknown;
 }
@@ -33,10 +34,15 @@ export class Teardown {
     }
     return failures;
   }
+
+  /** Runs all steps and logs their failures. */
+  async stop(log: Pick<Log, "error">): Promise<void> {
+    for (const { name, error } of await this.run()) log.error({ error, name }, "stop");
+  }
 }
 
 /** Runs `start`; if it fails, runs the teardown and rethrows the error. */
-export async function startWhole<T>(start: (teardown: Teardown) => Promise<T>): Promise<T> {
+export async function startOrUnwind<T>(start: (teardown: Teardown) => Promise<T>): Promise<T> {
   const teardown = new Teardown();
   try {
     return await start(teardown);

@@ -1,5 +1,7 @@
-/** Parts of the server that the agent of the same process uses directly, with `heddle up`. */
+/** A running server without its HTTP listeners, as the rest of its process sees it. With `heddle up` that is an agent. */
+
 import type { ApiOptions, ComponentStatus, Meter, TrustBackend } from "../../api/index.ts";
+import type { Cidr } from "../../base/addr/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import type { Registry } from "../../registry/index.ts";
 import type { HostPort } from "../process/host-port.ts";
@@ -8,12 +10,17 @@ import type { ServerIdentity } from "./server-identity.ts";
 export interface LocalServer {
   readonly api: NonNullable<ApiOptions["server"]>;
   readonly trust: TrustBackend;
+  /** Certificates of the fabric's authority, for HTTPS of this process. */
   readonly certificates: Pick<CertificateIssuer, "issueServing" | "authorities">;
   readonly registry: Pick<Registry, "onChange">;
+  /** Lists this server in the service `consul` until it stops. */
   announce(identity: ServerIdentity): Promise<void>;
-  components(): readonly ComponentStatus[];
-  releaseComponents(): Promise<readonly ComponentStatus[]>;
-  readonly meter: Meter;
+  status(): Promise<readonly ComponentStatus[]>;
+  readonly metrics: Meter;
+  /** Pools of the default network at startup. */
+  readonly containerPools: readonly Cidr[];
+  /** Address for agents of this host. */
+  readonly localAddress: string;
   /** Address for agents of other hosts. */
   readonly grpc: HostPort | undefined;
 }

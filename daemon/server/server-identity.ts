@@ -1,10 +1,13 @@
 /** Name, id and address under which a server without an agent appears in the service `consul`. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
+import type { SelfInfo } from "../../api/index.ts";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { uplinkOf } from "../../host/index.ts";
 import { derivedNodeId, type ServerRecord } from "../../registry/index.ts";
 import type { ServerOptions } from "../process/options.ts";
+import { version } from "../process/version.ts";
 
 export type ServerIdentity = Pick<ServerRecord, "name" | "id" | "address">;
 
@@ -24,4 +27,8 @@ function hostAddress(allowsIpv6: boolean): Ip {
     .flatMap((addresses = []) => addresses.toSorted((a, b) => a.family.localeCompare(b.family)))
     .find(({ internal, family, scopeid }) => !internal && (family === "IPv4" || (allowsIpv6 && !scopeid)));
   return parseIp(found?.address ?? "127.0.0.1");
+}
+
+export function selfOf({ datacenter }: ServerOptions, { name, id, address }: ServerIdentity): SelfInfo {
+  return { node: name, id, address, datacenter, version, server: true, meta: {} };
 }

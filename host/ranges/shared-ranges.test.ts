@@ -42,11 +42,11 @@ async function host(...routes: readonly KernelOperation[]) {
       ...{ kernel, journal, clock, log },
       networks: () => [network],
       addresses: () => talks,
-      onChange: (ranges) => {
-        shared = ranges;
-      },
     });
-    await watching.look();
+    watching.onChange((ranges) => {
+      shared = ranges;
+    });
+    await watching.poll();
     watching.follow();
   };
   await open();

@@ -51,6 +51,8 @@ export interface ReconcilerOptions {
   readonly limits?: Partial<ReconcilerLimits>;
   /** Called when this node starts or stops using VXLAN. */
   readonly onVxlan?: (used: boolean) => void;
+  /** Called after each pass, with the state that the pass applied. */
+  readonly onPass?: (applied: NodeDesired, isRulesetReplaced: boolean) => void;
 }
 
 export interface ReconcileReport {
@@ -105,7 +107,7 @@ export class Reconciler {
   readonly #pace: Pace;
   readonly #prober: PathProber;
   readonly #onVxlan: (used: boolean) => void;
-  #onPass: (applied: NodeDesired, isRulesetReplaced: boolean) => void = noop;
+  readonly #onPass: (applied: NodeDesired, isRulesetReplaced: boolean) => void;
   #usesVxlan = false;
   #desired: NodeDesired | undefined;
   #turn: Promise<unknown> = Promise.resolve();
@@ -125,13 +127,21 @@ export class Reconciler {
     hasIpv6: true,
   };
 
-  constructor({ kernel, journal, clock = systemClock, limits = {}, onVxlan = noop }: ReconcilerOptions) {
+  constructor({
+    kernel,
+    journal,
+    clock = systemClock,
+    limits = {},
+    onVxlan = noop,
+    onPass = noop,
+  }: ReconcilerOptions) {
     this.#kernel = kernel;
     this.#clock = clock;
     this.#limits = { ...reconcilerDefaults, ...limits };
     this.#pace = new Pace(limits);
     this.churn = new EndpointChurn(clock, () => this.#desired?.endpoints.length ?? 0);
     this.#onVxlan = onVxlan;
+    this.#onPass = onPass;
     this.#attachments = new Attachments(kernel, clock, limits);
     const { orphanGraceMs } = this.#limits;
     const prober = new PathProber({ kernel, clock, limits, onChange: () => this.#changePath() });
@@ -158,11 +168,6 @@ export class Reconciler {
     void this.#follow(this.#kernel.events(topics, this.#running.signal));
     this.#armFullDump();
     this.#schedule(0);
-  }
-
-  /** Sets the function that is called after each pass, with the state that the pass applied. */
-  onPass(listener: (applied: NodeDesired, isRulesetReplaced: boolean) => void): void {
-    this.#onPass = listener;
   }
 
   /** Returns true for a tunnel or probe port of this node, which no container may publish. */

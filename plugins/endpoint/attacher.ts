@@ -24,20 +24,20 @@ import {
 import type { EndpointJournal } from "./journal.ts";
 import { hasLeases, ownerOf } from "./leases.ts";
 import { hostMac } from "./mac.ts";
-import type { EndpointChange, EndpointParts } from "./options.ts";
+import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
 import { after } from "./overlap.ts";
 import { assertOwnNamespace } from "./own-namespace.ts";
 import { assertPortsFree } from "./published-ports.ts";
 import { routingRequest } from "./routing-request.ts";
 
 export class Attacher {
-  readonly #options: EndpointParts;
+  readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #detacher: Detacher;
   readonly #tell: (change: EndpointChange) => void;
 
   constructor(
-    options: EndpointParts,
+    options: EndpointServiceOptions,
     journal: EndpointJournal,
     detacher: Detacher,
     tell: (change: EndpointChange) => void,
@@ -121,7 +121,7 @@ export class Attacher {
     const { network, form } = request;
     const entry = { phase: "attached", request, createdAtMs, addresses } as const;
     const [first] = addresses;
-    await this.#options.flows.clear(addresses.map(({ ip }) => ip));
+    await this.#options.flows?.clear(addresses.map(({ ip }) => ip));
     if (form.kind === "addresses" || !first) {
       await this.#journal.put(entry);
       this.#stillLeased(entry);

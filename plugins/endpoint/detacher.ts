@@ -8,19 +8,19 @@ import { hostInterfaceName } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 import type { EndpointJournal } from "./journal.ts";
 import { ownerOf } from "./leases.ts";
-import type { EndpointChange, EndpointParts } from "./options.ts";
+import type { EndpointChange, EndpointServiceOptions } from "./options.ts";
 import { once } from "./overlap.ts";
 import { PendingDetachments } from "./pending-detachments.ts";
 
 export class Detacher {
-  readonly #options: EndpointParts;
+  readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #tell: (change: EndpointChange) => void;
   readonly #unfinished: PendingDetachments;
 
   /** @param inTurn runs a task when no other operation on the container is running */
   constructor(
-    options: EndpointParts,
+    options: EndpointServiceOptions,
     journal: EndpointJournal,
     tell: (change: EndpointChange) => void,
     inTurn: (ref: EndpointRef, task: () => Promise<void>) => Promise<void>,
@@ -72,7 +72,7 @@ export class Detacher {
       // Its errors are caught below.
       await links.detach(target, () => void release().catch(() => undefined));
     }
-    flows.end(held);
+    flows?.end(held);
     try {
       await release();
       this.#unfinished.forget(ref);

@@ -19,5 +19,12 @@ export {
   type EndpointServiceOptions,
   endpointLimits,
 } from "./options.ts";
-export type { AddressSource, EndpointLinks, Lease, NetworkDirectory, NetworkView } from "./ports.ts";
+export type {
+  AddressSource,
+  EndpointFlows,
+  EndpointLinks,
+  Lease,
+  NetworkDirectory,
+  NetworkView,
+} from "./ports.ts";
 export { EndpointService } from "./service.ts";

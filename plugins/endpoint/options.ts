@@ -19,6 +19,7 @@ export const endpointLimits: EndpointLimits = { operationsMax: 1024, deadlineMs:
 export interface EndpointServiceOptions {
   readonly addresses: AddressSource;
   readonly links: EndpointLinks;
+  readonly flows?: EndpointFlows;
   /** The agent's own store, with the journal under `endpoint/`. */
   readonly store: Store;
   readonly clock: Clock;
@@ -36,11 +37,6 @@ export interface EndpointServiceOptions {
   readonly isTunnelPort?: (port: number) => boolean;
   readonly limits?: Partial<EndpointLimits>;
   readonly netnsExists?: (path: string) => boolean;
-}
-
-/** The options, with the parts that the service gets after it has opened. */
-export interface EndpointParts extends EndpointServiceOptions {
-  readonly flows: EndpointFlows;
 }
 
 /** `attached` follows the change in the kernel, `detached` precedes it. */

@@ -25,7 +25,6 @@ import {
   type EndpointServiceOptions,
   endpointLimits,
 } from "./options.ts";
-import type { EndpointFlows } from "./ports.ts";
 import { publishedPorts } from "./published-ports.ts";
 
 /** Number of concurrent detachments of one `detachAll`. */
@@ -38,7 +37,6 @@ export class EndpointService {
   readonly #listeners = new Set<(change: EndpointChange) => void>();
   readonly #attacher: Attacher;
   readonly #detacher: Detacher;
-  #flows: EndpointFlows | undefined;
 
   private constructor(options: EndpointServiceOptions, limits: EndpointLimits, journal: EndpointJournal) {
     this.#options = options;
@@ -47,13 +45,8 @@ export class EndpointService {
     const tell = (change: EndpointChange) => {
       for (const listener of this.#listeners) listener(change);
     };
-    const flows: EndpointFlows = {
-      end: (addresses) => this.#flows?.end(addresses),
-      clear: async (addresses) => await this.#flows?.clear(addresses),
-    };
-    const parts = { ...options, flows };
-    this.#detacher = new Detacher(parts, journal, tell, (ref, task) => this.#inTurn("detach", ref, task));
-    this.#attacher = new Attacher(parts, journal, this.#detacher, tell);
+    this.#detacher = new Detacher(options, journal, tell, (ref, task) => this.#inTurn("detach", ref, task));
+    this.#attacher = new Attacher(options, journal, this.#detacher, tell);
   }
 
   /** Reads the journal. @throws ENDPOINT_JOURNAL_INVALID */
@@ -164,11 +157,6 @@ export class EndpointService {
   onChange(listener: (change: EndpointChange) => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
-  }
-
-  /** Sets the part that deletes the flows of detached endpoints. */
-  clearFlowsBy(flows: EndpointFlows): void {
-    this.#flows = flows;
   }
 
   /** Resolves when no operation is running, for an orderly stop. */

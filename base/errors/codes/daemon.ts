@@ -55,6 +55,12 @@ export const daemonCodes = [
    */
   "DAEMON_PURGE_INCOMPLETE",
   /**
+   * A part of the agent or the server is listed twice, or before a part that it needs. Only a change of the source
+   * causes this.
+   * Fix: Move the part's line in `daemon/agent/parts.ts` or `daemon/server/parts/index.ts`.
+   */
+  "DAEMON_PART_ORDER",
+  /**
    * A process did not stop in time. The message contains its PID.
    * Fix: Check its log, then stop it with `kill -9 PID`. Stop a process that systemd runs with `systemctl stop`,
    * as root.

@@ -9,7 +9,7 @@ import type { NodeUnderlay } from "../node/underlay.ts";
 import type { NodeWireguard } from "../wireguard/node-wireguard.ts";
 
 export interface AgentIdentityFacts {
-  readonly identity: () => NodeIdentity;
+  readonly identity: NodeIdentity;
   readonly underlay: Pick<NodeUnderlay, "addresses">;
   readonly kernel: Pick<Kernel, "netnsId">;
   readonly zone: string;
@@ -21,12 +21,17 @@ export interface AgentIdentityFacts {
 
 export function agentIdentity(facts: AgentIdentityFacts): ControlClientOptions["node"] {
   const { identity, underlay, kernel, zone, vxlanPort, meta } = facts;
-  const { name, id } = identity();
+  const { name, id } = identity;
   return {
-    ...{ name, id, version, zone, vxlanPort, meta },
+    name,
+    id,
+    version,
+    zone,
+    vxlanPort,
+    meta,
     kernel: `${systemBootClock().now().bootId} ${kernel.netnsId}`,
     get vtepMac() {
-      return identity().vtepMac;
+      return identity.vtepMac;
     },
     get wireguard() {
       return facts.wireguard.identity;

@@ -45,12 +45,13 @@ test("a node whose node lease expired leaves the fabric, and returns as soon as 
       source: { network: () => undefined } as never,
       fabric,
       relinquish: async () => undefined,
-      runDir: "/nowhere",
+      hooks: [],
       registrations: { check: () => undefined, onChange: () => () => undefined },
       log: { warn: () => undefined } as never,
     },
     teardown,
   );
+  dataplane.start(teardown);
   const desired = vi.spyOn(dataplane.reconciler, "setDesired");
   const peers = () => desired.mock.lastCall?.[0].remotes.map(({ name }) => name);
   const nodeLease = { epoch: 1, reclaimAfterMs };

@@ -1,5 +1,6 @@
 /**
- * The node's network: its addresses, kernel state, endpoints and CNI socket, all following the `fabric` view.
+ * The node's network: its addresses, kernel state and endpoints, all following the `fabric` view. Other parts of the
+ * agent add their share through hooks.ts.
  *
  * A node whose right to allocate has expired keeps its containers but leaves the fabric. Its plan then contains no
  * other node, so packets to a pool reach the unreachable route. If its blocks were reclaimed meanwhile, the node
@@ -7,13 +8,11 @@
  */
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { messageOf } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { JoinedNodeLease, ServerWelcome, ViewHandle } from "../../../control/index.ts";
-import { type SharedRange, yieldTo } from "../../../host/index.ts";
 import {
   type BlockSource,
   type BootClock,
@@ -23,42 +22,20 @@ import {
   systemBootClock,
 } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import {
-  type EndpointSpec,
-  type FabricSelf,
-  hasSegment,
-  kernelHasIpv6,
-  type PublishedPort,
-  Reconciler,
-  segmentOf,
-  UnderlayMtu,
-} from "../../../overlay/index.ts";
-import {
-  CniPlugin,
-  CniServer,
-  delegatedPools,
-  EndpointService,
-  hasLeases,
-  NetavarkPlugin,
-} from "../../../plugins/index.ts";
+import { type FabricSelf, type MeshPath, type NodeDesired, Reconciler } from "../../../overlay/index.ts";
+import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
 import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
-import { cniSocket, netavarkSocket } from "../../process/options.ts";
 import type { Teardown } from "../../process/teardown.ts";
-import { version } from "../../process/version.ts";
-import { NodeBgp } from "../bgp/node-bgp.ts";
 import { hostStateJournal, leasesPrefix } from "../node/agent-journal.ts";
 import { NodeLeaseHolder } from "../node/node-lease-holder.ts";
-import { filteredLinks } from "../policy/filtered-links.ts";
-import type { BalancedRanges } from "../service-addresses/balanced-ranges.ts";
-import type { NodeWireguard } from "../wireguard/node-wireguard.ts";
-import { containerMtu } from "./container-mtu.ts";
-import { desiredOf, emptyFabricView, type FabricView, readFabricView } from "./fabric-view.ts";
+import { desiredOf, FabricPosition, type FabricView } from "./fabric-view.ts";
+import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
-import { ipv4Only } from "./ipv4-only.ts";
 import { deleteUnusedLinks, leftovers } from "./leftovers.ts";
 import { NodeAddress } from "./node-address.ts";
+import { openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
 import { type NodePath, nodePaths } from "./node-paths.ts";
 import { overlayComponent } from "./overlay-component.ts";
@@ -70,18 +47,20 @@ export interface DataplaneOptions {
   readonly self: FabricSelf;
   readonly source: BlockSource;
   readonly fabric: ViewHandle;
-  readonly wireguard?: NodeWireguard;
+  /** The WireGuard mesh, which affects the MTU of containers and the paths to other nodes. */
+  readonly mesh?: { readonly spansNetworks: boolean; readonly paths: readonly MeshPath[] };
   /** Notifies the servers that this node uses nothing from an earlier node lease. */
   readonly relinquish: (epoch: number) => Promise<void>;
-  readonly runDir: string;
-  readonly servers?: readonly string[];
   /** Registrations of this node, among them its maintenance mode. */
   readonly registrations: Pick<AgentState, "check" | "onChange">;
+  readonly hooks: readonly DataplaneHooks[];
   readonly log: Log;
   /** Overrides the defaults of the allocator and of this host. */
   readonly fencing?: { readonly bootClock: BootClock; readonly marginMs: number };
   readonly netnsExists?: (path: string) => boolean;
 }
+
+type Members = Pick<Dataplane, "ipam" | "endpoints" | "nodeLease" | "reconciler" | "nodeAddress">;
 
 export class Dataplane {
   readonly ipam: NodeIpam;
@@ -89,24 +68,20 @@ export class Dataplane {
   readonly nodeLease: NodeLeaseHolder;
   readonly reconciler: Reconciler;
   readonly nodeAddress: NodeAddress;
-  readonly bgp: NodeBgp;
+  readonly networks: Pick<BlockSource, "network">;
   readonly #options: DataplaneOptions;
-  #self: FabricSelf;
-  #view: FabricView = emptyFabricView;
-  #stale = true;
-  #shared: readonly SharedRange[] = [];
-  #published: () => readonly PublishedPort[] = () => [];
-  #services: BalancedRanges | undefined;
-  #admit: (spec: EndpointSpec) => Promise<void> = async () => undefined;
+  readonly #position: FabricPosition;
   #delegated: { readonly pools: readonly Cidr[]; applied?: Promise<void> } = { pools: [] };
+  #isRunning = false;
   #isMember = false;
   #isDraining = false;
-  #journalProblem: string | undefined;
   /** The view's data about this node comes from the servers, not from the cache of an earlier run. */
   #isJoined = false;
 
   static async open(options: DataplaneOptions, teardown: Teardown): Promise<Dataplane> {
-    const { kernel, journal, clock, source, fabric, wireguard, log } = options;
+    const { kernel, journal, clock, source, fabric, relinquish, hooks, log } = options;
+    const position = new FabricPosition(fabric, options.self);
+    const changes = new Listeners();
     const ipam = await NodeIpam.open({
       journal: storeLeaseJournal(journal, leasesPrefix),
       source,
@@ -117,119 +92,113 @@ export class Dataplane {
           { leases: leases.length },
           "the node lease has ended, so the node leaves the fabric; its containers stay connected on this node",
         );
-        dataplane.apply();
+        changes.notify();
       },
     });
     teardown.add("ipam", () => ipam.stop());
+    const nodeAddress = new NodeAddress({
+      ipam,
+      networks: () => position.view.networks.values(),
+      clock,
+      log,
+    });
+    teardown.add("node address", () => nodeAddress.stop());
     const reconciler = new Reconciler({
       kernel,
       journal: hostStateJournal(journal),
       clock,
-      onVxlan: (used) => dataplane.nodeAddress.want(used),
+      onVxlan: (used) => nodeAddress.want(used),
+      onPass: (state, isRulesetReplaced) => {
+        for (const part of hooks) part.applied?.(state, isRulesetReplaced);
+      },
     });
     teardown.add("reconciler", () => reconciler.stop());
-    const underlayMtu = new UnderlayMtu(kernel);
-    const endpoints = await EndpointService.open({
-      addresses: kernelHasIpv6(await kernel.links()) ? ipam : ipv4Only(ipam),
-      links: filteredLinks(reconciler, (spec) => dataplane.#admit(spec)),
-      store: journal,
-      clock,
-      mtu: (name) =>
-        containerMtu(underlayMtu, dataplane.#self, source.network(name), wireguard?.spansNetworks),
-      segment: async (name) => {
-        const self = dataplane.#self;
-        const network = desiredOf(dataplane.view, self, []).networks.find((each) => each.name === name);
-        if (!network || !hasSegment(network)) return undefined;
-        return segmentOf(network, self, await underlayMtu.read(self));
-      },
-      pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
-      onPublished: () => dataplane.republish(),
-      publishedElsewhere: () => dataplane.#published(),
-      isTunnelPort: (port) => reconciler.ownsUdpPort(port),
-    });
+    const onPublished = async () => {
+      changes.notify();
+      await reconciler.reconcileNow();
+    };
+    const endpoints = await openEndpoints({ ...options, position, ipam, reconciler, onPublished });
     teardown.add("endpoints", () => endpoints.idle());
-    const { relinquish } = options;
     const nodeLease = await NodeLeaseHolder.open({ journal, clock, ipam, endpoints, relinquish, log });
-    const dataplane = new Dataplane(options, ipam, endpoints, nodeLease, reconciler);
-    teardown.add("node address", () => dataplane.nodeAddress.stop());
-    teardown.add("WireGuard", () => wireguard?.close());
-    teardown.add("BGP", () => dataplane.bgp.close());
-    teardown.add(
-      "endpoint changes",
-      endpoints.onChange(({ link }) =>
-        dataplane.apply(!link?.isPublished && !link?.segment && !dataplane.#isDraining),
-      ),
-    );
-    teardown.add(
-      "fabric view",
-      fabric.onChange(() => dataplane.#follow()),
-    );
-    teardown.add(
-      "maintenance",
-      options.registrations.onChange(() => {
-        if (dataplane.#isDraining !== dataplane.#isInMaintenance) dataplane.apply();
-      }),
-    );
-    if (fabric.ready) dataplane.#follow();
-    else
-      fabric.whenReady().then(
-        () => dataplane.#follow(),
-        () => undefined,
-      );
+    const dataplane = new Dataplane(options, position, {
+      ipam,
+      endpoints,
+      nodeLease,
+      reconciler,
+      nodeAddress,
+    });
+    changes.add(() => dataplane.apply());
     return dataplane;
   }
 
-  private constructor(
-    options: DataplaneOptions,
-    ipam: NodeIpam,
-    endpoints: EndpointService,
-    nodeLease: NodeLeaseHolder,
-    reconciler: Reconciler,
-  ) {
+  private constructor(options: DataplaneOptions, position: FabricPosition, members: Members) {
+    const { fabric, registrations } = options;
     this.#options = options;
-    this.#self = options.self;
-    this.ipam = ipam;
-    this.endpoints = endpoints;
-    this.nodeLease = nodeLease;
-    this.reconciler = reconciler;
-    this.bgp = new NodeBgp(options);
-    this.nodeAddress = new NodeAddress({
-      ipam,
-      networks: () => this.view.networks.values(),
-      clock: options.clock,
-      log: options.log,
-      onChange: () => this.apply(),
+    this.#position = position;
+    this.networks = options.source;
+    this.ipam = members.ipam;
+    this.endpoints = members.endpoints;
+    this.nodeLease = members.nodeLease;
+    this.reconciler = members.reconciler;
+    this.nodeAddress = members.nodeAddress;
+    this.nodeAddress.onChange(() => this.apply());
+    this.endpoints.onChange(({ link }) =>
+      this.apply(!link?.isPublished && !link?.segment && !this.#isDraining),
+    );
+    registrations.onChange(() => {
+      if (this.#isDraining !== this.#isInMaintenance) this.apply();
     });
+    fabric.onChange(() => this.apply());
+    // Empty content is no change.
+    fabric.whenReady().then(
+      () => this.apply(),
+      () => undefined,
+    );
   }
 
-  /** Changes the node's underlay addresses or the MAC of its VXLAN device. */
-  move(change: Partial<Pick<FabricSelf, "underlay" | "vtepMac">>): void {
-    this.#self = { ...this.#self, ...change };
+  /**
+   * Starts to compute the desired state. That ends before the teardown reaches anything that was added earlier, so the
+   * hooks see no closed part.
+   */
+  start(teardown: Teardown): void {
+    this.#isRunning = true;
+    teardown.add("desired state", async () => {
+      await this.endpoints.idle();
+      this.#isRunning = false;
+      await this.reconciler.stop();
+    });
     this.apply();
   }
 
-  /** Sets the parts of the pools that this host uses itself, which take precedence. */
-  share(ranges: readonly SharedRange[]): void {
-    this.#shared = ranges;
-    this.#services?.share(ranges);
-    this.apply();
+  /** Starts to keep the kernel in the desired state, and detaches endpoints left by a crash or a reboot. */
+  async settle(): Promise<void> {
+    this.reconciler.start();
+    if (this.#options.fabric.ready) await this.reconciler.reconcileNow();
+    await this.nodeLease.clear();
+    await this.#forgetLeftovers();
+    await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
   }
 
-  /** Sets the source of published ports, which is read at each change. */
-  publishFrom(published: () => readonly PublishedPort[]): void {
-    this.#published = published;
-    this.apply();
-  }
-
-  /** Sets the source of the ranges of service addresses; `apply` must be called when they change. */
-  balance(services: BalancedRanges): void {
-    this.#services = services;
-    this.apply();
-  }
-
-  /** Sets the function that resolves when network policies apply to a new endpoint. */
-  admitBy(admit: (spec: EndpointSpec) => Promise<void>): void {
-    this.#admit = admit;
+  /** Hands the current desired state to the reconciler; for `isApplied` see there. Does nothing before `start`. */
+  apply(isApplied = false): void {
+    const { fabric, hooks } = this.#options;
+    if (!this.#isRunning || !fabric.ready) return;
+    const { view } = this;
+    const self = { ...this.#position.self, fabric: this.nodeAddress.addresses };
+    const published = [...hooks.flatMap((part) => part.published?.() ?? []), ...this.endpoints.published()];
+    const pools = delegatedPools(this.endpoints.list());
+    if (pools.join() !== this.#delegated.pools.join()) this.#delegated = { pools };
+    this.#isMember = this.ipam.fenceStatus().kind === "open";
+    this.#isDraining = this.#isInMaintenance;
+    const node = { view, isMember: this.#isMember, isDraining: this.#isDraining };
+    let state: NodeDesired = {
+      ...desiredOf(view, self, this.endpoints.links()),
+      published,
+      delegatedPools: pools,
+    };
+    for (const part of hooks) state = part.desired?.(state, node) ?? state;
+    this.reconciler.setDesired(this.#isMember ? state : { ...state, remotes: [] }, isApplied);
+    this.nodeAddress.look();
   }
 
   /** Resolves when the packet filter has all current published ports. */
@@ -238,52 +207,30 @@ export class Dataplane {
     await this.reconciler.reconcileNow();
   }
 
+  /** Resolves when the kernel admits the pools of the containers whose interfaces other plugins create. */
+  applyDelegatedPools(): Promise<void> {
+    const delegated = this.#delegated;
+    delegated.applied ??= this.republish();
+    return delegated.applied;
+  }
+
+  /** Changes the node's underlay addresses or the MAC of its VXLAN device. */
+  move(change: Partial<Pick<FabricSelf, "underlay" | "vtepMac">>): void {
+    this.#position.move(change);
+    this.apply();
+  }
+
   get view(): FabricView {
-    if (this.#stale && this.#options.fabric.ready) {
-      this.#view = readFabricView(this.#options.fabric.items);
-      this.#stale = false;
-    }
-    return this.#view;
+    return this.#position.view;
   }
 
   get paths(): readonly NodePath[] {
-    return nodePaths({ onLink: this.reconciler.status.paths, mesh: this.#options.wireguard?.paths ?? [] });
+    return nodePaths({ onLink: this.reconciler.status.paths, mesh: this.#options.mesh?.paths ?? [] });
   }
 
   /** True if networks and a node lease are known from an earlier run, so that containers can be served without a server. */
   get worksAlone(): boolean {
     return this.#options.fabric.ready && this.ipam.fenceStatus().kind === "open";
-  }
-
-  /** Detaches endpoints left by a crash or a reboot, and starts to keep the kernel in the desired state. */
-  async settle(): Promise<void> {
-    await this.#options.wireguard?.start(() => this.apply());
-    this.reconciler.start();
-    this.#services?.start();
-    if (this.#options.fabric.ready) await this.reconciler.reconcileNow();
-    await this.nodeLease.clear();
-    await this.#forgetLeftovers();
-    await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
-  }
-
-  /** Serves the CNI and netavark plugins. */
-  async serve(teardown: Teardown): Promise<void> {
-    const { clock, runDir, source } = this.#options;
-    await this.settle();
-    const plugin = new CniPlugin({
-      endpoints: this.endpoints,
-      addresses: this.ipam,
-      networks: source,
-      clock,
-      onDelegated: () => (this.#delegated.applied ??= this.republish()),
-    });
-    const podman = new NetavarkPlugin({ endpoints: this.endpoints, networks: source, version });
-    const plugins = { [cniSocket]: plugin, [netavarkSocket]: podman };
-    for (const [name, each] of Object.entries(plugins)) {
-      const answer = (request: Uint8Array) => each.answer(request);
-      const server = await CniServer.listen({ socketPath: join(runDir, name), clock, answer });
-      teardown.add(name, () => server.close());
-    }
   }
 
   /** Enters the node lease of a server's welcome. */
@@ -295,8 +242,8 @@ export class Dataplane {
 
   /** Returns this node's inventory, for servers that lost the address plan; undefined if it has never had a node lease. */
   inventory(): string | undefined {
-    const { held } = this.nodeLease;
-    return held && nodeInventory(this.#options.self.name, held, this.ipam, this.view);
+    const { current } = this.nodeLease;
+    return current && nodeInventory(this.#options.self.name, current, this.ipam, this.view);
   }
 
   /** Handles a renewal of this node's lease. A node that had left the fabric returns to it. */
@@ -321,62 +268,11 @@ export class Dataplane {
         endpoints: this.endpoints.links().length,
         nodesWithBlocks: this.view.prefixes.size,
       }),
-      ...(this.#options.wireguard?.components() ?? []),
-      this.#journalProblem === undefined
-        ? { name: "cni", state: "ok", summary: join(this.#options.runDir, cniSocket) }
-        : { name: "cni", state: "degraded", summary: this.#journalProblem },
-      ...(this.#services?.components() ?? []),
     ];
-  }
-
-  /** Checks whether containers can be added; `components` reports the result. */
-  async lookAtJournal(): Promise<void> {
-    this.#journalProblem = await this.endpoints.assertWritable().then(
-      () => undefined,
-      (error: unknown) =>
-        `no container can be added: ${messageOf(error)}; make room on the disk of the agent's data directory`,
-    );
   }
 
   get #isInMaintenance(): boolean {
     return this.#options.registrations.check(nodeMaintenanceCheck) !== undefined;
-  }
-
-  #follow(): void {
-    this.#stale = true;
-    this.apply();
-  }
-
-  /** Hands the current desired state to the reconciler; for `isApplied` see there. */
-  apply(isApplied = false): void {
-    if (!this.#options.fabric.ready) return;
-    const self = { ...this.#self, fabric: this.nodeAddress.addresses };
-    const endpoints = this.endpoints.links();
-    const plain = desiredOf(this.view, self, endpoints);
-    const published = [...this.#published(), ...this.endpoints.published()];
-    const pools = delegatedPools(this.endpoints.list());
-    if (pools.join() !== this.#delegated.pools.join()) this.#delegated = { pools };
-    const serviceRanges = this.#services?.ranges ?? noRanges;
-    this.#isMember = this.ipam.fenceStatus().kind === "open";
-    this.#isDraining = this.#isInMaintenance;
-    const fabric = this.#options.wireguard?.extend(plain, this.view, this.#isMember) ?? plain;
-    const announced = this.bgp.follow({
-      view: this.view,
-      items: this.#options.fabric.items,
-      self: this.#self,
-      isMember: this.#isMember,
-      ...(this.#isDraining && { remaining: endpoints.flatMap(({ addresses }) => addresses) }),
-    });
-    const desired = yieldTo(this.#shared, {
-      ...fabric,
-      published,
-      announced,
-      serviceRanges,
-      delegatedPools: pools,
-    });
-    this.reconciler.setDesired(this.#isMember ? desired : { ...desired, remotes: [] }, isApplied);
-    this.#services?.placeAt(desired);
-    this.nodeAddress.look();
   }
 
   async #forgetLeftovers(): Promise<void> {
@@ -394,5 +290,3 @@ export class Dataplane {
     for (const error of await this.endpoints.detachAll(gone)) log.warn({ error }, "detach a leftover");
   }
 }
-
-const noRanges: readonly Cidr[] = [];

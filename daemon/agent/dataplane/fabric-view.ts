@@ -5,7 +5,7 @@
  */
 import { type Cidr, hostCidr } from "../../../base/addr/index.ts";
 import { type BgpPeer, peersPrefix } from "../../../bgp/index.ts";
-import { offers, releaseOfNode } from "../../../control/index.ts";
+import { offers, releaseOfNode, type ViewHandle } from "../../../control/index.ts";
 import type { BlockClaim, NetworkRecord, StaticClaim } from "../../../ipam/index.ts";
 import type { FabricSelf, NodeDesired, RemoteNode, RemotePrefix } from "../../../overlay/index.ts";
 import { type NodeRecord, nodesPrefix } from "../../../registry/index.ts";
@@ -30,6 +30,35 @@ export const emptyFabricView: FabricView = {
   peers: [],
   damaged: 0,
 };
+
+/** The fabric and this node's place in it. Create it before any other listener of the view that reads it. */
+export class FabricPosition {
+  readonly #fabric: ViewHandle;
+  #self: FabricSelf;
+  #view: FabricView | undefined;
+
+  constructor(fabric: ViewHandle, self: FabricSelf) {
+    this.#fabric = fabric;
+    this.#self = self;
+    fabric.onChange(() => {
+      this.#view = undefined;
+    });
+  }
+
+  get self(): FabricSelf {
+    return this.#self;
+  }
+
+  /** The same object until the fabric changes. */
+  get view(): FabricView {
+    if (this.#fabric.ready) this.#view ??= readFabricView(this.#fabric.items);
+    return this.#view ?? emptyFabricView;
+  }
+
+  move(change: Partial<FabricSelf>): void {
+    this.#self = { ...this.#self, ...change };
+  }
+}
 
 /** `items`: store key → record. */
 export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView {

@@ -35,7 +35,8 @@ beforeEach(() => {
     },
   } as Ipam;
   const log = { warn: () => undefined } as unknown as NodeAddressOptions["log"];
-  address = new NodeAddress({ ipam, networks: () => networks, clock, log, onChange: () => changes++ });
+  address = new NodeAddress({ ipam, networks: () => networks, clock, log });
+  address.onChange(() => changes++);
 });
 
 function network(name: string, createdAtMs: number, cidrs: readonly string[]): NetworkRecord {

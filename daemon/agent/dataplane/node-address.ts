@@ -7,8 +7,10 @@
  *
  * Traffic between containers works without them, so a full pool causes only a warning and a retry.
  */
+
 import { type Family, familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import { familiesOf, type LeaseOwner, type NetworkRecord, type NodeIpam } from "../../../ipam/index.ts";
 import { backendOf, vxlanDevice } from "../../../overlay/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -24,15 +26,13 @@ export interface NodeAddressOptions {
   readonly networks: () => Iterable<NetworkRecord>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called when the addresses have changed. */
-  readonly onChange: () => void;
 }
 
 export class NodeAddress {
   readonly #options: NodeAddressOptions;
   /** Network → time until which it is not used. */
   readonly #avoided = new Map<string, number>();
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #isWanted = false;
   #running: Promise<void> = Promise.resolve();
   #retry: Timer | undefined;
@@ -48,8 +48,7 @@ export class NodeAddress {
 
   /** Calls the listener when the addresses have changed. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Allocates missing addresses, now and after a change of networks or node lease. */
@@ -68,7 +67,7 @@ export class NodeAddress {
     const { clock, ipam } = this.#options;
     this.#avoided.set(network, clock.monotonicMs() + avoidMs);
     await this.#run(async () => {
-      if ((await ipam.release(network, owner)).length > 0) this.#changed();
+      if ((await ipam.release(network, owner)).length > 0) this.#listeners.notify();
     });
     this.look();
   }
@@ -93,12 +92,7 @@ export class NodeAddress {
         this.#tryLater();
       }
     }
-    if (this.addresses.length !== had) this.#changed();
-  }
-
-  #changed(): void {
-    this.#options.onChange();
-    for (const listener of this.#listeners) listener();
+    if (this.addresses.length !== had) this.#listeners.notify();
   }
 
   /** Returns the address families that a network has but the node lacks. */

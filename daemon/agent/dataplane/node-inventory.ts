@@ -5,7 +5,7 @@ import type { FabricView } from "./fabric-view.ts";
 
 export function nodeInventory(
   node: string,
-  nodeLease: NonNullable<NodeLeaseHolder["held"]>,
+  nodeLease: NonNullable<NodeLeaseHolder["current"]>,
   ipam: NodeIpam,
   view: FabricView,
 ): string {

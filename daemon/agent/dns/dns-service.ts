@@ -31,7 +31,7 @@ import { dnsMetrics } from "./dns-meter.ts";
 export interface DnsServiceOptions {
   readonly catalog: CatalogReader;
   /** Number of names that the node follows. */
-  readonly heldNames: () => number;
+  readonly nameCount: () => number;
   /** Returns the reason while ACLs hide the names of all services. */
   readonly whyAllHidden: () => string | undefined;
   readonly node: string;
@@ -85,7 +85,7 @@ export class DnsService {
   }
 
   components(): readonly ComponentStatus[] {
-    const { listen, heldNames } = this.#options;
+    const { listen, nameCount } = this.#options;
     const host = this.#host.stats();
     const { upstreams } = host.forward;
     const circle = upstreams.length > 0 && upstreams.every(({ loops }) => loops);
@@ -99,7 +99,7 @@ export class DnsService {
         name: "dns",
         state: this.#gateway && !circle ? "ok" : "degraded",
         summary: `${printHostPort(listen)}${gateway}${this.#gateway ? "" : `; not for containers: ${this.#gatewayProblem}`}${others}`,
-        details: { names: heldNames(), host, containers: this.#gateway?.stats() },
+        details: { names: nameCount(), host, containers: this.#gateway?.stats() },
       },
       // A component of its own, because the node is ready for containers all the same.
       ...(hidden

@@ -72,7 +72,9 @@ let announced: CatalogChange[];
 beforeEach(() => {
   clock = new ManualClock();
   views = new Views();
-  catalog = new ViewCatalog(views, clock, "dc1", { viewsMax: 3, idleMs: 1000, firstAnswerMs: 100 });
+  catalog = new ViewCatalog(views, clock, "dc1", {
+    limits: { viewsMax: 3, idleMs: 1000, firstAnswerMs: 100 },
+  });
   announced = [];
   catalog.onChange((change) => announced.push(change));
 });

@@ -61,6 +61,14 @@ export const viewCatalogLimits: ViewCatalogLimits = {
   staleAfterMs: 5000,
 };
 
+interface ViewCatalogOptions {
+  readonly limits?: Partial<ViewCatalogLimits>;
+  /** Follows the links of this datacenter too. */
+  readonly isFederated?: boolean;
+  /** Marks the instances at addresses that this node cannot reach. */
+  readonly unreachable?: Pick<UnreachableNodes, "addressesOf" | "onChange">;
+}
+
 interface OpenView {
   readonly handle: ViewHandle;
   readonly change: CatalogChange;
@@ -76,11 +84,12 @@ export class ViewCatalog implements CatalogReader {
   readonly #views = new Map<string, OpenView>();
   readonly #listeners = new Set<(change: CatalogChange) => void>();
   readonly #age: CatalogAge;
-  #links: LinkedViews | undefined;
-  #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
+  readonly #links: LinkedViews | undefined;
+  readonly #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
   #sweep: Timer | undefined;
 
-  constructor(opener: ViewOpener, clock: Clock, datacenter: string, limits: Partial<ViewCatalogLimits> = {}) {
+  constructor(opener: ViewOpener, clock: Clock, datacenter: string, options: ViewCatalogOptions = {}) {
+    const { limits, isFederated, unreachable } = options;
     this.#opener = opener;
     this.#clock = clock;
     this.#datacenter = datacenter.toLowerCase();
@@ -88,25 +97,17 @@ export class ViewCatalog implements CatalogReader {
     this.#age = new CatalogAge(opener, clock, this.#limits.staleAfterMs, () =>
       this.#announce({ kind: "all" }),
     );
+    this.#links = isFederated
+      ? new LinkedViews({
+          list: opener.subscribe(datacenterViews.list),
+          clock,
+          read: (view, change, read) => this.#read(view, change, read),
+          announce: (change) => this.#announce(change),
+        })
+      : undefined;
+    this.#unreachableAt = unreachable && ((node) => unreachable.addressesOf(node));
+    unreachable?.onChange(() => this.#announce({ kind: "all" }));
     this.#armSweep();
-  }
-
-  /** Starts to follow the links of this datacenter. */
-  withLinks(): this {
-    this.#links ??= new LinkedViews({
-      list: this.#opener.subscribe(datacenterViews.list),
-      clock: this.#clock,
-      read: (view, change, read) => this.#read(view, change, read),
-      announce: (change) => this.#announce(change),
-    });
-    return this;
-  }
-
-  /** Marks the instances at addresses that this node cannot reach. */
-  without(unreachable: Pick<UnreachableNodes, "addressesOf" | "onChange">): this {
-    this.#unreachableAt = (node) => unreachable.addressesOf(node);
-    unreachable.onChange(() => this.#announce({ kind: "all" }));
-    return this;
   }
 
   get federation(): CatalogReader["federation"] {

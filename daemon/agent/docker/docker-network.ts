@@ -2,13 +2,16 @@
  * The backend of the Docker network driver on this node. Networks come from the `fabric` view, changes of the address
  * plan go through a server, and addresses and interfaces come from the dataplane.
  */
+
 import { join } from "node:path";
 import type { ComponentStatus } from "../../../api/index.ts";
 import { hostCidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient, ViewHandle } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
+import type { PublishedPort } from "../../../overlay/index.ts";
 import { DockerDriver, type EngineClient, type FabricPlan, Restarter } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -40,24 +43,16 @@ export interface DockerNetworkOptions {
 }
 
 export interface DockerNetworkService {
+  published(): readonly PublishedPort[];
   /** Serves engines. @throws DOCKER_SOCKET_IN_USE for an explicitly configured directory */
   serve(teardown: Teardown): Promise<void>;
   component(): ComponentStatus;
 }
 
-/** Must run before the first reconciliation, so that it includes all published ports. */
 export async function openDockerNetwork(options: DockerNetworkOptions): Promise<DockerNetworkService> {
   const { dataplane, kernel, journal, clock, runDir, engine, graceMs, log } = options;
   const canAllocate = () => dataplane.ipam.fenceStatus().kind === "open";
-  const restarter: Restarter | undefined =
-    engine &&
-    new Restarter({
-      engine,
-      isOwnNetwork: (id) => driver.journal.networks.get(id) !== undefined,
-      canAllocate,
-      clock,
-      log: (level, message, details) => log[level](details, `docker: ${message}`),
-    });
+  const failedCalls = new Listeners();
   const driver = await DockerDriver.open({
     store: journal,
     plan: fabricPlan(options),
@@ -72,7 +67,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     onAnswer: ({ method, durationMs, error }) => {
       if (error === undefined) return log.debug({ method, durationMs }, "docker: call");
       log.warn({ method, durationMs, error }, "docker: call failed");
-      restarter?.look();
+      failedCalls.notify();
     },
     onCollected: ({ errors, ...report }) => {
       log.info(report, "docker: removed leftovers that the engine does not list");
@@ -80,7 +75,16 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
         log.warn({ error }, "docker: remove leftovers that the engine does not list");
     },
   });
-  dataplane.publishFrom(() => driver.published());
+  const restarter =
+    engine &&
+    new Restarter({
+      engine,
+      isOwnNetwork: (id) => driver.journal.networks.get(id) !== undefined,
+      canAllocate,
+      clock,
+      log: (level, message, details) => log[level](details, `docker: ${message}`),
+    });
+  failedCalls.add(() => restarter?.look());
   const ownSocket = join(runDir, dockerSocket);
   const pluginSocket = new PluginSocket({
     directory: options.pluginDir ?? defaultPluginDir,
@@ -91,6 +95,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     log,
   });
   return {
+    published: () => driver.published(),
     async serve(teardown) {
       teardown.add("Docker driver", () => driver.close());
       teardown.add("Docker plugin socket", () => pluginSocket.stop());

@@ -9,7 +9,6 @@
 import { randomUUID } from "node:crypto";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import type { RegistrationSource } from "../../../control/index.ts";
 import { containerNameKind, type ServiceRecord } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
@@ -41,12 +40,13 @@ export interface ReleaseLogOptions {
   readonly node: string;
   readonly journal: Store;
   readonly clock: Clock;
+  /** Called when `records` has changed. */
+  readonly onChange: () => void;
   readonly onFailure: (error: unknown) => void;
 }
 
 export class ReleaseLog {
   readonly #options: ReleaseLogOptions;
-  readonly #listeners = new Set<() => void>();
   #entries: Entries;
   /** Addresses of the log that are known to have no container. */
   readonly #vacant = new Set<Ip>();
@@ -68,22 +68,8 @@ export class ReleaseLog {
     this.#record = this.#currentRecord();
   }
 
-  /** Adds the log to the registrations of another source. */
-  beside(source: RegistrationSource): RegistrationSource {
-    return {
-      registrations: () => {
-        const { services, checks } = source.registrations();
-        return { services: this.#record ? [...services, this.#record] : services, checks };
-      },
-      onChange: (listener) => {
-        const unsubscribe = source.onChange(listener);
-        this.#listeners.add(listener);
-        return () => {
-          unsubscribe();
-          this.#listeners.delete(listener);
-        };
-      },
-    };
+  records(): readonly ServiceRecord[] {
+    return this.#record ? [this.#record] : [];
   }
 
   released(addresses: readonly Ip[]): void {
@@ -117,7 +103,7 @@ export class ReleaseLog {
     });
     this.#save();
     this.#record = this.#currentRecord();
-    for (const listener of this.#listeners) listener();
+    this.#options.onChange();
   }
 
   #save(): void {

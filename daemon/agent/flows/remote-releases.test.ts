@@ -21,14 +21,18 @@ async function nodes() {
   };
   const journal = await newJournal();
   const open = (own = journal) =>
-    ReleaseLog.open({ node: "n1", journal: own, clock, onFailure: (error) => expect.fail(String(error)) });
+    ReleaseLog.open({
+      node: "n1",
+      journal: own,
+      clock,
+      onChange: () => undefined,
+      onFailure: (error) => expect.fail(String(error)),
+    });
   const reader = new RemoteReleases("n2");
   reader.logged([], heldBy("n1"));
   const items = async (log: ReleaseLog) => {
     await clock.advance(releaseLimits.releasePauseMs);
-    const none = { registrations: () => ({ services: [], checks: [] }), onChange: () => () => undefined };
-    const { services } = log.beside(none).registrations();
-    return services.map((service) => ({ node: { name: "n1" }, service }) as ServiceViewItem);
+    return log.records().map((service) => ({ node: { name: "n1" }, service }) as ServiceViewItem);
   };
   const read = async (log: ReleaseLog) => reader.logged(await items(log), heldBy("n1"));
   return { log: await open(), open, newJournal, reader, items, read };

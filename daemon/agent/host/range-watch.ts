@@ -8,8 +8,10 @@
  * Cost: one dump of all routes per check. There is at most one check per `paceMs`, and one per `rangeLookMs` for
  * connections and name servers, because the kernel does not report their changes.
  */
+
 import { cidrContainsCidr } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import {
   addressesInUse,
   isInside,
@@ -31,7 +33,6 @@ export interface RangeWatchOptions {
   readonly clock: Clock;
   readonly networks: () => Iterable<NamedPools>;
   readonly log: Pick<Log, "warn">;
-  readonly onChange: (shared: readonly SharedRange[]) => void;
   /** Default: the addresses of this host's connections. */
   readonly addresses?: () => readonly UsedRange[];
 }
@@ -50,6 +51,7 @@ const { rangeLookMs, rangePeersMax, rangePeerMs } = hostChangeLimits;
 export class RangeWatch {
   readonly #options: RangeWatchOptions;
   readonly #ending = new AbortController();
+  readonly #listeners = new Listeners<[readonly SharedRange[]]>();
   #judged: readonly Judged[];
   #shared: readonly SharedRange[] = [];
   #pools = "";
@@ -64,6 +66,16 @@ export class RangeWatch {
   private constructor(options: RangeWatchOptions, judged: readonly Judged[]) {
     this.#options = options;
     this.#judged = judged;
+  }
+
+  /** The host's ranges that overlap with a pool. */
+  get shared(): readonly SharedRange[] {
+    return this.#shared;
+  }
+
+  /** Calls the listener when `shared` has changed. Returns a function that unsubscribes. */
+  onChange(listener: (shared: readonly SharedRange[]) => void): () => void {
+    return this.#listeners.add(listener);
   }
 
   /** The ranges that the host keeps. It cannot reach containers in them. */
@@ -87,10 +99,10 @@ export class RangeWatch {
   }
 
   /** Checks the ranges now. Never rejects. */
-  look(): Promise<void> {
+  poll(): Promise<void> {
     const { log } = this.#options;
     this.#looking = this.#looking
-      .then(() => this.#look())
+      .then(() => this.#poll())
       .catch((error: unknown) => log.warn({ error }, "check the address ranges that this host uses"));
     return this.#looking;
   }
@@ -107,13 +119,13 @@ export class RangeWatch {
     this.#next?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#next = undefined;
-      void this.look().then(() => this.#lookIn(rangeLookMs));
+      void this.poll().then(() => this.#lookIn(rangeLookMs));
     });
     this.#next = { dueMs, timer };
   }
 
-  async #look(): Promise<void> {
-    const { kernel, clock, networks, onChange, addresses = addressesInUse } = this.#options;
+  async #poll(): Promise<void> {
+    const { kernel, clock, networks, addresses = addressesInUse } = this.#options;
     this.#pools = this.#poolsNow();
     if (this.#pools === "") return;
     const [routes, links] = await Promise.all([kernel.routes(), kernel.links()]);
@@ -123,7 +135,7 @@ export class RangeWatch {
     const shared = sharedRanges(networks(), { routes, links, addresses: foreign });
     if (textOf(shared) === textOf(this.#shared)) return;
     this.#shared = shared;
-    onChange(shared);
+    this.#listeners.notify(shared);
   }
 
   /** Classifies and journals addresses in pools, except plain connections to containers of the fabric. */

@@ -5,10 +5,8 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import type { HostProblem, HostUses } from "../../../host/index.ts";
-import { type CheckReport, type HostView, inspect, systemHost } from "../../../host/index.ts";
+import { type CheckReport, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
-import type { Teardown } from "../../process/teardown.ts";
-import { type AgentFacts, agentUses } from "./agent-uses.ts";
 import { hostWatchLimits } from "./limits.ts";
 
 export interface HostWatchOptions {
@@ -16,17 +14,6 @@ export interface HostWatchOptions {
   readonly uses: () => HostUses;
   readonly clock: Clock;
   readonly log: Log;
-}
-
-/** Creates a watch, which checks the host after `start`. */
-export function watchHost(
-  facts: () => AgentFacts,
-  options: Pick<HostWatchOptions, "clock" | "log">,
-  teardown: Teardown,
-): HostWatch {
-  const watch = new HostWatch({ ...options, host: systemHost(), uses: () => agentUses(facts()) });
-  teardown.add("host watch", () => watch.stop());
-  return watch;
 }
 
 export class HostWatch {
@@ -58,7 +45,7 @@ export class HostWatch {
     const { hostLookAgeMs, hostLookWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#lookedMs ?? Number.NEGATIVE_INFINITY);
     // A known obstacle may have just been fixed.
-    if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.look());
+    if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.poll());
     const obstacles = this.#reports.flatMap((report) => report.problems);
     const [first] = obstacles;
     return {
@@ -72,12 +59,12 @@ export class HostWatch {
   #lookIn(delayMs: number): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.setTimer(delayMs, () => {
-      void this.look().then(() => this.#lookIn(hostWatchLimits.hostLookMs));
+      void this.poll().then(() => this.#lookIn(hostWatchLimits.hostLookMs));
     });
   }
 
   /** Runs the checks, one run at a time. Never rejects. */
-  look(): Promise<void> {
+  poll(): Promise<void> {
     this.#looking ??= this.#inspect().finally(() => {
       this.#looking = undefined;
     });

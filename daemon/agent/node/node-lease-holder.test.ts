@@ -77,7 +77,7 @@ beforeEach(async () => {
   });
 });
 
-async function welcome(storeId = "s1", heldEpoch = nodeLease.held?.epoch): Promise<ServerWelcome> {
+async function welcome(storeId = "s1", heldEpoch = nodeLease.current?.epoch): Promise<ServerWelcome> {
   const { epoch } = await pools.joinNode("n1", heldEpoch);
   const sentAtMs = clock.monotonicMs();
   return {
@@ -197,7 +197,7 @@ test("the address plan of another store invalidates all addresses, and epochs of
   const first = await welcome("s2");
   await nodeLease.joined(first);
   expect(attachedAddresses()).toEqual([]);
-  expect(nodeLease.held).toEqual({ storeId: "s2", epoch: first.epoch });
+  expect(nodeLease.current).toEqual({ storeId: "s2", epoch: first.epoch });
   await clock.advance(60_000);
   expect(relinquished).toEqual([]);
 });
@@ -206,10 +206,10 @@ test("overlapping welcomes from two stores end in the later store with its own e
   await nodeLease.joined(await welcome());
   const [a, b] = [await welcome("s2"), { ...(await welcome("s3")), epoch: 977 }];
   await Promise.all([nodeLease.joined(a), nodeLease.joined(b)]);
-  expect(nodeLease.held).toEqual({ storeId: "s3", epoch: 977 });
+  expect(nodeLease.current).toEqual({ storeId: "s3", epoch: 977 });
   expect(
     await NodeLeaseHolder.open({ journal, clock, ipam, endpoints, relinquish, log: {} as never }).then(
-      ({ held }) => held,
+      ({ current }) => current,
     ),
   ).toEqual({
     storeId: "s3",

@@ -51,7 +51,7 @@ export class NodeLeaseHolder {
   }
 
   /** The node lease that the node asks a server to continue. */
-  get held(): { readonly storeId: string; readonly epoch: number } | undefined {
+  get current(): { readonly storeId: string; readonly epoch: number } | undefined {
     const epoch = this.#options.ipam.epoch();
     return epoch === undefined || this.#plan === undefined ? undefined : { storeId: this.#plan, epoch };
   }

@@ -11,7 +11,7 @@ test("labels are known after the first inspection, and after a restart of the ag
   const store = new MemoryStore();
   const labels = await DockerLabels.open(store, fail);
   let changes = 0;
-  labels.onChange = () => changes++;
+  labels.onChange(() => changes++);
   expect(labels.of("e1")).toBeUndefined();
   labels.learn(container("e1", { app: "web" }));
   labels.learn(container("e1", { app: "web" }));

@@ -3,6 +3,7 @@
  * they are known when the registrar has inspected the started container. They are kept on disk, because a restarted agent
  * must not close containers until the engine responds.
  */
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { Labels } from "../../../policy/index.ts";
 import type { Store } from "../../../store/index.ts";
 
@@ -17,7 +18,7 @@ export class DockerLabels {
   readonly #store: Store;
   readonly #labels: Map<string, Labels>;
   readonly #onFailure: (error: unknown) => void;
-  onChange: () => void = () => undefined;
+  readonly #listeners = new Listeners();
 
   static async open(store: Store, onFailure: (error: unknown) => void): Promise<DockerLabels> {
     const { items } = await store.range(prefix);
@@ -34,6 +35,11 @@ export class DockerLabels {
     this.#onFailure = onFailure;
   }
 
+  /** Calls the listener when new labels are known. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    return this.#listeners.add(listener);
+  }
+
   of(endpointId: string): Labels | undefined {
     return this.#labels.get(endpointId);
   }
@@ -47,7 +53,7 @@ export class DockerLabels {
     const value = Buffer.from(JSON.stringify(labels));
     for (const id of fresh) this.#labels.set(id, labels);
     this.#write(fresh.map((id) => ({ op: "put", key: prefix + id, value })));
-    this.onChange();
+    this.#listeners.notify();
   }
 
   forget(endpointIds: readonly string[]): void {

@@ -8,6 +8,7 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { ControlClient, ViewChange, ViewHandle } from "../../../control/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
@@ -68,7 +69,7 @@ export class NodePolicies {
   #groups = indexGroups([]);
   #groupsById: ReadonlyMap<string, PeerGroup> = new Map();
   #damaged = 0;
-  #onChange: ((policies: readonly NetworkPolicy[]) => void) | undefined;
+  readonly #listeners = new Listeners();
   #isStarted = false;
   readonly #started = Promise.withResolvers<void>();
   /** Addresses of endpoints that are being attached, which the journal does not have yet. */
@@ -124,8 +125,10 @@ export class NodePolicies {
       "policy endpoints",
       dataplane.endpoints.onChange(() => this.#endpointsChanged()),
     );
-    labels.onChange = () => this.#endpointsChanged();
-    dataplane.admitBy((spec) => this.#admit(spec));
+    teardown.add(
+      "policy labels",
+      labels.onChange(() => this.#endpointsChanged()),
+    );
     this.#publish();
     const first = this.#filter.update();
     // Without a policy there is only an old table to remove, for which nobody has to wait.
@@ -137,10 +140,9 @@ export class NodePolicies {
     return this.#policies;
   }
 
-  /** Sets the function that gets all policies, now and after each change. */
-  onChange(listener: (policies: readonly NetworkPolicy[]) => void): void {
-    this.#onChange = listener;
-    listener(this.#policies);
+  /** Calls the listener when `all` has changed. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    return this.#listeners.add(listener);
   }
 
   /** Resolves when the packet filter has the current policies and peers, or has failed to load them. */
@@ -193,7 +195,8 @@ export class NodePolicies {
     return [{ name: "bridge filter", state: "degraded", summary: `${cause}; ${cure}` }];
   }
 
-  async #admit({ containerId, ifname, addresses }: EndpointSpec): Promise<void> {
+  /** Resolves when the packet filter has the policies of a new endpoint; otherwise its interface would stay closed. */
+  async admit({ containerId, ifname, addresses }: EndpointSpec): Promise<void> {
     if (this.#policies.length === 0) return;
     this.#arriving.set(`${containerId}/${ifname}`, addresses);
     await this.#filter.update();
@@ -235,7 +238,7 @@ export class NodePolicies {
     }
     this.#policies = policies;
     this.#groups = indexGroups(policies);
-    this.#onChange?.(policies);
+    this.#listeners.notify();
     this.#groupsById = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
   }
 

@@ -4,34 +4,20 @@
  * policies and the endpoints, so the agent does not store them.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { RegistrationSource } from "../../../control/index.ts";
 import { containerNameKind, peerGroupService, type ServiceRecord } from "../../../registry/index.ts";
 
 export class PeerRegistrations {
   readonly #node: string;
-  readonly #listeners = new Set<() => void>();
+  readonly #onChange: () => void;
   #records: ReadonlyMap<string, ServiceRecord> = new Map();
 
-  constructor(node: string) {
+  constructor(node: string, onChange: () => void) {
     this.#node = node;
+    this.#onChange = onChange;
   }
 
-  /** Adds the members to the registrations of another source. */
-  beside(source: RegistrationSource): RegistrationSource {
-    return {
-      registrations: () => {
-        const { services, checks } = source.registrations();
-        return { services: [...services, ...this.#records.values()], checks };
-      },
-      onChange: (listener) => {
-        const unsubscribe = source.onChange(listener);
-        this.#listeners.add(listener);
-        return () => {
-          unsubscribe();
-          this.#listeners.delete(listener);
-        };
-      },
-    };
+  records(): Iterable<ServiceRecord> {
+    return this.#records.values();
   }
 
   /** Records that stay keep their identity, by which the control client knows them. */
@@ -44,7 +30,7 @@ export class PeerRegistrations {
     const isSame = records.size === this.#records.size && records.keys().every((id) => this.#records.has(id));
     if (isSame) return;
     this.#records = records;
-    for (const listener of this.#listeners) listener();
+    this.#onChange();
   }
 
   #record(id: string, group: string, address: Ip): ServiceRecord {

@@ -10,7 +10,7 @@ export class GuardedNetworks {
   readonly #policies: readonly NetworkPolicy[];
   #known: { readonly sources: string; readonly names: ReadonlySet<string> } | undefined;
 
-  constructor(policies: readonly NetworkPolicy[] = []) {
+  constructor(policies: readonly NetworkPolicy[]) {
     this.#policies = policies;
   }
 

@@ -1,14 +1,17 @@
 /** From the view of service addresses to the balancer, and what a host that uses their range itself does. */
+
 import { expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewChange, ViewHandle } from "../../../control/index.ts";
+import type { SharedRange } from "../../../host/index.ts";
 import {
   type BalancerDesired,
   type MeshPath,
   type RemoteNode,
   wireguardLimits,
 } from "../../../overlay/index.ts";
-import { policyOf, policyShape } from "../../../policy/index.ts";
+import { type NetworkPolicy, policyOf, policyShape } from "../../../policy/index.ts";
 import type { NodeRecord } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
@@ -38,16 +41,35 @@ function node() {
     view: () => ({ nodes: new Map([["n2", { fabric: { wireguard: { port: 51873 } } } as NodeRecord]]) }),
     clock,
   });
+  const hostRanges = new Listeners<[readonly SharedRange[]]>();
+  const policyChanges = new Listeners();
+  const policies: NetworkPolicy[] = [];
+  const addPolicy = (policy: NetworkPolicy) => {
+    policies.push(policy);
+    policyChanges.notify();
+  };
   const services = new ServiceAddresses({
+    hostRanges: { onChange: (listener) => hostRanges.add(listener) },
+    policies: { all: policies, onChange: (listener) => policyChanges.add(listener) },
     unreachable,
     view,
-    balancer: { set, start: () => undefined, status },
+    balancer: { set, status },
     onRanges,
   });
   services.placeAt({ networks: [], self, remotes: [] });
   const change = (puts: Readonly<Record<string, unknown>>, deletes: readonly string[] = []) =>
     tell({ puts: new Map(Object.entries(puts)), deletes });
-  return { services, clock, paths, set, onRanges, change, last: () => set.mock.lastCall?.[0] };
+  return {
+    hostRanges,
+    addPolicy,
+    services,
+    clock,
+    paths,
+    set,
+    onRanges,
+    change,
+    last: () => set.mock.lastCall?.[0],
+  };
 }
 
 const instance = (ip: string) => ({ addresses: [parseIp(ip)], ports: [[80, 8080]], weight: 1 });
@@ -84,14 +106,14 @@ test("other services keep their objects, so that they are not computed again", (
 });
 
 test("a host that uses a part of the range itself does not balance it, and reports this", () => {
-  const { change, last, services } = node();
+  const { change, last, services, hostRanges } = node();
   change(web);
   const use = "the route to 240.72.8.0/24";
   const part = { cidr: parseCidr("240.72.8.0/24"), kind: "route", use, pool: range } as const;
-  services.share([{ ...part, network: "service addresses" }]);
+  hostRanges.notify([{ ...part, network: "service addresses" }]);
   expect(last()?.ranges).toEqual([]);
   expect(services.components()).toMatchObject([{ state: "degraded", summary: expect.stringContaining(use) }]);
-  services.share([]);
+  hostRanges.notify([]);
   expect(last()?.ranges).toEqual([range]);
 });
 
@@ -124,7 +146,7 @@ test.each([
   ["another block", { ipBlock: { cidr: "192.168.0.0/24" } }, []],
   ["every address", { ipBlock: { cidr: "0.0.0.0/0" } }, []],
 ])("a policy that admits %s decides whether outside clients keep their address", (_peer, from, guarded) => {
-  const { last, services } = node();
+  const { last, services, addPolicy } = node();
   const shop = { name: "shop", pools: [parseCidr("10.1.0.0/16")] };
   services.placeAt({ networks: [shop as never], self, remotes: [] });
   const manifest = policyShape.parse({
@@ -133,6 +155,6 @@ test.each([
     metadata: { name: "web", namespace: "shop" },
     spec: { podSelector: {}, policyTypes: ["Ingress"], ingress: [{ from: [from] }] },
   });
-  services.guardBy([policyOf(manifest)]);
+  addPolicy(policyOf(manifest));
   expect(last()?.guarded).toEqual(guarded);
 });

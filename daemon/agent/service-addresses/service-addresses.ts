@@ -9,31 +9,19 @@
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
-import type { Clock } from "../../../base/clock/index.ts";
 import {
   type BalancedInstanceItem,
   type BalancedServiceItem,
-  type ControlClient,
-  serviceAddressesView,
   serviceRangesItem,
   type ViewChange,
   type ViewHandle,
 } from "../../../control/index.ts";
-import { isInside, type NamedPools, type SharedRange, serviceRangesName } from "../../../host/index.ts";
-import type { Kernel } from "../../../kernel/index.ts";
-import {
-  type FlowSweeper,
-  type NodeDesired,
-  type ServiceAddress,
-  ServiceBalancer,
-  type ServiceTarget,
-} from "../../../overlay/index.ts";
-import type { NetworkPolicy } from "../../../policy/index.ts";
-import type { Teardown } from "../../process/teardown.ts";
-import type { Dataplane } from "../dataplane/dataplane.ts";
-import type { BalancedRanges } from "./balanced-ranges.ts";
+import { isInside, type SharedRange, serviceRangesName } from "../../../host/index.ts";
+import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from "../../../overlay/index.ts";
+import type { RangeWatch } from "../host/range-watch.ts";
+import type { NodePolicies } from "../policy/node-policies.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
-import { someOf, UnreachableNodes, type UnreachableNodesOptions } from "./unreachable-nodes.ts";
+import { someOf, type UnreachableNodes } from "./unreachable-nodes.ts";
 
 interface KnownService {
   item: BalancedServiceItem | undefined;
@@ -43,54 +31,40 @@ interface KnownService {
 
 export interface ServiceAddressesOptions {
   readonly view: ViewHandle;
-  readonly balancer: Pick<ServiceBalancer, "set" | "start" | "status">;
+  readonly balancer: Pick<ServiceBalancer, "set" | "status">;
   readonly unreachable: Pick<UnreachableNodes, "addressesOf" | "components" | "follow" | "onChange">;
+  readonly hostRanges: Pick<RangeWatch, "onChange">;
+  /** An outside client must not pass these policies under this node's address. */
+  readonly policies: Pick<NodePolicies, "all" | "onChange">;
   /** Called when the ranges that this node balances have changed. */
   readonly onRanges: () => void;
 }
 
-interface NodeParts {
-  readonly kernel: Kernel;
-  readonly clock: Clock;
-  readonly client: Pick<ControlClient, "subscribe">;
-  readonly dataplane: Pick<Dataplane, "balance" | "apply" | "view">;
-  readonly wireguard: UnreachableNodesOptions["wireguard"];
-  readonly flows: { readonly sweeper: Pick<FlowSweeper, "balanced"> };
-}
-
-export class ServiceAddresses implements BalancedRanges {
+export class ServiceAddresses {
   readonly #options: ServiceAddressesOptions;
   /** By the service's part of the items' keys. */
   readonly #known = new Map<string, KnownService>();
   readonly #services = new Map<string, ServiceAddress>();
   /** Service → the nodes of its instances that are left out. */
   readonly #leftOut = new Map<string, readonly string[]>();
-  #guarded = new GuardedNetworks();
+  #guarded: GuardedNetworks;
   #offered: readonly Cidr[] = [];
   #shared: readonly SharedRange[] = [];
   #ranges: readonly Cidr[] = [];
   #place: Pick<NodeDesired, "networks" | "self"> | undefined;
 
-  /** Changes nothing in the kernel before `start`. */
-  static open(parts: NodeParts, teardown: Teardown): ServiceAddresses {
-    const { kernel, clock, client, dataplane, wireguard, flows } = parts;
-    const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
-    teardown.add("unreachable nodes", () => unreachable.close());
-    const balancer = new ServiceBalancer({
-      kernel,
-      clock,
-      onLoaded: (change) => flows.sweeper.balanced(change),
-    });
-    teardown.add("service addresses", () => balancer.stop());
-    const view = client.subscribe(serviceAddressesView);
-    const services = new ServiceAddresses({ view, balancer, unreachable, onRanges: () => dataplane.apply() });
-    dataplane.balance(services);
-    return services;
-  }
-
   constructor(options: ServiceAddressesOptions) {
     this.#options = options;
-    const { view, unreachable } = options;
+    const { view, unreachable, hostRanges, policies } = options;
+    this.#guarded = new GuardedNetworks(policies.all);
+    policies.onChange(() => {
+      this.#guarded = new GuardedNetworks(policies.all);
+      this.#balance();
+    });
+    hostRanges.onChange((shared) => {
+      this.#shared = shared.filter(({ network }) => network === serviceRangesName).filter(isInside);
+      this.#balance();
+    });
     unreachable.onChange(() => {
       for (const service of this.#known.keys()) this.#update(service);
       this.#balance();
@@ -105,10 +79,6 @@ export class ServiceAddresses implements BalancedRanges {
       );
   }
 
-  get view(): ViewHandle {
-    return this.#options.view;
-  }
-
   get unreachable(): ServiceAddressesOptions["unreachable"] {
     return this.#options.unreachable;
   }
@@ -117,36 +87,15 @@ export class ServiceAddresses implements BalancedRanges {
     return this.#services;
   }
 
-  start(): void {
-    this.#options.balancer.start();
-  }
-
-  /** All ranges of the fabric, in the form in which conflicts with the host are searched. */
-  get offered(): NamedPools {
-    return { name: serviceRangesName, pools: this.#offered.map((cidr) => ({ cidr })) };
-  }
-
   /** The ranges that this node balances; the same object until they change. */
   get ranges(): readonly Cidr[] {
     return this.#ranges;
-  }
-
-  /** Sets the parts of the ranges that this host uses itself. */
-  share(shared: readonly SharedRange[]): void {
-    this.#shared = shared.filter(({ network }) => network === serviceRangesName).filter(isInside);
-    this.#balance();
   }
 
   /** Sets the networks and addresses by which this node reaches instances. */
   placeAt(place: Pick<NodeDesired, "networks" | "self" | "remotes">): void {
     this.#place = place;
     this.#options.unreachable.follow(place.remotes);
-    this.#balance();
-  }
-
-  /** Sets the policies, which an outside client must not pass under this node's address. */
-  guardBy(policies: readonly NetworkPolicy[]): void {
-    this.#guarded = new GuardedNetworks(policies);
     this.#balance();
   }
 

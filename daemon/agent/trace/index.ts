@@ -1,54 +1,64 @@
-/** `heddle trace` on this node: its own traces, and the questions of other nodes. */
-import type { Clock } from "../../../base/clock/index.ts";
-import { askOtherNode, type ControlClient, type ControlClientOptions } from "../../../control/index.ts";
-import type { ExplainQuestion, Explanation } from "../../../dns/index.ts";
+/** The part for `heddle trace` on this node: its own traces, and the questions of other nodes. */
+import { askOtherNode } from "../../../control/index.ts";
 import { systemHost } from "../../../host/index.ts";
-import { echo, type Kernel, tryConnect } from "../../../kernel/index.ts";
-import type { EngineClient } from "../../../plugins/index.ts";
-import type { Log } from "../../process/log.ts";
-import type { Dataplane } from "../dataplane/dataplane.ts";
-import type { RangeWatch } from "../host/range-watch.ts";
-import type { NodePolicies } from "../policy/node-policies.ts";
+import { echo, tryConnect } from "../../../kernel/index.ts";
+import { agentPart } from "../agent-part.ts";
+import { bgpPart } from "../bgp/part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { dnsPart } from "../dns/part.ts";
+import { enginePart } from "../docker/engine-part.ts";
+import { rangesPart } from "../host/part.ts";
+import { policyPart } from "../policy/part.ts";
+import { serviceAddressesPart } from "../service-addresses/part.ts";
 import { byLabels, withinSegments } from "./by-labels.ts";
 import { byNetworks } from "./policy.ts";
-import type { ServiceSources } from "./service.ts";
 import { Tracer } from "./tracer.ts";
 
-export interface TracingParts extends Pick<ControlClientOptions, "servers" | "trust"> {
-  readonly client: ControlClient;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly kernel: Kernel;
-  readonly dataplane: Dataplane;
-  readonly policies: Pick<NodePolicies, "facts">;
-  readonly services: ServiceSources["services"];
-  readonly engine: EngineClient | undefined;
-  readonly vxlanPort: number;
-  readonly ranges: Pick<RangeWatch, "kept">;
-  readonly names: { explain(question: ExplainQuestion): Promise<Explanation> };
-}
-
-export function openTracer(parts: TracingParts): Tracer {
-  const { client, kernel, dataplane, engine, vxlanPort, names, policies, services } = parts;
-  const { endpoints, reconciler, bgp } = dataplane;
-  return new Tracer({
-    node: client.node.name,
-    clock: parts.clock,
-    log: parts.log,
-    host: systemHost(),
-    view: () => dataplane.view,
-    paths: () => dataplane.paths,
-    keptRanges: () => parts.ranges.kept,
-    explain: (question) => names.explain(question),
-    judges: [
-      byNetworks,
-      withinSegments(
-        byLabels(() => policies.facts()),
-        kernel,
-      ),
-    ],
-    probes: { echo, tryConnect },
-    ask: (target, json) => askOtherNode(client, parts, { target, json }),
-    ...{ kernel, endpoints, reconciler, engine, vxlanPort, bgp, services },
-  });
-}
+export const tracePart = agentPart({
+  name: "trace",
+  needs: {
+    engine: enginePart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    ranges: rangesPart,
+    policies: policyPart,
+    bgp: bgpPart,
+    services: serviceAddressesPart,
+    dns: dnsPart,
+  },
+  open(
+    { options, kernel, clock, log },
+    { engine, connection, dataplane, ranges, policies, bgp, services, dns },
+  ) {
+    const { client, trust } = connection;
+    const access = { servers: options.servers, ...(trust && { trust }) };
+    const tracer = new Tracer({
+      node: client.node.name,
+      clock,
+      log,
+      kernel,
+      engine,
+      bgp,
+      services,
+      endpoints: dataplane.endpoints,
+      reconciler: dataplane.reconciler,
+      vxlanPort: options.vxlanPort,
+      host: systemHost(),
+      view: () => dataplane.view,
+      paths: () => dataplane.paths,
+      keptRanges: () => ranges.kept,
+      explain: (question) => dns.explain(question),
+      judges: [
+        byNetworks,
+        withinSegments(
+          byLabels(() => policies.facts()),
+          kernel,
+        ),
+      ],
+      probes: { echo, tryConnect },
+      ask: (target, json) => askOtherNode(client, access, { target, json }),
+    });
+    return { value: tracer, answer: (json) => tracer.answer(json) };
+  },
+});

@@ -34,12 +34,19 @@ export interface NodeWireguardOptions {
   readonly log: Pick<Log, "info" | "warn">;
 }
 
+interface MeshEvents {
+  /** Called when `extend` has another result. */
+  onChange(): void;
+  /** Called when the servers need `identity` again. */
+  onNewKey(): void;
+}
+
 export class NodeWireguard {
   readonly #options: NodeWireguardOptions;
-  readonly #publish: () => void;
   readonly #link: string;
   readonly #key: NodeKey;
-  #onChange: (() => void) | undefined;
+  /** Defined between `start` and `close`. */
+  #events: MeshEvents | undefined;
   #opening: Promise<void> | undefined;
   #mesh: Mesh | undefined;
   #seen: { readonly view: FabricView; readonly isMember: boolean } | undefined;
@@ -52,10 +59,8 @@ export class NodeWireguard {
   #keyCheck: Timer | undefined;
   #keyProblem: string | undefined;
 
-  /** `publish` sends `identity` to the servers again. */
-  constructor(options: NodeWireguardOptions, publish: () => void) {
+  constructor(options: NodeWireguardOptions) {
     this.#options = options;
-    this.#publish = publish;
     this.#link = wireguardLinkName(options.identity.id);
     this.#key = new NodeKey(options.dataDir, options.identity.id, options.clock.wallMs());
   }
@@ -82,18 +87,18 @@ export class NodeWireguard {
 
   /**
    * Allows changes of the kernel. Must precede the reconciler's first pass, which would delete the link of the previous
-   * process. `onChange` is called when `extend` has another result.
+   * process.
    */
-  async start(onChange: () => void): Promise<void> {
-    this.#onChange = onChange;
+  async start(events: MeshEvents): Promise<void> {
+    this.#events = events;
     this.#changeKey(() => this.#key.settle(undefined));
     if (await this.#options.kernel.link(this.#link)) await this.#open();
-    else onChange();
+    else events.onChange();
   }
 
   /** Follows the view, and returns the desired state with the tunnels. A node without a valid lease has no peers. */
   extend(desired: NodeDesired, view: FabricView, isMember: boolean): NodeDesired {
-    if (this.#onChange && (this.#seen?.view !== view || this.#seen.isMember !== isMember))
+    if (this.#events && (this.#seen?.view !== view || this.#seen.isMember !== isMember))
       this.#follow(desired.self, view, isMember);
     if (!this.#isNeeded || !this.#mesh) return desired;
     const { self, remotes: tunnels } = this.#mesh.tunnels;
@@ -138,7 +143,7 @@ export class NodeWireguard {
 
   /** Leaves the device working. */
   async close(): Promise<void> {
-    this.#onChange = undefined;
+    this.#events = undefined;
     this.#keyCheck?.cancel();
     await this.#opening;
     await this.#mesh?.stop();
@@ -183,15 +188,15 @@ export class NodeWireguard {
       clock,
       node: identity.name,
       link: { name: this.#link, port: wireguard.port, allowsWireguardGo: wireguard.allowsWireguardGo },
-      onChange: () => this.#onChange?.(),
+      onChange: () => this.#events?.onChange(),
       onPath: ({ node, way, relay, reason }) =>
         log.info({ node, way, relay, reason }, "the path to a node changed"),
       onProblem: ({ code, message }) => log.warn({ code }, message),
     }).then((mesh) => {
       this.#mesh = mesh;
       this.#seen = undefined;
-      this.#onChange?.();
-      if (this.#onChange) this.#checkKey();
+      this.#events?.onChange();
+      if (this.#events) this.#checkKey();
     });
     return this.#opening;
   }
@@ -208,7 +213,7 @@ export class NodeWireguard {
       if (!isDue || !this.#isNeeded || published !== this.#key.publicKey) return;
       this.#key.rotate(clock.wallMs());
       log.info({ publicKey: this.#key.publicKey }, "the WireGuard key was rotated");
-      this.#publish();
+      this.#events?.onNewKey();
     });
   }
 

@@ -1,5 +1,5 @@
 /**
- * One agent process: the real components, wired as in daemon/agent/agent.ts, on a simulated disk, kernel and server
+ * One agent process: the real components, wired as by daemon/agent/parts.ts, on a simulated disk, kernel and server
  * channel. HTTP, DNS sockets, certificates and container engines are left out.
  */
 import { parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
@@ -79,7 +79,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
     channels: simulatedChannels(simulation, life, serverAt),
     clock,
     random,
-    knownNodeLease: () => dataplane.nodeLease.held,
+    knownNodeLease: () => dataplane.nodeLease.current,
     onJoined: async (welcome) => {
       await dataplane.joined(welcome);
       onNodeLease(welcome.sentAtMs);
@@ -104,7 +104,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
       source: controlBlockSource(client, fabric),
       fabric,
       relinquish: (epoch) => relinquishNodeLease(client, epoch),
-      runDir: "/run/heddle",
+      hooks: [],
       registrations: registrations.state,
       log,
       fencing: {
@@ -121,6 +121,7 @@ export async function startAgentProcess(options: AgentProcessOptions): Promise<A
   const catalog = new ViewCatalog(client, clock, datacenter);
   teardown.add("names", () => catalog.close());
   client.start();
+  dataplane.start(teardown);
   simulation.start(dataplane.settle());
   return {
     client,

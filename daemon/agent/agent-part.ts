@@ -1,0 +1,65 @@
+/**
+ * A part of the agent. process/part.ts describes the life cycle; for the agent the phases mean:
+ *
+ * - `open`: the journal and the cached views can be read. No server is contacted, and the kernel stays unchanged.
+ * - `start`: all ports are bound, and a server was reached or the agent works without one. The first pass of the
+ *   reconciler follows this phase.
+ * - `serve`: the kernel has the desired state, so containers may be attached.
+ */
+import type { ApiHandler } from "../../api/index.ts";
+import type { Kernel } from "../../kernel/index.ts";
+import type { Problem } from "../../overlay/index.ts";
+import type { Store } from "../../store/index.ts";
+import type { AgentOptions } from "../process/options.ts";
+import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
+import type { LocalServer } from "../server/local-server.ts";
+import type { ConnectionHooks } from "./connection/hooks.ts";
+import type { DataplaneHooks } from "./dataplane/hooks.ts";
+
+export interface AgentContext extends ProcessContext {
+  readonly options: AgentOptions;
+  readonly kernel: Kernel;
+  /** The server of the same process, with `heddle up`. */
+  readonly server: LocalServer | undefined;
+}
+
+export interface AgentHooks extends DataplaneHooks, ConnectionHooks {
+  /** Answers the agent's own requests to its API, with the rights of its token. One part has this hook. */
+  readonly api?: ApiHandler;
+}
+
+export interface AgentPart<Value = unknown> extends Part<AgentContext, AgentHooks, Value> {
+  /**
+   * Returns what `heddle down --purge` does for this part. It runs in the command's process, where no part is open.
+   * All parts are asked before anything is removed, so this function only reads.
+   */
+  purge?(context: PurgeContext): Purge | Promise<Purge>;
+}
+
+export interface PurgeContext {
+  readonly dataDir: string;
+  readonly runDir: string;
+  readonly kernel: Kernel;
+  /** Undefined if the node has no journal, or in a dry run beside the agent, which locks it. */
+  readonly journal: Store | undefined;
+  /** The reconciler's steps according to the running agent, in a dry run beside it. */
+  readonly kernelSteps: readonly string[] | undefined;
+  /** Reports refused steps. The purge continues, keeps all files and fails at its end. */
+  report(problems: readonly Problem[]): void;
+}
+
+export interface Purge {
+  /** Returns the steps, one line per step; without `isDryRun` it also takes them. The last part runs first. */
+  undo?(isDryRun: boolean): readonly string[] | Promise<readonly string[]>;
+  /** Runs after the `undo` of all parts, for state that packets would create again. */
+  sweep?(): Promise<void>;
+  /** Removed last, and only if nothing has failed. They need not exist. */
+  readonly files?: readonly string[];
+}
+
+/** Declares a part. It runs once it has a line in parts.ts. */
+export function agentPart<Needed extends Needs<AgentContext, AgentHooks>, Value = undefined>(
+  part: PartDefinition<AgentContext, AgentHooks, Needed, Value> & Pick<AgentPart, "purge">,
+): AgentPart<Value> {
+  return part;
+}

@@ -1,0 +1,40 @@
+/** The part that serves the sockets of the CNI plugin and of podman's netavark plugin. */
+import { join } from "node:path";
+import { messageOf } from "../../../base/errors/index.ts";
+import { CniPlugin, CniServer, NetavarkPlugin } from "../../../plugins/index.ts";
+import { cniSocket, netavarkSocket } from "../../process/options.ts";
+import { version } from "../../process/version.ts";
+import { agentPart } from "../agent-part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+
+export const cniPart = agentPart({
+  name: "cni",
+  needs: { dataplane: dataplanePart },
+  open({ options: { runDir }, clock, teardown }, { dataplane }) {
+    const { endpoints, ipam: addresses, networks } = dataplane;
+    const onDelegated = () => dataplane.applyDelegatedPools();
+    const plugins = {
+      [cniSocket]: new CniPlugin({ endpoints, addresses, networks, clock, onDelegated }),
+      [netavarkSocket]: new NetavarkPlugin({ endpoints, networks, version }),
+    };
+    return {
+      async serve() {
+        for (const [name, plugin] of Object.entries(plugins)) {
+          const answer = (request: Uint8Array) => plugin.answer(request);
+          const server = await CniServer.listen({ socketPath: join(runDir, name), clock, answer });
+          teardown.add(name, () => server.close());
+        }
+      },
+      async status() {
+        try {
+          await endpoints.assertWritable();
+          return [{ name: "cni", state: "ok", summary: join(runDir, cniSocket) }];
+        } catch (error) {
+          const summary = `no container can be added: ${messageOf(error)}; make room on the disk of the agent's data directory`;
+          return [{ name: "cni", state: "degraded", summary }];
+        }
+      },
+    };
+  },
+  purge: ({ runDir }) => ({ files: [join(runDir, cniSocket), join(runDir, netavarkSocket)] }),
+});

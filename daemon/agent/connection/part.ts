@@ -1,0 +1,154 @@
+/** The parts that talk to the servers: the session with its certificate and views, and the rights of ACL tokens. */
+import { join } from "node:path";
+import { Listeners } from "../../../base/listeners/index.ts";
+import {
+  AgentTrust,
+  ControlClient,
+  fabricView,
+  type RegistrationSource,
+  storeViewCache,
+} from "../../../control/index.ts";
+import { forwardTo } from "../../process/http/forwarding.ts";
+import { LiveSetting } from "../../process/live-setting.ts";
+import { type AgentContext, agentPart } from "../agent-part.ts";
+import { journalPart, nodePart, underlayPart } from "../node/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import type { Registrations } from "../registrations/registrations.ts";
+import { wireguardKeyPart } from "../wireguard/key-part.ts";
+import { rightsBeside, rightsOfServer } from "./access.ts";
+import { agentIdentity } from "./agent-identity.ts";
+import { AgentTokens } from "./agent-tokens.ts";
+import { connectionMetrics } from "./connection-meter.ts";
+import type { ConnectionHooks } from "./hooks.ts";
+import { NodeRights } from "./node-rights.ts";
+import {
+  connectedOnce,
+  controlLog,
+  followAuthorities,
+  logTrust,
+  registrationSource,
+  serverComponent,
+} from "./server-connection.ts";
+
+/** How long the start waits for a server, on a node that can work without one. */
+const knownNodeWaitMs = 250;
+const newNodeWaitMs = 3000;
+
+export const connectionPart = agentPart({
+  name: "server",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    journal: journalPart,
+    registrations: registrationsPart,
+    wireguard: wireguardKeyPart,
+  },
+  async open(context, { node, underlay, journal, registrations, wireguard }) {
+    const { options, kernel, clock, log, teardown, parts } = context;
+    const { servers, zone, vxlanPort, nodeMeta: meta } = options;
+    const identityDirectory = join(options.dataDir, "identity");
+    const trust = options.insecure ? undefined : await openTrust(context, node.name, identityDirectory);
+    const cache = storeViewCache(journal);
+    const recordChanges = new Listeners();
+    const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
+    const client = new ControlClient({
+      servers,
+      ...(trust && { trust }),
+      node: agentIdentity({ identity: node, underlay, kernel, zone, vxlanPort, wireguard, meta }),
+      clock,
+      knownNodeLease: () => lease()?.knownNodeLease(),
+      inventory: () => lease()?.inventory(),
+      onJoined: async (welcome) => await lease()?.onJoined(welcome),
+      onRenewed: (nodeLease) => lease()?.onRenewed(nodeLease),
+      onEmptyBlocksWanted: (request) => lease()?.onEmptyBlocksWanted(request),
+      onQuestion: async (json) => (await parts.hooks.find((hooks) => hooks.answer)?.answer?.(json)) ?? "null",
+      registrations: withRecords(registrations, parts.hooks, recordChanges),
+      cache,
+      log: controlLog(log, (error) => wireguard.refused(error)),
+    });
+    teardown.add("control", () => client.close());
+    if (trust && servers.some((server) => !server.startsWith("unix:"))) followAuthorities(trust, client);
+    const fabric = client.subscribe(fabricView);
+    return {
+      value: {
+        client,
+        fabric,
+        trust,
+        identityDirectory,
+        cache,
+        recordsChanged: () => recordChanges.notify(),
+      },
+      start: () => {
+        client.start();
+        return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
+      },
+      status: () => [serverComponent(client)],
+      metrics: () => connectionMetrics({ client, trust, clock }),
+    };
+  },
+});
+
+export const rightsPart = agentPart({
+  name: "rights",
+  needs: { node: nodePart, journal: journalPart, connection: connectionPart },
+  async open({ options, server, clock, log, teardown }, { node, journal, connection: { client } }) {
+    const { aclToken = new LiveSetting("") } = options;
+    const tokens = new AgentTokens(node.name, aclToken);
+    if (server) {
+      const own = rightsBeside(server.api.acl, server.registry, tokens.forDns);
+      return { value: { aclToken, tokens, own, ofRequest: rightsOfServer(server.api.acl, tokens) } };
+    }
+    const own = await NodeRights.open({
+      ask: forwardTo(client),
+      onConnected: (listener) => client.onState(({ connected }) => connected && listener()),
+      clock,
+      journal,
+      ownToken: tokens.forDns,
+      log: (error) => log.warn({ error }, "watch the permissions of the agent's token"),
+    });
+    teardown.add("rights", () => own.close());
+    return {
+      value: { aclToken, tokens, own, ofRequest: tokens.around((secret) => own.of(secret)) },
+      start: () => void own.follow(),
+    };
+  },
+});
+
+async function openTrust(
+  { options: { servers, joinToken }, clock, log, teardown }: AgentContext,
+  node: string,
+  directory: string,
+): Promise<AgentTrust> {
+  const trust = await AgentTrust.open({
+    node,
+    directory,
+    servers: servers.filter((server) => !server.startsWith("unix:")),
+    clock,
+    ...(joinToken !== undefined && { token: joinToken }),
+    log: (event) => logTrust(log, event),
+  });
+  teardown.add("certificate", () => trust.close());
+  return trust;
+}
+
+/** Returns the node's registrations together with the records of all parts. */
+function withRecords(
+  { state, onSynced }: Registrations,
+  hooks: readonly ConnectionHooks[],
+  changes: Listeners,
+): RegistrationSource {
+  const own = registrationSource(state);
+  return {
+    registrations: () => {
+      const { services, checks } = own.registrations();
+      return { services: [...services, ...hooks.flatMap((part) => [...(part.records?.() ?? [])])], checks };
+    },
+    onChange: (listener) => {
+      const subscriptions = [own.onChange(listener), changes.add(listener)];
+      return () => {
+        for (const unsubscribe of subscriptions) unsubscribe();
+      };
+    },
+    onSynced,
+  };
+}

@@ -1,0 +1,32 @@
+/**
+ * The hooks by which parts shape the node's network. The data plane calls them in the order of the parts, and none
+ * before all parts are open.
+ */
+import type { EndpointSpec, NodeDesired, PublishedPort } from "../../../overlay/index.ts";
+import type { EndpointFlows } from "../../../plugins/index.ts";
+import type { FabricView } from "./fabric-view.ts";
+
+export interface DataplaneHooks {
+  /**
+   * Returns the desired kernel state with this part's share. It runs for every container that comes or goes, so it must
+   * be cheap. Call `dataplane.apply()` when the share changes for a reason of its own.
+   */
+  desired?(state: NodeDesired, node: NodeFacts): NodeDesired;
+  /** Returns the host ports that this part publishes. CNI and netavark refuse them for other containers. */
+  published?(): readonly PublishedPort[];
+  /** Resolves when the endpoint may get its interface. A rejection fails the attachment. */
+  admit?(endpoint: EndpointSpec): Promise<void>;
+  /** Receives the state that a pass of the reconciler has applied. */
+  applied?(state: NodeDesired, isRulesetReplaced: boolean): void;
+  /** Follows the end and the reuse of container addresses. */
+  readonly flows?: EndpointFlows;
+}
+
+export interface NodeFacts {
+  /** The same object until the fabric changes. */
+  readonly view: FabricView;
+  /** False without a valid node lease. The data plane then removes all other nodes from the state. */
+  readonly isMember: boolean;
+  /** True while the node is in maintenance. */
+  readonly isDraining: boolean;
+}

@@ -1,0 +1,97 @@
+/** Connects the endpoint service to the node's allocator, its reconciler and the hooks of the parts. */
+import type { Clock } from "../../../base/clock/index.ts";
+import type { BlockSource, NodeIpam } from "../../../ipam/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import {
+  backendOf,
+  type FabricSelf,
+  fabricMtu,
+  hasSegment,
+  kernelHasIpv6,
+  type Reconciler,
+  segmentOf,
+  UnderlayMtu,
+  wireguardMtu,
+} from "../../../overlay/index.ts";
+import { EndpointService } from "../../../plugins/index.ts";
+import type { Store } from "../../../store/index.ts";
+import { desiredOf, type FabricPosition } from "./fabric-view.ts";
+import type { DataplaneHooks } from "./hooks.ts";
+
+interface NodeEndpointsOptions {
+  readonly kernel: Kernel;
+  readonly journal: Store;
+  readonly clock: Clock;
+  readonly source: Pick<BlockSource, "network">;
+  readonly position: FabricPosition;
+  readonly mesh?: { readonly spansNetworks: boolean };
+  readonly ipam: NodeIpam;
+  readonly reconciler: Reconciler;
+  readonly hooks: readonly DataplaneHooks[];
+  readonly onPublished: () => Promise<void>;
+}
+
+type Addresses = Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "leaseAt" | "assertCanAllocate">;
+
+/** @throws ENDPOINT_JOURNAL_INVALID */
+export async function openEndpoints(options: NodeEndpointsOptions): Promise<EndpointService> {
+  const { kernel, journal, clock, source, position, mesh, ipam, reconciler, hooks, onPublished } = options;
+  const underlayMtu = new UnderlayMtu(kernel);
+  return EndpointService.open({
+    addresses: kernelHasIpv6(await kernel.links()) ? ipam : ipv4Only(ipam),
+    links: {
+      attach: async (spec) => {
+        for (const part of hooks) if (part.admit) await part.admit(spec);
+        return reconciler.attach(spec);
+      },
+      detach: (target, onWithdrawn) => reconciler.detach(target, onWithdrawn),
+      check: (spec) => reconciler.check(spec),
+    },
+    flows: {
+      end: (addresses) => {
+        for (const { flows } of hooks) flows?.end(addresses);
+      },
+      clear: async (addresses) => {
+        for (const { flows } of hooks) if (flows) await flows.clear(addresses);
+      },
+    },
+    store: journal,
+    clock,
+    mtu: (name) => containerMtu(underlayMtu, position.self, source.network(name), mesh?.spansNetworks),
+    segment: async (name) => {
+      const { view, self } = position;
+      const network = desiredOf(view, self, []).networks.find((each) => each.name === name);
+      if (!network || !hasSegment(network)) return undefined;
+      return segmentOf(network, self, await underlayMtu.read(self));
+    },
+    pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
+    onPublished,
+    publishedElsewhere: () => hooks.flatMap((part) => part.published?.() ?? []),
+    isTunnelPort: (port) => reconciler.ownsUdpPort(port),
+  });
+}
+
+/** Returns the MTU that fits every path of the network. With `spansNetworks`, WireGuard may replace VXLAN. */
+async function containerMtu(
+  underlayMtu: UnderlayMtu,
+  self: FabricSelf,
+  network: { readonly backend: string; readonly mtu?: number } | undefined,
+  spansNetworks = false,
+): Promise<number> {
+  if (network?.mtu !== undefined) return network.mtu;
+  const { encrypts, usesVxlan, bridgeName } = (network && backendOf(network)) ?? {};
+  const linkMtu = await underlayMtu.read(self);
+  const mayUseWireguard = encrypts || (spansNetworks && usesVxlan && !bridgeName);
+  return mayUseWireguard ? wireguardMtu(linkMtu) : fabricMtu(linkMtu, self.underlay);
+}
+
+/** On a kernel without IPv6, containers get only the IPv4 address of their network. */
+function ipv4Only(ipam: Addresses): Addresses {
+  return {
+    allocate: (request) => ipam.allocate({ ...request, families: [4] }),
+    release: (network, owner) => ipam.release(network, owner),
+    leasesOf: (owner) => ipam.leasesOf(owner),
+    leaseAt: (ip) => ipam.leaseAt(ip),
+    assertCanAllocate: (network) => ipam.assertCanAllocate(network),
+  };
+}

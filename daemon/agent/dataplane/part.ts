@@ -1,0 +1,101 @@
+/** The part with the node's addresses, endpoints and kernel state. It also keeps the node lease. */
+import { parseVni } from "../../../base/addr/index.ts";
+import { controlBlockSource, relinquishNodeLease } from "../../../control/index.ts";
+import { type HostStateJournal, Reconciler } from "../../../overlay/index.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { hostStateJournal } from "../node/agent-journal.ts";
+import { journalPart, nodePart, underlayPart } from "../node/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import { wireguardKeyPart } from "../wireguard/key-part.ts";
+import { Dataplane } from "./dataplane.ts";
+import { dataplaneMetrics } from "./dataplane-meter.ts";
+import { mustChangeMac } from "./fabric-view.ts";
+
+/** VNI of the fabric's VXLAN device. */
+const vni = parseVni(7272);
+const noHostState: HostStateJournal = { load: async () => undefined, save: async () => undefined };
+
+export const dataplanePart = agentPart({
+  name: "overlay",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    journal: journalPart,
+    registrations: registrationsPart,
+    wireguard: wireguardKeyPart,
+    connection: connectionPart,
+  },
+  async open(context, { node, underlay, journal, registrations, wireguard, connection }) {
+    const { options, kernel, clock, log, teardown, parts } = context;
+    const { vxlanPort, zone } = options;
+    const { client, fabric } = connection;
+    const dataplane = await Dataplane.open(
+      {
+        kernel,
+        journal,
+        clock,
+        self: { name: node.name, underlay: underlay.addresses, vtepMac: node.vtepMac, vni, vxlanPort, zone },
+        source: controlBlockSource(client, fabric),
+        fabric,
+        mesh: wireguard,
+        relinquish: (epoch) => relinquishNodeLease(client, epoch),
+        registrations: registrations.state,
+        hooks: parts.hooks,
+        log,
+      },
+      teardown,
+    );
+    // The session ends first, so that no welcome reaches a stopped allocator.
+    teardown.add("control", () => client.close());
+    underlay.onChange((addresses) => {
+      dataplane.move({ underlay: addresses });
+      client.rejoin();
+    });
+    underlay.follow(dataplane.reconciler.churn);
+    fabric.onChange(() => {
+      if (!mustChangeMac(dataplane.view, node)) return;
+      node.renewMac();
+      log.warn(
+        { mac: node.vtepMac },
+        "another node uses the same VXLAN MAC address; this node has a new one",
+      );
+      dataplane.move({ vtepMac: node.vtepMac });
+      client.rejoin();
+    });
+    return {
+      value: dataplane,
+      start: () => dataplane.start(teardown),
+      serve: () => dataplane.settle(),
+      status: () => dataplane.components(),
+      metrics: () => dataplaneMetrics(dataplane),
+      lease: {
+        knownNodeLease: () => dataplane.nodeLease.current,
+        worksAlone: () => dataplane.worksAlone,
+        inventory: () => dataplane.inventory(),
+        onJoined: (welcome) => dataplane.joined(welcome),
+        onRenewed: (lease) =>
+          void dataplane
+            .renewed(lease)
+            .catch((error: unknown) => log.error({ error }, "renew the node lease")),
+        onEmptyBlocksWanted: (request) =>
+          void dataplane
+            .surrender(request)
+            .catch((error: unknown) => log.warn({ error, ...request }, "release empty blocks")),
+      },
+    };
+  },
+  purge: ({ kernel, journal, kernelSteps, report }) => ({
+    async undo(isDryRun) {
+      if (kernelSteps) return kernelSteps;
+      const reconciler = new Reconciler({
+        kernel,
+        journal: journal ? hostStateJournal(journal) : noHostState,
+      });
+      if (isDryRun) return (await reconciler.dryPurge()).words;
+      const { words, problems } = await reconciler.purge();
+      report(problems);
+      return words;
+    },
+  }),
+});

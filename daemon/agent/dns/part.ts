@@ -1,0 +1,96 @@
+/** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
+import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
+import { linksComponents } from "../../process/federation-component.ts";
+import { type AgentContext, agentPart } from "../agent-part.ts";
+import { connectionPart, rightsPart } from "../connection/part.ts";
+import { knownServers } from "../connection/server-connection.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { nodePart, underlayPart } from "../node/part.ts";
+import { serviceAddressesPart } from "../service-addresses/part.ts";
+import { ClientLocations } from "./client-locations.ts";
+import { DnsService } from "./dns-service.ts";
+import { GuardedCatalog, type RightsNow, whyAllHidden } from "./guarded-catalog.ts";
+import { ViewCatalog } from "./view-catalog.ts";
+
+export const catalogPart = agentPart({
+  name: "catalog",
+  needs: { connection: connectionPart, services: serviceAddressesPart },
+  open({ options, server, clock, teardown }, { connection: { client, cache }, services }) {
+    const { unreachable } = services;
+    const catalog = new ViewCatalog(client, clock, options.datacenter, { isFederated: true, unreachable });
+    teardown.add("catalog", () => catalog.close());
+    return {
+      value: catalog,
+      serve: async () => catalog.warm(await cache.list()),
+      // A server in the same process reports the links itself.
+      status: () => (server ? [] : linksComponents(catalog.links())),
+    };
+  },
+});
+
+/** Answers from the catalog, filtered by the rights of the agent's token, with flapping instances suppressed. */
+export const dnsPart = agentPart({
+  name: "dns",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    views: catalogPart,
+    rights: rightsPart,
+  },
+  async open(context, { node, underlay, connection, dataplane, views, rights }) {
+    const { options, clock, log, teardown } = context;
+    const { dns: listen, upstream, forwardZones, dnsTls, answers, datacenter } = options;
+    const damping = { ...dampingDefaults, enabled: answers.flapDamping };
+    const guarded = new GuardedCatalog(views, rights.own);
+    const catalog = new DampedCatalog(guarded, clock, damping, dnsLimitDefaults.dampedServicesMax);
+    teardown.add("flap damping", () => catalog.close());
+    const locations = new ClientLocations(() => dataplane.view);
+    const dns = await DnsService.start(
+      {
+        catalog,
+        whyAllHidden: watchHiddenNames(rights.own, context),
+        nameCount: () => views.size,
+        clock,
+        datacenter,
+        node: node.name,
+        answers,
+        servers: () => knownServers(connection.client.state.address, options.servers, underlay.addresses[0]),
+        listen,
+        pools: () => dataplane.view.pools,
+        networksOf: (ip) => {
+          const lease = dataplane.ipam.leaseAt(ip);
+          return lease ? [lease.network] : [];
+        },
+        whereIs: (subnet) => locations.whereIs(subnet),
+        log,
+        forwardZones,
+        ...(upstream && { upstream }),
+        ...(dnsTls && { dnsTls }),
+      },
+      teardown,
+    );
+    return {
+      value: dns,
+      serve: () => dns.serveContainers(),
+      status: () => dns.components(),
+      metrics: () => dns.metrics(),
+    };
+  },
+});
+
+/** Logs when the agent's token starts to hide all services. Returns a function that gives the current reason. */
+function watchHiddenNames(rights: RightsNow, { log, teardown }: AgentContext): () => string | undefined {
+  let reason: string | undefined;
+  const update = async () => {
+    const previous = reason;
+    reason = whyAllHidden(await rights.own);
+    if (reason && reason !== previous) log.warn({}, `dns: no service has a name: ${reason}`);
+  };
+  // Unknown rights hide nothing: queries fail, and a change follows.
+  const refresh = () => void update().catch(() => undefined);
+  teardown.add("hidden names", rights.onChange(refresh));
+  refresh();
+  return () => reason;
+}

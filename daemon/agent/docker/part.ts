@@ -1,0 +1,72 @@
+/** Docker's parts: the registration of its containers, and the network driver. */
+import { join } from "node:path";
+import { dockerSocket } from "../../process/options.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { journalPart, nodePart, underlayPart } from "../node/part.ts";
+import { DockerLabels } from "../policy/docker-labels.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import { followContainers } from "./containers.ts";
+import { openDockerNetwork } from "./docker-network.ts";
+import { enginePart } from "./engine-part.ts";
+import { rememberedSockets } from "./plugin-socket.ts";
+
+/** Its value has the labels of the containers, for network policies. */
+export const containersPart = agentPart({
+  name: "docker",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    journal: journalPart,
+    engine: enginePart,
+    registrations: registrationsPart,
+    dataplane: dataplanePart,
+  },
+  async open({ clock, log, teardown }, { node, underlay, journal, engine, registrations, dataplane }) {
+    const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
+    if (!engine) return { value: labels };
+    const component = await followContainers(
+      {
+        engine,
+        node: node.name,
+        nodeAddress: () => underlay.addresses[0],
+        registry: registrations.backend,
+        ipam: dataplane.ipam,
+        clock,
+        labels,
+        log,
+      },
+      teardown,
+    );
+    return { value: labels, status: () => [component()] };
+  },
+});
+
+export const dockerDriverPart = agentPart({
+  name: "docker-driver",
+  needs: { journal: journalPart, engine: enginePart, connection: connectionPart, dataplane: dataplanePart },
+  async open({ options, kernel, clock, log, teardown }, { journal, engine, connection, dataplane }) {
+    const docker = await openDockerNetwork({
+      dataplane,
+      client: connection.client,
+      fabric: connection.fabric,
+      kernel,
+      journal,
+      clock,
+      runDir: options.runDir,
+      engine,
+      log,
+      graceMs: options.dockerGraceMs,
+      ...(options.dockerPluginDir !== undefined && { pluginDir: options.dockerPluginDir }),
+    });
+    return {
+      published: () => docker.published(),
+      serve: () => docker.serve(teardown),
+      status: () => [docker.component()],
+    };
+  },
+  purge: async ({ runDir, journal }) => ({
+    files: [join(runDir, dockerSocket), ...(journal ? await rememberedSockets(journal) : [])],
+  }),
+});

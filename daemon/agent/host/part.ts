@@ -1,0 +1,79 @@
+/** The parts that watch the host: the address ranges that it uses, its problems, and the open files of the process. */
+import type { Cidr } from "../../../base/addr/index.ts";
+import { serviceAddressesView, serviceRangesItem } from "../../../control/index.ts";
+import { plannedUndo, serviceRangesName, systemHost, undoFixes, yieldTo } from "../../../host/index.ts";
+import { DescriptorWatch } from "../../process/descriptor-watch.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { journalPart, nodePart, underlayPart } from "../node/part.ts";
+import { wireguardPart } from "../wireguard/part.ts";
+import { agentUses } from "./agent-uses.ts";
+import { RangeWatch } from "./range-watch.ts";
+import { HostWatch } from "./watch.ts";
+
+/** The parts of pools and service ranges that the host uses itself take precedence over the fabric. */
+export const rangesPart = agentPart({
+  name: "address ranges",
+  needs: { journal: journalPart, connection: connectionPart, dataplane: dataplanePart },
+  async open({ kernel, clock, log, teardown }, { journal, connection: { client, fabric }, dataplane }) {
+    const services = client.subscribe(serviceAddressesView);
+    const networks = () => {
+      const offered = (services.items.get(serviceRangesItem) ?? []) as readonly Cidr[];
+      const pools = offered.map((cidr) => ({ cidr }));
+      return [...dataplane.view.networks.values(), { name: serviceRangesName, pools }];
+    };
+    const ranges = await RangeWatch.open({ kernel, journal, clock, log, networks });
+    teardown.add("address ranges", () => ranges.close());
+    ranges.onChange(() => dataplane.apply());
+    return {
+      value: ranges,
+      async start() {
+        await ranges.poll();
+        ranges.follow(dataplane.reconciler.churn);
+        for (const view of [fabric, services]) view.onChange(() => ranges.networksChanged());
+      },
+      desired: (state) => yieldTo(ranges.shared, state),
+    };
+  },
+});
+
+export const hostWatchPart = agentPart({
+  name: "host",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    dataplane: dataplanePart,
+    ranges: rangesPart,
+    wireguard: wireguardPart,
+  },
+  open({ options, server, clock, log, teardown }, { node, underlay, dataplane, ranges, wireguard }) {
+    const uses = () =>
+      agentUses({
+        options,
+        node: node.name,
+        underlay: underlay.addresses,
+        view: dataplane.view,
+        sharedRanges: ranges.kept,
+        grpc: server?.grpc,
+        wireguard: wireguard.uses,
+      });
+    const watch = new HostWatch({ host: systemHost(), uses, clock, log });
+    teardown.add("host watch", () => watch.stop());
+    ranges.onChange(() => void watch.poll());
+    return { serve: () => watch.start(), status: async () => [await watch.status()] };
+  },
+  // Reverts the fixes of `heddle doctor`.
+  purge: ({ dataDir }) => ({ undo: (isDryRun) => (isDryRun ? plannedUndo(dataDir) : undoFixes(dataDir)) }),
+});
+
+export const descriptorsPart = agentPart({
+  name: "descriptors",
+  open({ server, clock, log, teardown }) {
+    // A server in the same process has this watch already.
+    if (server) return {};
+    const watch = new DescriptorWatch(clock, log);
+    teardown.add("descriptors", () => watch.close());
+    return { status: () => watch.components() };
+  },
+});

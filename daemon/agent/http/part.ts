@@ -1,0 +1,104 @@
+/** The part that serves the HTTP API, with the status and the metrics of all parts. `heddle up` adds its server's. */
+import { join } from "node:path";
+import type { ApiOptions } from "../../../api/index.ts";
+import { joinNames, namesOfNode } from "../../../control/index.ts";
+import { forwardTo } from "../../process/http/forwarding.ts";
+import { serverIssuer, serverNames } from "../../process/http/https-certificate.ts";
+import { apiHandlers, listenHttp } from "../../process/http/listen-http.ts";
+import { apiSockets, controlSocket } from "../../process/options.ts";
+import { requestFailureLog } from "../../process/request-failure-log.ts";
+import { inStatusOrder } from "../../process/status-order.ts";
+import { version } from "../../process/version.ts";
+import { agentPart } from "../agent-part.ts";
+import { agentIssuer, followingAddress } from "../connection/certificate-issuer.ts";
+import { connectionPart, rightsPart } from "../connection/part.ts";
+import { seenByServer } from "../connection/server-connection.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { dnsPart } from "../dns/part.ts";
+import { nodePart, underlayPart } from "../node/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import { tracePart } from "../trace/index.ts";
+
+export const httpPart = agentPart({
+  name: "http",
+  needs: {
+    node: nodePart,
+    underlay: underlayPart,
+    registrations: registrationsPart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    rights: rightsPart,
+    dns: dnsPart,
+    tracer: tracePart,
+  },
+  async open(context, { node, underlay, registrations, connection, dataplane, rights, dns, tracer }) {
+    const { options, server, clock, log, teardown, parts } = context;
+    const { datacenter } = options;
+    const { client, trust, identityDirectory: directory } = connection;
+    const startedAtMs = clock.wallMs();
+    const hasServer = server !== undefined;
+    const ownToken = () => rights.aclToken.current;
+    const api: ApiOptions = {
+      self: {
+        node: node.name,
+        id: node.id,
+        get address() {
+          return underlay.addresses[0];
+        },
+        datacenter,
+        version,
+        server: hasServer,
+        meta: options.nodeMeta,
+      },
+      clock,
+      agent: seenByServer(registrations.backend, client, clock),
+      agentTokens: rights.tokens.backend(rights.own),
+      rightsOf: rights.ofRequest,
+      meters: [() => parts.metrics(), () => server?.metrics() ?? []],
+      ...(server
+        ? { server: server.api }
+        : {
+            forward: forwardTo(client, ownToken),
+            indexFloor: () => Number(client.state.welcome?.revision ?? 0),
+            ownToken,
+          }),
+      local: {
+        leases: async () => dataplane.ipam.leases(),
+        explain: (question) => dns.explain(question),
+        trace: (request, caller) => tracer.trace(request, caller),
+        purgePlan: async () => (await dataplane.reconciler.dryPurge()).words,
+        status: async () => {
+          const rows = [...((await server?.status()) ?? []), ...(await parts.status())];
+          const components = inStatusOrder(rows, { hasServer });
+          return {
+            mode: server ? "up" : "agent",
+            version,
+            node: node.name,
+            datacenter,
+            startedAtMs,
+            components,
+          };
+        },
+      },
+      followLog: log.follow,
+      onWarning: (warning) => log.warn({}, warning),
+      onError: requestFailureLog(log, clock),
+    };
+    const handlers = apiHandlers(api, server?.trust);
+    const names = () => {
+      const ofNode = namesOfNode(node.name, datacenter, underlay.addresses);
+      return server ? joinNames(ofNode, serverNames(options)) : ofNode;
+    };
+    const issuer = server
+      ? serverIssuer(server.certificates, names)
+      : agentIssuer(trust, options.servers, { directory, mustName: underlay.addresses, client });
+    const fabric = issuer && followingAddress(issuer, underlay, client);
+    const sockets = server ? Object.values(apiSockets) : [apiSockets.agent];
+    await listenHttp(handlers, options, { names: names().names, sockets, fabric }, teardown);
+    return { api: handlers.tcp };
+  },
+  // With the sockets of a server on this host, which has no purge of its own.
+  purge: ({ runDir }) => ({
+    files: [...Object.values(apiSockets), controlSocket].map((name) => join(runDir, name)),
+  }),
+});

@@ -1,0 +1,58 @@
+/** The parts that make up the node itself: its addresses on the host's network, its journal and its identity. */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { WriteWatch } from "../../process/write-watch.ts";
+import { agentPart } from "../agent-part.ts";
+import { journalPath, openAgentJournal } from "./agent-journal.ts";
+import { nodeIdentity, parseNodeName, renewVtepMac } from "./node-identity.ts";
+import { NodeUnderlay } from "./underlay.ts";
+
+export const underlayPart = agentPart({
+  name: "underlay",
+  async open({ options, kernel, clock, teardown }) {
+    if (options.node !== undefined) parseNodeName(options.node);
+    const underlay = await NodeUnderlay.open({ ...options, kernel, clock });
+    teardown.add("underlay", () => underlay.close());
+    const isAlone = options.servers.every((address) => address.startsWith("unix:"));
+    return { value: underlay, status: () => [underlay.component(isAlone)] };
+  },
+});
+
+export const journalPart = agentPart({
+  name: "journal",
+  async open({ options, clock, log, teardown }) {
+    const store = await openAgentJournal(options.dataDir, clock);
+    const writes = new WriteWatch(store, { name: "journal", clock, log });
+    teardown.add("journal", () => writes.store.close());
+    return { value: writes.store, status: () => writes.components() };
+  },
+  purge: ({ dataDir }) => ({
+    // A getter, because sqlite's additional files exist only until the purge closes the journal.
+    get files() {
+      const paths = existsSync(dataDir) ? readdirSync(dataDir).map((name) => join(dataDir, name)) : [];
+      return paths.filter((path) => path.startsWith(journalPath(dataDir)));
+    },
+  }),
+});
+
+export const nodePart = agentPart({
+  name: "node",
+  needs: { journal: journalPart, underlay: underlayPart },
+  async open({ options, kernel, server }, { journal, underlay }) {
+    let identity = await nodeIdentity({ ...options, kernel, journal });
+    const { name, id } = identity;
+    await server?.announce({ name, id, address: underlay.addresses[0] });
+    return {
+      value: {
+        name,
+        id,
+        get vtepMac() {
+          return identity.vtepMac;
+        },
+        renewMac: () => {
+          identity = renewVtepMac(options.dataDir, identity);
+        },
+      },
+    };
+  },
+});

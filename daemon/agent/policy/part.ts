@@ -1,0 +1,26 @@
+/** The part that applies network policies, and publishes the peer groups of this node's endpoints. */
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { containersPart } from "../docker/part.ts";
+import { nodePart } from "../node/part.ts";
+import { NodePolicies } from "./node-policies.ts";
+import { PeerRegistrations } from "./peer-registrations.ts";
+
+export const policyPart = agentPart({
+  name: "policies",
+  needs: { node: nodePart, connection: connectionPart, dataplane: dataplanePart, labels: containersPart },
+  open({ kernel, clock, log, teardown }, { node: { name: node }, connection, dataplane, labels }) {
+    const { client, fabric, recordsChanged } = connection;
+    const peers = new PeerRegistrations(node, recordsChanged);
+    const policies = new NodePolicies({ node, kernel, clock, client, fabric, dataplane, labels, peers, log });
+    policies.restore(teardown);
+    return {
+      value: policies,
+      start: () => policies.start(teardown),
+      admit: (endpoint) => policies.admit(endpoint),
+      records: () => peers.records(),
+      status: async () => [...policies.components(), ...(await policies.segmentComponents())],
+    };
+  },
+});

@@ -1,0 +1,33 @@
+/** The part with this node's services and checks. */
+import type { ApiHandler } from "../../../api/index.ts";
+import { agentPart } from "../agent-part.ts";
+import { enginePart } from "../docker/engine-part.ts";
+import { journalPart, nodePart } from "../node/part.ts";
+import { openRegistrations } from "./registrations.ts";
+
+export const registrationsPart = agentPart({
+  name: "registrations",
+  needs: { node: nodePart, journal: journalPart, engine: enginePart },
+  async open({ options, clock, log, teardown, parts }, { node, journal, engine }) {
+    // Alias checks of the journal resume at once, and their requests wait for the API.
+    const api = Promise.withResolvers<ApiHandler>();
+    const registrations = await openRegistrations({
+      node: node.name,
+      store: journal,
+      clock,
+      enableScripts: options.enableScripts,
+      servicesDir: options.servicesDir,
+      ask: async (request) => (await api.promise)(request),
+      ...(engine && { exec: engine.exec.bind(engine) }),
+      log,
+    });
+    teardown.add("registrations", () => registrations.close());
+    return {
+      value: registrations,
+      start: () => {
+        for (const hooks of parts.hooks) if (hooks.api) api.resolve(hooks.api);
+      },
+      status: () => registrations.components(),
+    };
+  },
+});

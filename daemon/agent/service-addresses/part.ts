@@ -1,0 +1,47 @@
+/** The part that balances service addresses, and adds their ranges to the desired state. */
+import { serviceAddressesView } from "../../../control/index.ts";
+import { ServiceBalancer } from "../../../overlay/index.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { flowsPart } from "../flows/part.ts";
+import { rangesPart } from "../host/part.ts";
+import { policyPart } from "../policy/part.ts";
+import { wireguardPart } from "../wireguard/part.ts";
+import { ServiceAddresses } from "./service-addresses.ts";
+import { UnreachableNodes } from "./unreachable-nodes.ts";
+
+export const serviceAddressesPart = agentPart({
+  name: "service addresses",
+  needs: {
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    hostRanges: rangesPart,
+    policies: policyPart,
+    sweeper: flowsPart,
+    wireguard: wireguardPart,
+  },
+  open({ kernel, clock, teardown }, { connection, dataplane, hostRanges, policies, sweeper, wireguard }) {
+    const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
+    teardown.add("unreachable nodes", () => unreachable.close());
+    const balancer = new ServiceBalancer({ kernel, clock, onLoaded: (change) => sweeper.balanced(change) });
+    teardown.add("service addresses", () => balancer.stop());
+    const services = new ServiceAddresses({
+      view: connection.client.subscribe(serviceAddressesView),
+      balancer,
+      unreachable,
+      hostRanges,
+      policies,
+      onRanges: () => dataplane.apply(),
+    });
+    return {
+      value: services,
+      start: () => balancer.start(),
+      desired: (state) => {
+        services.placeAt(state);
+        return { ...state, serviceRanges: services.ranges };
+      },
+      status: () => services.components(),
+    };
+  },
+});

@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { gauge } from "../../api/index.ts";
+import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import type { Log } from "./log.ts";
+import { type OpenPart, type Part, Parts, type ProcessContext } from "./part.ts";
+import { inStatusOrder } from "./status-order.ts";
+import { startOrUnwind } from "./teardown.ts";
+
+type TestPart = Part<ProcessContext, unknown>;
+
+function process() {
+  const events: string[] = [];
+  const log = { error: ({ part }: { part: string }) => events.push(`log ${part}`) } as unknown as Log;
+  const part = (name: string, members: OpenPart = {}, needs: Record<string, TestPart> = {}): TestPart => ({
+    name,
+    needs,
+    open: ({ teardown }, values) => {
+      events.push(["open", name, ...Object.values(values)].join(" "));
+      teardown.add(name, () => void events.push(`close ${name}`));
+      return {
+        value: `value of ${name}`,
+        start: () => events.push(`start ${name}`),
+        serve: () => events.push(`serve ${name}`),
+        status: () => [{ name, state: "ok", summary: "" }],
+        metrics: () => [gauge(name, "", 1)],
+        ...members,
+      };
+    },
+  });
+  const run = (...list: TestPart[]) =>
+    startOrUnwind((teardown) => Parts.run(list, { clock: new ManualClock(), log, teardown }));
+  return { events, part, run };
+}
+
+const fail = () => Promise.reject(new Error("broken"));
+
+test("each phase runs over the whole list, and a part gets the values of the parts that it needs", async () => {
+  const { events, part, run } = process();
+  const a = part("a");
+  await run(a, part("b", {}, { a }));
+  expect(events).toEqual(["open a", "open b value of a", "start a", "start b", "serve a", "serve b"]);
+});
+
+test("a wrong order is refused before any part opens", async () => {
+  const { events, part, run } = process();
+  const a = part("a");
+  await expect(run(part("b", {}, { a }), a)).rejects.toMatchObject({
+    code: "DAEMON_PART_ORDER",
+    message: 'open part "b": it needs part "a"; list that part before it',
+  });
+  await expect(run(a, a)).rejects.toThrow("listed twice");
+  expect(events).toEqual([]);
+});
+
+test("a part that fails to open closes the earlier ones in reverse order", async () => {
+  const { events, part, run } = process();
+  await expect(run(part("a"), part("b"), { name: "c", open: fail }, part("d"))).rejects.toThrow("broken");
+  expect(events).toEqual(["open a", "open b", "close b", "close a"]);
+});
+
+test("a part that fails to start closes all parts, and none serves", async () => {
+  const { events, part, run } = process();
+  await expect(run(part("a"), part("b", { start: fail }))).rejects.toThrow("broken");
+  expect(events).toEqual(["open a", "open b", "start a", "close b", "close a"]);
+});
+
+test("a part that fails to report hides neither the status nor the metrics of the others", async () => {
+  const { events, part, run } = process();
+  const parts = await run(part("a"), part("b", { status: fail, metrics: fail }), part("c"));
+  expect(await parts.status()).toMatchObject([
+    { name: "a", state: "ok" },
+    { name: "b", state: "failed", summary: expect.stringContaining("broken") },
+    { name: "c", state: "ok" },
+  ]);
+  expect((await parts.metrics()).map(({ name }) => name)).toEqual(["a", "c"]);
+  expect(events.slice(-2)).toEqual(["log b", "log b"]);
+});
+
+test.each([
+  [false, ["server", "dns", "descriptors", "host", "new", "newer"]],
+  [true, ["descriptors", "server", "dns", "host", "new", "newer"]],
+])("inStatusOrder() sorts known rows, and appends others as they come (server: %s)", (hasServer, sorted) => {
+  const names = ["new", "host", "dns", "newer", "descriptors", "server"];
+  const rows = names.map((name) => ({ name, state: "ok", summary: "" }) as const);
+  expect(inStatusOrder(rows, { hasServer }).map(({ name }) => name)).toEqual(sorted);
+});

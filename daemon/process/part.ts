@@ -1,0 +1,145 @@
+/**
+ * A part of a process: one feature with its own life cycle, status rows and metrics. A process is an ordered list of
+ * parts, which goes through three phases. Each phase runs over the whole list, in order, before the next one begins.
+ *
+ * 1. `open` reads its state and creates its objects.
+ * 2. `start` begins the work that must precede the first client.
+ * 3. `serve` accepts clients.
+ *
+ * Every phase adds its cleanup to `teardown`, which runs in reverse order at the stop and after a failed start.
+ *
+ * Calls go in two directions. A part calls an earlier part through the value that it gets for `needs`. An earlier part
+ * calls later ones only through hooks: optional members of `OpenPart` that the calling part defines.
+ */
+import type { ComponentStatus, Meter, Metric } from "../../api/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
+import type { Log } from "./log.ts";
+import type { Teardown } from "./teardown.ts";
+
+type MaybePromise<T> = T | Promise<T>;
+
+/** What every process gives to its parts. */
+export interface ProcessContext {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly teardown: Teardown;
+}
+
+export interface Part<Context, Hooks, Value = unknown> {
+  /** Names the part in errors and in the log. */
+  readonly name: string;
+  /** Earlier parts. `open` gets their values under the same keys. */
+  readonly needs?: Needs<Context, Hooks>;
+  open(context: PartContext<Context, Hooks>, needs: object): MaybePromise<OpenPart<Value> & Hooks>;
+}
+
+export interface OpenPart<Value = unknown> {
+  /** The object for the parts that need this one. */
+  readonly value?: Value;
+  start?(): unknown;
+  serve?(): unknown;
+  /** Returns its rows of `heddle status`. */
+  status?(): MaybePromise<readonly ComponentStatus[]>;
+  readonly metrics?: Meter;
+}
+
+export type Needs<Context, Hooks> = Readonly<Record<string, Part<Context, Hooks>>>;
+export type PartContext<Context, Hooks> = Context & { readonly parts: PartsView<Hooks> };
+
+/** A part as its author writes it: `open` gets the type of each needed value. */
+export interface PartDefinition<Context, Hooks, Needed, Value> {
+  readonly name: string;
+  readonly needs?: Needed;
+  open(
+    context: PartContext<Context, Hooks>,
+    needs: { readonly [Key in keyof Needed]: Needed[Key] extends Part<Context, Hooks, infer V> ? V : never },
+  ): MaybePromise<OpenPart<Value> & Hooks>;
+}
+
+/** The whole process, as one of its parts sees it. */
+export interface PartsView<Hooks> {
+  /** The hooks of all parts in the order of the list. It is complete from the phase `start` on. */
+  readonly hooks: readonly Hooks[];
+  /** Returns the rows of all parts. A part that fails to report becomes a row in the state `failed`. */
+  status(): Promise<readonly ComponentStatus[]>;
+  /** Returns the metrics of all parts, without those of a part that fails to measure. */
+  metrics(): Promise<readonly Metric[]>;
+}
+
+export class Parts<Context extends ProcessContext, Hooks> implements PartsView<Hooks> {
+  readonly hooks: (OpenPart & Hooks)[] = [];
+  readonly #opened = new Map<Part<Context, Hooks>, OpenPart>();
+  readonly #log: Log;
+
+  /**
+   * Runs the three phases. After a failure the caller runs `context.teardown`.
+   * @throws DAEMON_PART_ORDER before any part is opened, and the first error of a part
+   */
+  static async run<Context extends ProcessContext, Hooks>(
+    list: readonly Part<Context, Hooks>[],
+    context: Context,
+  ): Promise<Parts<Context, Hooks>> {
+    assertOrder(list);
+    const parts = new Parts<Context, Hooks>(context.log);
+    for (const part of list) await parts.#open(part, context);
+    for (const part of parts.hooks) await part.start?.();
+    for (const part of parts.hooks) await part.serve?.();
+    return parts;
+  }
+
+  private constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Returns the value of a part of the list. */
+  get<Value>(part: Part<Context, Hooks, Value>): Value {
+    return this.#opened.get(part)?.value as Value;
+  }
+
+  async status(): Promise<readonly ComponentStatus[]> {
+    const rows: ComponentStatus[] = [];
+    // The last part first, because its check may change the state of a part that it needs.
+    for (const [{ name }, part] of [...this.#opened].toReversed()) {
+      try {
+        rows.unshift(...((await part.status?.()) ?? []));
+      } catch (error) {
+        this.#log.error({ error, part: name }, "read the status of a part");
+        rows.unshift({ name, state: "failed", summary: `read its status: ${messageOf(error)}; see the log` });
+      }
+    }
+    return rows;
+  }
+
+  async metrics(): Promise<readonly Metric[]> {
+    const metrics: Metric[] = [];
+    for (const [{ name }, part] of this.#opened) {
+      try {
+        metrics.push(...((await part.metrics?.()) ?? []));
+      } catch (error) {
+        this.#log.error({ error, part: name }, "read the metrics of a part");
+      }
+    }
+    return metrics;
+  }
+
+  async #open(part: Part<Context, Hooks>, context: Context): Promise<void> {
+    const needs = Object.entries(part.needs ?? {}).map(([key, needed]) => [key, this.get(needed)]);
+    const opened = await part.open({ ...context, parts: this }, Object.fromEntries(needs));
+    this.#opened.set(part, opened);
+    this.hooks.push(opened);
+  }
+}
+
+/** @throws DAEMON_PART_ORDER if a part stands twice in the list, or not after a part that it needs */
+export function assertOrder<Context, Hooks>(list: readonly Part<Context, Hooks>[]): void {
+  const earlier = new Set<Part<Context, Hooks>>();
+  for (const part of list) {
+    const refusal = (reason: string) =>
+      new FabricError("DAEMON_PART_ORDER", `open part "${part.name}": ${reason}`);
+    if (earlier.has(part)) throw refusal("it is listed twice; remove one line");
+    const missing = Object.values(part.needs ?? {}).find((needed) => !earlier.has(needed));
+    if (missing) throw refusal(`it needs part "${missing.name}"; list that part before it`);
+    earlier.add(part);
+  }
+}

@@ -1,0 +1,21 @@
+/**
+ * The order of the rows of `heddle status`. Operators read from the store down to the host, which is not the order in
+ * which the parts open. A row that is not named here follows at the end, in the order of the parts.
+ */
+import type { ComponentStatus } from "../../api/index.ts";
+
+const serverRows = ["configuration", "recovery", "store", "registry", "control", "descriptors"];
+const fabricRows = ["links", "server", "underlay", "ipam", "overlay", "wireguard", "paths", "relay"];
+const workloadRows = ["cni", "service addresses", "private addresses", "policies", "flows", "docker-driver"];
+const catalogRows = ["dns", "names", "catalog-sync", "registrations", "definitions"];
+const hostRows = ["journal", "descriptors", "docker", "bridge filter", "bgp", "releases", "host"];
+const agentRows = [...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
+
+export function inStatusOrder(
+  rows: readonly ComponentStatus[],
+  { hasServer }: { readonly hasServer: boolean },
+): readonly ComponentStatus[] {
+  const order = hasServer ? [...serverRows, ...agentRows] : agentRows;
+  const rank = ({ name }: ComponentStatus) => (order.includes(name) ? order.indexOf(name) : order.length);
+  return rows.toSorted((a, b) => rank(a) - rank(b));
+}

@@ -1,0 +1,106 @@
+/** The parts behind the server's API: the certificate authority, the federation, and the backends of all routes. */
+import type { MesosBackend } from "../../../api/index.ts";
+import { parseFqdn } from "../../../base/addr/index.ts";
+import { PeerStore } from "../../../bgp/index.ts";
+import { CertificateIssuer, Federation } from "../../../control/index.ts";
+import { hostNetworks } from "../../../host/index.ts";
+import { isGathering, Recovery } from "../../../ipam/index.ts";
+import {
+  AutopilotSettings,
+  fabricNodeName,
+  NetworkPolicyWriter,
+  type Registry,
+} from "../../../registry/index.ts";
+import { linksComponents } from "../../process/federation-component.ts";
+import type { ServerOptions } from "../../process/options.ts";
+import { createInitialToken, serverAcl } from "../acl.ts";
+import { logControl } from "../control-log.ts";
+import { fabricBackend } from "../fabric-backend.ts";
+import { wholeBackup } from "../full-backup.ts";
+import { mesosBackend } from "../mesos-backend.ts";
+import { policyBackend } from "../policy-backend.ts";
+import { recoveryBackend } from "../recovery.ts";
+import { guardedBgp } from "../releases.ts";
+import { serverPart } from "../server-part.ts";
+import { authorityBackend, trustBackend } from "../trust-backend.ts";
+import { poolsPart, registryPart, storePart } from "./state.ts";
+
+export const issuerPart = serverPart({
+  name: "certificate authority",
+  needs: { storage: storePart, catalog: registryPart },
+  open({ clock }, { storage: { store }, catalog: { registry, writer } }) {
+    const issuer = new CertificateIssuer({ store, clock });
+    const trust = trustBackend({
+      issuer,
+      registry,
+      writer,
+      nowMs: () => clock.wallMs(),
+      isGathering: () => isGathering(store),
+      backup: () => wholeBackup(store, registry),
+    });
+    return { value: { issuer, trust } };
+  },
+});
+
+export const federationPart = serverPart({
+  name: "links",
+  needs: { storage: storePart, catalog: registryPart, plan: poolsPart, authority: issuerPart },
+  async open({ clock, log, teardown }, { storage, catalog, plan, authority }) {
+    const federation = await Federation.open({
+      store: storage.store,
+      registry: catalog.registry,
+      issuer: authority.issuer,
+      clock,
+      hostNetworks,
+      pools: async () => (await plan.pools.networks()).flatMap(({ pools }) => pools.map(({ cidr }) => cidr)),
+      log: (event) => logControl(log, event),
+    });
+    teardown.add("links", () => federation.close());
+    const links = () => federation.linked().map((link) => link.status());
+    return { value: federation, status: () => linksComponents(links(), federation.skippedTargets()) };
+  },
+});
+
+export const backendsPart = serverPart({
+  name: "API backends",
+  needs: {
+    storage: storePart,
+    catalog: registryPart,
+    plan: poolsPart,
+    authority: issuerPart,
+    federation: federationPart,
+  },
+  async open(
+    { options, clock, log },
+    { storage: { store }, catalog, plan: { pools }, authority, federation },
+  ) {
+    const { registry, writer } = catalog;
+    const mesos = mesosOf(options, registry);
+    const acl = serverAcl(store, registry, clock, options.acl);
+    if (acl && options.aclInitialToken !== undefined)
+      await createInitialToken(acl, options.aclInitialToken, log);
+    return {
+      value: {
+        registry,
+        writer,
+        fabric: fabricBackend(pools, registry, writer, authority.issuer),
+        bgp: guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry),
+        autopilot: new AutopilotSettings(store),
+        datacenters: federation,
+        links: federation.linkStore,
+        recovery: recoveryBackend(new Recovery(store, clock), writer),
+        policies: policyBackend(new NetworkPolicyWriter({ store, registry, clock }), registry, pools),
+        authorities: authorityBackend(authority.issuer),
+        ...(mesos && { mesos }),
+        ...(acl && { acl }),
+      },
+    };
+  },
+});
+
+/** Lists only this server as a master. */
+function mesosOf({ mesosDomain, http, grpc }: ServerOptions, registry: Registry): MesosBackend | undefined {
+  if (mesosDomain === undefined) return undefined;
+  const { ip, port } = grpc ?? http;
+  return mesosBackend(registry, { domain: parseFqdn(mesosDomain), servers: () => [{ host: ip, port }] });
+}

@@ -1,0 +1,74 @@
+/** The parts for the sessions of agents: the control protocol, and the recovery of the address plan, which ends them. */
+import { join } from "node:path";
+import { createApi } from "../../../api/index.ts";
+import { ControlServer } from "../../../control/index.ts";
+import { printHostPort } from "../../process/host-port.ts";
+import { serveForwarded, serveForwardedStreams } from "../../process/http/forwarding.ts";
+import { controlSocket } from "../../process/options.ts";
+import { requestFailureLog } from "../../process/request-failure-log.ts";
+import { version } from "../../process/version.ts";
+import { logControl } from "../control-log.ts";
+import { watchRecovery } from "../recovery.ts";
+import { guardedPools } from "../releases.ts";
+import { selfOf, serverIdentity } from "../server-identity.ts";
+import { serverPart } from "../server-part.ts";
+import { backendsPart, federationPart, issuerPart } from "./backends.ts";
+import { poolsPart, storePart } from "./state.ts";
+
+export const controlPart = serverPart({
+  name: "control",
+  needs: {
+    storage: storePart,
+    plan: poolsPart,
+    authority: issuerPart,
+    federation: federationPart,
+    api: backendsPart,
+  },
+  open({ options, clock, log, teardown }, { storage: { store, shared }, plan, authority, federation, api }) {
+    const { insecure, grpc } = options;
+    const { registry, writer } = api;
+    const self = selfOf(options, serverIdentity(options));
+    const onError = requestFailureLog(log, clock, "forwarded request failed");
+    const forwarded = createApi({ self, clock, server: api, onError });
+    const control = new ControlServer({
+      name: self.node,
+      version,
+      registry,
+      writer,
+      pools: guardedPools(plan.pools, registry),
+      store,
+      http: serveForwarded(forwarded),
+      httpStream: serveForwardedStreams(forwarded),
+      clock,
+      federation,
+      isOnlyServer: !shared,
+      ...(insecure ? { insecure } : { trust: authority.issuer }),
+      log: (event) => logControl(log, event),
+    });
+    teardown.add("control", () => control.close());
+    const localAddress = `unix:${join(options.runDir, controlSocket)}`;
+    return {
+      value: { control, name: self.node, localAddress },
+      async start() {
+        await control.listen(localAddress);
+        if (grpc) await control.listen(printHostPort(grpc));
+      },
+      askForEmptyBlocks: (request) => control.askForEmptyBlocks(request),
+      status: () => {
+        const { sessions, views, gate } = control.status();
+        const details = { sessions, views, ...gate };
+        return [{ name: "control", state: "ok", summary: `${sessions} agents connected`, details }];
+      },
+    };
+  },
+});
+
+export const recoveryPart = serverPart({
+  name: "recovery",
+  needs: { storage: storePart, sessions: controlPart },
+  async open({ clock, teardown }, { storage, sessions }) {
+    const watch = await watchRecovery(storage.store, clock, sessions.control);
+    teardown.add("recovery", () => watch.close());
+    return { status: () => [watch.component() ?? []].flat() };
+  },
+});

@@ -1,0 +1,65 @@
+/** The parts that work for the group of servers: the tasks of one elected server, and the list of all servers. */
+import { capabilities } from "../../../control/index.ts";
+import { consulServerPort, ServerPresence } from "../../../registry/index.ts";
+import { version } from "../../process/version.ts";
+import type { ServerIdentity } from "../server-identity.ts";
+import { serverPart } from "../server-part.ts";
+import { runSingletons, type Singletons } from "../singletons.ts";
+import { controlPart } from "./control.ts";
+import { poolsPart, registryPart, storePart } from "./state.ts";
+
+export const singletonsPart = serverPart({
+  name: "singletons",
+  needs: { storage: storePart, catalog: registryPart, plan: poolsPart, sessions: controlPart },
+  open({ options: { serviceRanges }, clock, log, teardown }, { storage, catalog, plan, sessions }) {
+    let singletons: Singletons | undefined;
+    return {
+      value: {
+        get working() {
+          return singletons?.working ?? false;
+        },
+      },
+      // A server that cannot listen must not mark nodes as failed.
+      start: () => {
+        singletons = runSingletons({
+          store: storage.store,
+          shared: storage.shared,
+          registry: catalog.registry,
+          pools: plan.pools,
+          name: sessions.name,
+          clock,
+          log,
+          ...(serviceRanges && { serviceRanges }),
+        });
+        teardown.add("singletons", () => singletons?.close());
+      },
+    };
+  },
+});
+
+/** Its value lists this server in the service `consul` until it stops. */
+export const presencePart = serverPart({
+  name: "presence",
+  needs: { storage: storePart, catalog: registryPart },
+  open({ options: { grpc, datacenter }, clock, log, teardown }, { storage: { store, shared }, catalog }) {
+    const presence = new ServerPresence({
+      store,
+      shared,
+      registry: catalog.registry,
+      clock,
+      onFailure: (error) => log.warn({ error }, "list this server in the service consul; retrying"),
+    });
+    teardown.add("presence", () => presence.close());
+    const port = grpc?.port ?? consulServerPort;
+    const announce = (identity: ServerIdentity) =>
+      presence.announce({
+        ...identity,
+        port,
+        datacenter,
+        version,
+        capabilities,
+        startedAtMs: clock.wallMs(),
+      });
+    return { value: announce };
+  },
+});

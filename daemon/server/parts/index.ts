@@ -1,0 +1,26 @@
+/**
+ * The parts of the server, in order. A part stands after the parts that it needs. Parts open, start and serve from top to
+ * bottom, and stop from bottom to top.
+ */
+import type { ServerPart } from "../server-part.ts";
+import { backendsPart, federationPart, issuerPart } from "./backends.ts";
+import { controlPart, recoveryPart } from "./control.ts";
+import { presencePart, singletonsPart } from "./duties.ts";
+import { overviewPart, releasesPart } from "./reports.ts";
+import { descriptorsPart, poolsPart, registryPart, storePart } from "./state.ts";
+
+export const serverParts: readonly ServerPart[] = [
+  storePart,
+  descriptorsPart,
+  registryPart,
+  poolsPart,
+  issuerPart,
+  federationPart,
+  backendsPart,
+  controlPart,
+  recoveryPart,
+  singletonsPart,
+  presencePart,
+  overviewPart,
+  releasesPart,
+];

@@ -1,0 +1,42 @@
+/** The parts that only report, on several other parts. */
+import { serverReleaseComponents } from "../releases.ts";
+import { serverMetrics } from "../server-meter.ts";
+import { serverPart } from "../server-part.ts";
+import { backendsPart, federationPart } from "./backends.ts";
+import { controlPart } from "./control.ts";
+import { singletonsPart } from "./duties.ts";
+import { poolsPart, storePart } from "./state.ts";
+
+export const overviewPart = serverPart({
+  name: "overview",
+  needs: { storage: storePart, api: backendsPart, sessions: controlPart, singletons: singletonsPart },
+  open: (
+    { options: { store: engine, datacenter }, clock },
+    { storage, api, sessions: { control }, singletons },
+  ) => ({
+    status: () => {
+      const { following, lastContactMs } = api.registry.status();
+      return [
+        {
+          name: "store",
+          state: following ? "ok" : "degraded",
+          summary: following
+            ? engine
+            : `${engine}: last contact ${lastContactMs} ms ago; only ?stale reads work; check the store and the network to it`,
+          ...(following && storage.writes.components()[0]),
+          // With several servers, one reclaims blocks and ends sessions.
+          details: { reclaims: singletons.working },
+        },
+      ];
+    },
+    metrics: () => serverMetrics({ ...api, datacenter, clock, control, singletons, store: storage.times }),
+  }),
+});
+
+export const releasesPart = serverPart({
+  name: "releases",
+  needs: { plan: poolsPart, federation: federationPart, api: backendsPart },
+  open: ({ clock }, { plan: { pools }, federation, api: { registry, writer, bgp } }) => ({
+    status: () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
+  }),
+});

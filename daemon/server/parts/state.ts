@@ -1,0 +1,82 @@
+/** The parts with the server's state: the store, its copy in memory, and the address plan. */
+import { gatheringMark, PoolAuthority } from "../../../ipam/index.ts";
+import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
+import { isShared, openStore } from "../../../store/index.ts";
+import { DescriptorWatch } from "../../process/descriptor-watch.ts";
+import { WriteWatch } from "../../process/write-watch.ts";
+import { createDefaultNetwork } from "../default-network.ts";
+import { serverPart } from "../server-part.ts";
+import { chooseServiceRanges } from "../service-ranges.ts";
+import { StoreTimes } from "../timed-store.ts";
+
+export const storePart = serverPart({
+  name: "store",
+  async open({ options, onRolledBack, clock, log, teardown }) {
+    const opened = await openStore(options.store, {
+      clock,
+      // After a rollback the address plan is outdated: the nodes report their inventory before one of them joins.
+      rollback: {
+        marks: () => [gatheringMark(clock.wallMs())],
+        ...(onRolledBack && { onClosed: onRolledBack }),
+      },
+      ...(options.storeAccess && { access: options.storeAccess }),
+    });
+    const writes = new WriteWatch(opened, { name: "store", clock, log });
+    const times = new StoreTimes();
+    const store = times.of(writes.store);
+    teardown.add("store", () => store.close());
+    return { value: { store, shared: isShared(options.store), writes, times } };
+  },
+});
+
+export const descriptorsPart = serverPart({
+  name: "descriptors",
+  open({ clock, log, teardown }) {
+    const watch = new DescriptorWatch(clock, log);
+    teardown.add("descriptors", () => watch.close());
+    return { status: () => watch.components() };
+  },
+});
+
+export const registryPart = serverPart({
+  name: "registry",
+  needs: { storage: storePart },
+  async open({ options: { datacenter }, clock, teardown }, { storage: { store, shared } }) {
+    const ending = new AbortController();
+    const registry = await Registry.open({ store, clock, datacenter, shared, signal: ending.signal });
+    teardown.add("registry", () => ending.abort());
+    return {
+      value: { registry, writer: new RegistryWriter({ store, registry, clock }) },
+      status: () => {
+        const { nodes, services, checks, keys, damaged, waiters } = registry.status();
+        return [
+          {
+            name: "registry",
+            state: damaged === 0 ? "ok" : "degraded",
+            summary: `${nodes} nodes, ${services} services, ${checks} checks, ${keys} keys`,
+            details: { revision: registry.index, waiters, damaged },
+          },
+        ];
+      },
+    };
+  },
+});
+
+export const poolsPart = serverPart({
+  name: "pools",
+  needs: { storage: storePart, catalog: registryPart },
+  async open({ options, clock, log, parts }, { storage: { store }, catalog: { registry } }) {
+    const pools = new PoolAuthority(store, clock, {
+      liveKeyOf: liveKey,
+      askForEmptyBlocks: async (request) => {
+        for (const hooks of parts.hooks) await hooks.askForEmptyBlocks?.(request);
+      },
+    });
+    const { defaultPool: wanted, serviceRanges } = options;
+    const containerPools = await createDefaultNetwork({ store, pools, log, ...(wanted && { wanted }) });
+    // An invalid option ends the start.
+    if (serviceRanges)
+      await chooseServiceRanges({ pools, current: registry.serviceRanges, wanted: serviceRanges });
+    return { value: { pools, containerPools } };
+  },
+});

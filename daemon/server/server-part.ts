@@ -1,0 +1,24 @@
+/** A part of the server; process/part.ts describes the life cycle. A server keeps nothing on its host that needs a purge. */
+import type { EmptyBlocksRequest } from "../../ipam/index.ts";
+import type { ServerOptions } from "../process/options.ts";
+import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
+
+export interface ServerContext extends ProcessContext {
+  readonly options: ServerOptions;
+  /** Called when the store was restored to an earlier state. This server then stops working. */
+  readonly onRolledBack: (() => void) | undefined;
+}
+
+export interface ServerHooks {
+  /** Asks the agents to return their empty blocks. */
+  askForEmptyBlocks?(request: EmptyBlocksRequest): Promise<void>;
+}
+
+export type ServerPart<Value = unknown> = Part<ServerContext, ServerHooks, Value>;
+
+/** Declares a part. It runs once it has a line in parts/index.ts. */
+export function serverPart<Needed extends Needs<ServerContext, ServerHooks>, Value = undefined>(
+  part: PartDefinition<ServerContext, ServerHooks, Needed, Value>,
+): ServerPart<Value> {
+  return part;
+}

@@ -9,6 +9,7 @@ import { installFor } from "../packaging/setup/packages.ts";
 import { containerDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
+import { manualDebian } from "./manual/debian.ts";
 import { projectRoot } from "./rules/source-files.ts";
 import { runInSandbox } from "./world.ts";
 
@@ -22,6 +23,7 @@ function main(): number {
 function runLong(filters: readonly string[]): number {
   buildEarlierReleases();
   prepareDebianRoot(containerDebian);
+  prepareDebianRoot(manualDebian);
   return runVitest(["--config", "test/long.config.ts", ...filters]);
 }
 
@@ -31,6 +33,8 @@ function runShort(filters: readonly string[]): number {
     if (check.status !== 0) return check.status ?? 1;
   }
   if (filters.length === 0 || filters.some((filter) => filter.includes("packages"))) prepareDebianRoot();
+  if (filters.length === 0 || filters.some((filter) => /manual|tutorials/.test(filter)))
+    prepareDebianRoot(manualDebian);
   return runVitest(filters.length > 0 ? filters : ["--project=!rules"]);
 }
 

@@ -1,0 +1,120 @@
+/**
+ * Follows a page of the manual word for word, as root on new Debian machines with systemd. A machine has what the pages
+ * ask of their reader: Heddle's package in the home folder, SSH access to the other machines, and Docker if required.
+ */
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { architectures } from "../../packaging/architecture.ts";
+import { buildDebian } from "../../packaging/debian.ts";
+import { waitFor } from "../lab/command.ts";
+import { Lab } from "../lab/lab.ts";
+import { PackagedHost } from "../lab/packaged-hosts.ts";
+import { projectRoot } from "../rules/source-files.ts";
+import { manualDebian } from "./debian.ts";
+import { type Step, showsOutput, stepsOf } from "./page.ts";
+
+/** Stands in for the image `busybox` of Docker Hub. */
+const startDocker = `
+mkdir -p /srv/image/bin /srv/image/tmp
+dpkg-deb --extract /var/cache/apt/archives/busybox_*.deb /srv/busybox
+cp /srv/busybox/bin/busybox /srv/image/bin
+cp --parents $(ldd /srv/image/bin/busybox | grep -o '/[^ ]*') /srv/image
+chroot /srv/image /bin/busybox --install -s /bin
+systemctl start docker
+tar -C /srv/image -c . | docker import - busybox`;
+
+/** Each command has a shell of its own, which continues with the exported variables, folder and umask of the previous one. */
+const shell = `
+exec 2>&1
+export HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive
+cd
+[ ! -e /run/shell-state ] || . /run/shell-state
+trap '{ export -p; umask -p; echo "cd $PWD"; } >/run/shell-state' EXIT
+set -eo pipefail
+eval "$0"`;
+
+const commandMaxMs = 200_000;
+
+export class Reader {
+  readonly #directory = mkdtempSync(join(tmpdir(), "heddle-manual-"));
+  #package: Promise<string> | undefined;
+
+  /** Gives the hosts the addresses 10.77.1.10, 10.77.1.11 and so on. @throws at the first step that differs from the page */
+  async follow(path: string, setup: (machine: PackagedHost) => void = () => {}): Promise<void> {
+    const steps = stepsOf(readFileSync(join(projectRoot, "docs", path), "utf8"));
+    if (steps.length === 0) throw new Error(`${path} has no commands`);
+    const lab = new Lab();
+    const machines = new Map<string, PackagedHost>();
+    const off = new Set<PackagedHost>();
+    try {
+      for (const name of new Set(steps.map(({ host }) => host).toSorted()))
+        machines.set(name, new PackagedHost(lab.addHost(name, 1), manualDebian));
+      await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
+      allowSsh([...machines.values()]);
+      for (const machine of machines.values()) {
+        if (steps.some(({ command }) => command.startsWith("docker "))) machine.sh(startDocker);
+        setup(machine);
+      }
+      for (const step of steps) {
+        const machine = machines.get(step.host) as PackagedHost;
+        if (off.delete(machine)) {
+          lab.resetNetwork(machine.host);
+          await machine.boot();
+        }
+        if (step.command === "systemctl poweroff") {
+          // The other hosts get no farewell, as in a real loss.
+          lab.cable(machine.host, false);
+          await machine.cutPower();
+          off.add(machine);
+        } else await perform(machine, step);
+      }
+    } finally {
+      for (const machine of machines.values()) await machine.dispose();
+      await lab.dispose();
+    }
+  }
+
+  dispose(): void {
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  async #prepare(machine: PackagedHost): Promise<void> {
+    const architecture = architectures.find(({ npm }) => npm === process.arch);
+    if (!architecture) throw new Error(`there are no packages for ${process.arch}`);
+    // The machine's files are on an overlay already, and it has no name server.
+    machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
+    machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
+    const booted = machine.boot();
+    this.#package ??= buildDebian(projectRoot, architecture, { output: this.#directory, fast: true });
+    const [file] = await Promise.all([this.#package, booted]);
+    copyFileSync(file, join(machine.root, "root", basename(file)));
+  }
+}
+
+function allowSsh(machines: readonly PackagedHost[]): void {
+  const [first] = machines;
+  if (!first || machines.length === 1) return;
+  const key = first.sh("ssh-keygen -q -t ed25519 -N '' -f /run/key; cat /run/key");
+  const publicKey = first.sh("cat /run/key.pub");
+  for (const machine of machines) {
+    machine.write("root/.ssh/id_ed25519", `${key}\n`);
+    machine.write("root/.ssh/authorized_keys", `${publicKey}\n`);
+    machine.write("root/.ssh/config", "StrictHostKeyChecking accept-new\n");
+    machine.sh("chmod -R go= /root/.ssh; systemctl start ssh");
+  }
+}
+
+async function perform(machine: PackagedHost, step: Step): Promise<void> {
+  const attempt = () => {
+    const { status, stdout } = machine.tryRun(["bash", "-c", shell, step.command], {
+      timeoutMs: commandMaxMs,
+    });
+    const isShown = step.output.length === 0 || showsOutput(step.output, stdout);
+    if (isShown && (status !== 0) === step.fails) return true;
+    const shown = step.output.join("\n");
+    throw new Error(`${step.host}: ${step.command}\nstatus ${status}:\n${stdout}the page shows:\n${shown}`);
+  };
+  if (step.repeats) await waitFor("the output of the page", attempt);
+  else attempt();
+}

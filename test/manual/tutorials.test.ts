@@ -1,0 +1,14 @@
+/** The tutorials work as they are written. */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, test } from "vitest";
+import { projectRoot } from "../rules/source-files.ts";
+import { Reader } from "./reader.ts";
+
+const reader = new Reader();
+afterAll(() => reader.dispose());
+
+test.each(readdirSync(join(projectRoot, "docs/tutorials")))(
+  "the commands of %s print what it shows",
+  (page) => reader.follow(`tutorials/${page}`),
+);

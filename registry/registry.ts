@@ -5,9 +5,11 @@
  * Always holds: `index` and the index of each topic never decrease and are at least 1. The index of a topic is at
  * least the revision of the last change to any answer built from it.
  */
+
 import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import { Listeners } from "../base/listeners/index.ts";
 import type { KubernetesPolicy } from "../policy/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../store/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
@@ -60,7 +62,7 @@ export class Registry implements RegistryReads {
   readonly #freshness: Freshness;
   readonly #lockDelays: LockDelays;
   readonly #changes: ChangeLog;
-  readonly #listeners = new Set<(change: RegistryChange) => void>();
+  readonly #listeners = new Listeners<[change: RegistryChange]>();
   readonly #ending = new AbortController();
   #following: Promise<void> = Promise.resolve();
   #names: { readonly index: number; readonly tags: ReadonlyMap<string, readonly string[]> } | undefined;
@@ -149,8 +151,7 @@ export class Registry implements RegistryReads {
   }
 
   onChange(listener: (change: RegistryChange) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   get changesFrom(): number {
@@ -391,7 +392,6 @@ export class Registry implements RegistryReads {
       this.#waiters.wake(topic, revision);
       this.#waiters.wakePrefixesOf(key, revision);
     }
-    if (changedTopics.size > 0)
-      for (const listener of this.#listeners) listener({ revision, topics: changedTopics });
+    if (changedTopics.size > 0) this.#listeners.notify({ revision, topics: changedTopics });
   }
 }

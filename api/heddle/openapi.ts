@@ -29,7 +29,7 @@ export function documentOperation(operations: readonly Operation[], version: str
   return self;
 }
 
-export function openapiDocument(operations: readonly Operation[], version: string): Json {
+function openapiDocument(operations: readonly Operation[], version: string): Json {
   const schemas: Record<string, Json> = {};
   const paths: Record<string, Record<string, Json>> = {};
   for (const one of operations) {

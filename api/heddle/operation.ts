@@ -4,7 +4,7 @@
  * because ignoring one would return a wrong answer.
  */
 import * as z from "zod";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { checkBounded } from "../../base/files/index.ts";
 import type { ApiResponse } from "../http/request.ts";
 import type { Call, Route, RouteHandler } from "../http/route.ts";
@@ -151,7 +151,7 @@ function readJson(call: Call): unknown {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(call.request.body));
   } catch (error) {
-    throw refused(call, error instanceof Error ? error.message : "not JSON");
+    throw refused(call, messageOf(error));
   }
 }
 

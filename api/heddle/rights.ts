@@ -17,7 +17,7 @@ const rule = z.strictObject({
   access: z.enum(["deny", "read", "list", "write"]),
 });
 
-export const rightsShape = z
+const rightsShape = z
   .strictObject({
     enabled: z.boolean().describe("False if ACLs are off: tokens are ignored, and every request is allowed."),
     accessor: z.string().describe("Accessor ID of the token; empty for the anonymous token."),

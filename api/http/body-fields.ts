@@ -3,6 +3,7 @@
  * `serviceid`, `service_id`), null counts as absent, and durations are Go text or nanoseconds. A field with the wrong
  * type causes 400 `Request decode failed: …`; `details.field` names it.
  */
+import { messageOf } from "../../base/errors/index.ts";
 import { decodeText, isNestedDeeper } from "../../base/files/index.ts";
 import { cleanName, parseGoDuration } from "../../registry/index.ts";
 import { badRequest } from "./query.ts";
@@ -206,7 +207,7 @@ function parseJson(body: Uint8Array): unknown {
   try {
     return JSON.parse(decodeText(body));
   } catch (error) {
-    throw failed(error instanceof Error ? error.message : "invalid JSON");
+    throw failed(messageOf(error));
   }
 }
 

@@ -5,8 +5,10 @@
  * A welcome starts or continues the node lease. `onJoined` is awaited before anything else may use the connection,
  * because the allocator must give up an old node lease first.
  */
+
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
@@ -18,17 +20,14 @@ import type {
 } from "../http-exchange.ts";
 import { type ControlClientLimits, controlClientLimits } from "../limits.ts";
 import type { Hello, ServerMessage } from "../proto/gen/fabric_pb.ts";
-import type { ServerTls } from "../trust/index.ts";
 import { answerQuestion } from "./answer-question.ts";
-import { type Channel, grpcChannels } from "./channel.ts";
 import type { ControlClientOptions, ControlEvent, ControlState, ServerWelcome } from "./client-contract.ts";
-import { Connection, type ConnectionEvents } from "./connection.ts";
+import type { Connection } from "./connection.ts";
+import { Connector } from "./connector.ts";
 import { type Attempts, firstReached } from "./first-reached.ts";
 import { forwardHttp } from "./forward-http.ts";
 import { helloOf, readWelcome, viewMessageOf } from "./greeting.ts";
-import { serverThatTakes } from "./other-server.ts";
 import { RegistrationSync } from "./registration-sync.ts";
-import { reportAction, reportInventory } from "./report-inventory.ts";
 import {
   afterSession,
   firstChoice,
@@ -49,12 +48,13 @@ export class ControlClient {
   readonly #limits: ControlClientLimits;
   readonly #clock: Clock;
   readonly #random: () => number;
+  readonly #connector: Connector;
   readonly #views: ViewTable;
   readonly #sync: RegistrationSync | undefined;
   readonly #silenceTimeout: SilenceTimeout;
   readonly #store: StoreContact;
   readonly #ending = new AbortController();
-  readonly #listeners = new Set<(state: ControlState) => void>();
+  readonly #listeners = new Listeners<[state: ControlState]>();
   #running: Promise<void> | undefined;
   #connection: Connection | undefined;
   #welcome: ServerWelcome | undefined;
@@ -81,6 +81,12 @@ export class ControlClient {
     this.#sinceMs = clock.monotonicMs();
     this.#address = options.servers[0] ?? "";
     this.#silenceTimeout = new SilenceTimeout(limits, options.servers.length);
+    this.#connector = new Connector({
+      ...options,
+      limits,
+      hello: () => this.#hello(),
+      onRefused: (address, error) => this.#refused(address, error),
+    });
     this.#store = new StoreContact(clock);
     const onFailure = (action: string, error: unknown) => this.#log({ kind: "failed", action, error });
     this.#views = new ViewTable({ clock, limits, cache, onFailure });
@@ -125,8 +131,7 @@ export class ControlClient {
    * function that unsubscribes.
    */
   onState(listener: (state: ControlState) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /**
@@ -232,7 +237,7 @@ export class ControlClient {
 
   async #begin(address: string): Promise<Connection | undefined> {
     this.#address = address;
-    const connection = await this.#connectionTo(address, {
+    const connection = await this.#connector.connect(address, {
       onMessage: (kind) => this.#receive(connection as Connection, kind),
       onLost: (error) => connection === this.#connection && this.#lose(error),
       silenceTimeoutMs: (intervalMs, maxMs) => this.#silenceTimeout.ms(intervalMs, maxMs, this.#store),
@@ -259,58 +264,20 @@ export class ControlClient {
     else this.#refused(address, error);
     await connection.close(false);
     this.#connection = undefined;
-    if (error.code === "IPAM_RECOVERING") await this.#reportInventory(address);
+    if (error.code === "IPAM_RECOVERING") await this.#connector.reportInventory(address, this.#ending.signal);
     return { lastedMs, code: error.code };
-  }
-
-  /** While the servers recover the address plan, sends them this node's inventory; they admit the node later. */
-  async #reportInventory(address: string): Promise<void> {
-    const inventory = this.#options.inventory?.();
-    const channel = inventory && (await this.#channelTo(address));
-    if (!channel) return;
-    const report = { node: this.node.name, hello: this.#hello(), statement: inventory };
-    await reportInventory(channel, report, this.#limits, this.#ending.signal).then(
-      () => this.#log({ kind: "restated", address }),
-      (error: unknown) => this.#log({ kind: "failed", action: reportAction, error }),
-    );
   }
 
   async #searchOtherServer(connection: Connection): Promise<void> {
     if (this.#isSearching) return;
     this.#isSearching = true;
     const isOver = () => connection.lost !== undefined || this.#connection !== connection;
-    const found = await serverThatTakes({
-      servers: this.#options.servers.filter((address) => address !== connection.server),
-      connect: (address) => this.#connectionTo(address, { onMessage: noop, onLost: noop }),
-      hello: () => this.#hello(),
-      isOver,
-    });
+    const found = await this.#connector.findOtherServer(connection.server, isOver);
     this.#isSearching = false;
     if (found === undefined || isOver()) return;
     this.#moveTo = found;
     const why = `server ${connection.server} has lost its store; server ${found} still has it`;
     this.#lose(unavailable(`keep session: ${why}`, undefined));
-  }
-
-  async #connectionTo(address: string, events: ConnectionEvents): Promise<Connection | undefined> {
-    const channel = await this.#channelTo(address);
-    return channel && new Connection(address, channel, this.#clock, this.#limits, events);
-  }
-
-  /** Returns undefined, and reports the error, when there are no credentials. */
-  async #channelTo(address: string): Promise<Channel | undefined> {
-    const { channels = grpcChannels(this.#limits) } = this.#options;
-    try {
-      return channels(address, await this.#credentials(address));
-    } catch (error) {
-      this.#refused(address, joinFailure(error));
-      return undefined;
-    }
-  }
-
-  async #credentials(address: string): Promise<ServerTls | undefined> {
-    const { trust } = this.#options;
-    return trust && !address.startsWith("unix:") ? trust.credentials(address) : undefined;
   }
 
   async #join(connection: Connection): Promise<void> {
@@ -331,7 +298,7 @@ export class ControlClient {
       });
     });
     this.#log({ kind: "connected", address: connection.server, welcome });
-    this.#notify();
+    this.#listeners.notify(this.state);
   }
 
   #hello(): Hello {
@@ -361,11 +328,12 @@ export class ControlClient {
         void answerQuestion(kind.value, this.#options.onQuestion).then((answer) => connection.send(answer));
         return;
       case "storeLost":
-        if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected) this.#notify();
+        if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected)
+          this.#listeners.notify(this.state);
         void this.#searchOtherServer(connection);
         return;
       case "heartbeat":
-        if (this.#store.heartbeat()) this.#notify();
+        if (this.#store.heartbeat()) this.#listeners.notify(this.state);
         return;
       case "welcome":
       case undefined:
@@ -383,11 +351,7 @@ export class ControlClient {
     this.#views.disconnected();
     this.#sync?.disconnected(error);
     this.#log({ kind: "disconnected", address, error });
-    this.#notify();
-  }
-
-  #notify(): void {
-    for (const listener of this.#listeners) listener(this.state);
+    this.#listeners.notify(this.state);
   }
 
   #refused(address: string, error: FabricError): void {

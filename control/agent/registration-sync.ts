@@ -5,7 +5,7 @@
  * On a new connection, and every `antiEntropyMs`, both sides compare a digest; all registrations are sent only if it
  * differs. After a refusal everything is sent again, with increasing delays.
  */
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { backoffMs, type Clock, type Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { CheckRecord, ServiceRecord } from "../../registry/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
@@ -212,7 +212,7 @@ export class RegistrationSync {
     for (const waiter of this.#waiters) waiter.reject(error);
     this.#waiters.clear();
     const { registrationRetryMinMs, registrationRetryMaxMs } = this.#limits;
-    const waitMs = Math.min(registrationRetryMaxMs, registrationRetryMinMs * 2 ** (this.#failures - 1));
+    const waitMs = backoffMs(registrationRetryMinMs, registrationRetryMaxMs, this.#failures - 1);
     this.#timer = this.#clock.setTimer(waitMs * (0.5 + this.#random() / 2), () => this.#sendFull());
     this.#source.onSynced?.(error);
     this.#onFailure(error);

@@ -3,6 +3,7 @@
  * another server, if there is one. There is no delay within a round. After a round in which all servers failed the
  * delay doubles, with jitter, so that ten thousand agents do not reconnect at the same moment.
  */
+import { backoffMs } from "../../base/clock/index.ts";
 export interface ServerChoice {
   readonly next: number;
   /** Failures since the last success. */
@@ -58,6 +59,6 @@ export function waitBeforeMs(
 ): number {
   if (choice.failures === 0 || choice.failures % servers !== 0) return 0;
   const rounds = choice.failures / servers;
-  const fullMs = Math.min(limits.backoffMaxMs, limits.backoffMinMs * 2 ** (rounds - 1));
+  const fullMs = backoffMs(limits.backoffMinMs, limits.backoffMaxMs, rounds - 1);
   return fullMs * (0.5 + random() / 2);
 }

@@ -9,6 +9,7 @@
  * Each loss by silence doubles the next wait, up to half of `deadAfterMs`, so the node stays alive. This keeps agents from
  * cycling between servers that are all slow.
  */
+import { backoffMs } from "../../base/clock/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import type { StoreContact } from "./store-contact.ts";
 
@@ -32,7 +33,7 @@ export class SilenceTimeout {
   ms(heartbeatIntervalMs: number, deadAfterMs: number, store?: Pick<StoreContact, "silentMs">): number {
     if (this.#hasOneServer || store?.silentMs !== undefined) return deadAfterMs;
     const minMs = Math.max(this.#limits.silenceMinMs, toleratedIntervals * heartbeatIntervalMs);
-    return Math.min(deadAfterMs / 2, minMs * 2 ** this.#losses);
+    return backoffMs(minMs, deadAfterMs / 2, this.#losses);
   }
 
   /** Records the end of a connection that lasted `lastedMs`. */

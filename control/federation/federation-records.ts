@@ -7,9 +7,11 @@
  *
  * No data of another datacenter is stored. A record that cannot be read counts as absent.
  */
+
 import * as z from "zod";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import { RevisionWaiters, type Store, type StoreItem } from "../../store/index.ts";
 import { decode, get, put } from "../trust/keys.ts";
 
@@ -64,7 +66,7 @@ export class FederationRecords {
   readonly exports = new Table("exports", z.array(z.string()));
   readonly #tables = [this.links, this.failovers, this.exports];
   readonly #store: Store;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   readonly #waiters = new RevisionWaiters();
   #revision = 0;
 
@@ -90,8 +92,7 @@ export class FederationRecords {
   }
 
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /**
@@ -159,7 +160,7 @@ export class FederationRecords {
   #apply(revision: number, changes: readonly (readonly [key: string, item?: StoreItem])[]): void {
     for (const [key, item] of changes) for (const table of this.#tables) table.apply(key, item);
     this.#revision = revision;
-    for (const listener of this.#listeners) listener();
+    this.#listeners.notify();
     this.#waiters.reached(revision);
   }
 }

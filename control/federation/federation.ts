@@ -4,6 +4,7 @@
  *
  * Always holds: neither the start nor a read waits for another datacenter, except a consistent read.
  */
+import { Listeners } from "../../base/listeners/index.ts";
 import { type Datacenters, Failback, failoverTargets } from "../../registry/index.ts";
 import { SharedRound } from "../../store/index.ts";
 import { Exporter } from "./exporter/exporter.ts";
@@ -20,7 +21,7 @@ export class Federation implements Datacenters {
   readonly failback: Failback;
   readonly #context: FederationContext;
   readonly #ending: AbortController;
-  readonly #listeners = new Set<(topics: readonly string[]) => void>();
+  readonly #listeners = new Listeners<[topics: readonly string[]]>();
   readonly #reconciliations = new SharedRound(() => this.#reconcile());
   #importer: Importer | undefined;
   /** The summaries that were last announced, as JSON. */
@@ -119,6 +120,6 @@ export class Federation implements Datacenters {
   }
 
   #announce(topics: readonly string[]): void {
-    for (const listener of this.#listeners) listener(topics);
+    this.#listeners.notify(topics);
   }
 }

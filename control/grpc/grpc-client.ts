@@ -9,12 +9,14 @@
  * The client of grpc-js is not used: it does not separate the two cases, waits for its full timeout after a refusal,
  * and costs ten times as much per attempt. Thousands of agents make such attempts together when a server is down.
  */
+
 import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { type ServerTls, serverName } from "../trust/server-tls.ts";
 import { isUnknownAuthority } from "../trust/unknown-authority.ts";
+import { socketAddress } from "./address.ts";
 import { type CalledMethod, ClientCall } from "./client-call.ts";
 import type { ConnectTimeouts } from "./connect-timeouts.ts";
 import { grpcLimits, sessionMemoryMiB } from "./limits.ts";
@@ -130,7 +132,7 @@ export class GrpcClient {
   #connect(defaultTimeoutMs: number): Promise<Socket> {
     const { server, connectTimeouts } = this.#options;
     const timeoutMs = connectTimeouts?.msFor(server) ?? defaultTimeoutMs;
-    const place = placeOf(server);
+    const place = socketAddress(server);
     return new Promise((resolve, reject) => {
       // Node gives up each address of a name but the last after this time, by default 250 ms.
       const socket = connectTcp({ ...place, noDelay: true, autoSelectFamilyAttemptTimeout: timeoutMs });
@@ -201,18 +203,6 @@ function settled(socket: Socket, whyClosed: string): Promise<ClientHttp2Session>
       resolve(session);
     });
   });
-}
-
-/** `unix:PATH`, or `HOST:PORT` with IPv6 in brackets. */
-function placeOf(
-  server: string,
-): { readonly path: string } | { readonly host: string; readonly port: number } {
-  if (server.startsWith("unix:")) return { path: server.slice("unix:".length) };
-  const colon = server.lastIndexOf(":");
-  return {
-    host: server.slice(0, colon).replace(/^\[(.*)\]$/, "$1"),
-    port: Number(server.slice(colon + 1)),
-  };
 }
 
 function unknownAuthority(server: string, cause: unknown): FabricError {

@@ -2,6 +2,7 @@
  * The server side of the control protocol. It holds sessions and computed views, but no authoritative state: if it is
  * killed, its agents continue at another server.
  */
+
 import { type Clock, Deadlines } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
@@ -9,6 +10,7 @@ import type { RegistryReads, RegistryWrites } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 import { controlService, type UnaryName } from "../control-service.ts";
 import type { Federation } from "../federation/index.ts";
+import { isSocket } from "../grpc/address.ts";
 import { GrpcServer } from "../grpc/grpc-server.ts";
 import type { HttpHandler, HttpStreamHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
@@ -17,7 +19,7 @@ import { CallCount } from "./calls/call-count.ts";
 import type { PoolService } from "./calls/pool-service.ts";
 import { serveCalls } from "./calls/serve-calls.ts";
 import { AdmissionControl } from "./listen/admission-control.ts";
-import { assertMayListen, isExposed, isSocket, type Listener, listen } from "./listen/listen.ts";
+import { assertMayListen, isExposed, type Listener, listen } from "./listen/listen.ts";
 import {
   listenSecurely,
   type SecureListener,

@@ -6,9 +6,11 @@
  * server of the same fabric and is signed by a trusted authority: first the one named in the token, later the one that
  * admitted the node. Host names and addresses are not checked, so servers may move.
  */
+
 import { X509Certificate } from "node:crypto";
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair, createRequest, type KeyPair } from "./authority.ts";
 import {
   askForAuthorities,
@@ -60,7 +62,7 @@ export class AgentTrust {
   #announced: TrustSummary | undefined;
   #tokenRefused = false;
   #closed = false;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #timer: Timer | undefined;
 
   /** Reads the certificate of an earlier run. @throws CONTROL_TOKEN_INVALID, CONTROL_IDENTITY_REFUSED */
@@ -111,8 +113,7 @@ export class AgentTrust {
 
   /** Notifies the listener when another authority has signed the node's certificate. */
   onAuthority(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /**
@@ -247,8 +248,7 @@ export class AgentTrust {
     const before = this.#current;
     this.#current = certificate;
     this.#arm();
-    if (before && signerOf(before) !== signerOf(certificate))
-      for (const listener of this.#listeners) listener();
+    if (before && signerOf(before) !== signerOf(certificate)) this.#listeners.notify();
     this.#options.log?.({ kind: "certified", how, untilMs: lifeOf(certificate).toMs });
     return certificate;
   }

@@ -5,9 +5,11 @@
  * Always holds: a fabric that has nodes never gets a new authority silently. If its authority is lost, an operator must
  * reset it.
  */
+
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import type { Store, StoreItem } from "../../store/index.ts";
 import { Authority, createAuthority, createBridge } from "./authority.ts";
 import {
@@ -37,7 +39,7 @@ export class AuthorityStore {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #limits: TrustLimits;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #opened: StoredAuthority | undefined;
   #following: AbortController | undefined;
 
@@ -66,14 +68,14 @@ export class AuthorityStore {
 
   /** Notifies the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
+    const unsubscribe = this.#listeners.add(listener);
     if (!this.#following) {
       const following = new AbortController();
       this.#following = following;
       void this.#follow(following.signal);
     }
     return () => {
-      this.#listeners.delete(listener);
+      unsubscribe();
       if (this.#listeners.size > 0) return;
       this.#following?.abort();
       this.#following = undefined;
@@ -122,12 +124,10 @@ export class AuthorityStore {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const tell = () => {
-      for (const listener of this.#listeners) listener();
-    };
+    const notify = () => this.#listeners.notify();
     while (!signal.aborted) {
       try {
-        return await followPrefix(this.#store, this.#clock, authorityKey, signal, tell);
+        return await followPrefix(this.#store, this.#clock, authorityKey, signal, notify);
       } catch {
         await this.#clock.sleep(followRetryMs, signal).catch(() => undefined);
       }

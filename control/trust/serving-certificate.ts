@@ -5,8 +5,10 @@
  *
  * The certificate is requested again immediately when it lacks a current address of the host. Each one has a new key.
  */
+
 import { X509Certificate } from "node:crypto";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import { createKeyPair } from "./authority.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
@@ -22,17 +24,17 @@ export interface ServingCertificateRenewalOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-/** Fraction of its lifetime after which it is renewed, and the delay after a failure, doubled each time. */
+/** Fraction of its lifetime after which it is renewed. */
 const renewAfter = 1 / 4;
 const retryMinMs = 1000;
 const retryMaxMs = 60_000;
 
 export class ServingCertificateRenewal {
   readonly #options: ServingCertificateRenewalOptions;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #current: NodeCertificate | undefined;
   #timer: Timer | undefined;
-  #retryMs = retryMinMs;
+  readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
   #closed = false;
 
   /** Loads a stored certificate; a missing one is requested in the background. @throws CONTROL_IDENTITY_REFUSED */
@@ -56,8 +58,7 @@ export class ServingCertificateRenewal {
   }
 
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Requests a new certificate now, even if the current one is valid. */
@@ -70,14 +71,13 @@ export class ServingCertificateRenewal {
       if (this.#closed) return;
       if (directory !== undefined) await saveIdentity(directory, certificate, "serving");
       this.#current = certificate;
-      this.#retryMs = retryMinMs;
+      this.#backoff.reset();
       this.#arm(certificate);
-      for (const listener of this.#listeners) listener();
+      this.#listeners.notify();
     } catch (error) {
       if (this.#closed) return;
       onFailure(error);
-      this.#timer = clock.setTimer(this.#retryMs, () => void this.renew());
-      this.#retryMs = Math.min(this.#retryMs * 2, retryMaxMs);
+      this.#timer = clock.setTimer(this.#backoff.nextMs(), () => void this.renew());
     }
   }
 

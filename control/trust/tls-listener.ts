@@ -8,6 +8,7 @@
  *
  * The server's own certificate is kept in memory. It is renewed at half its lifetime, and when the authority changes.
  */
+
 import {
   type AddressInfo,
   createServer as createTcpServer,
@@ -16,7 +17,7 @@ import {
 } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { listenFailed } from "../grpc/address.ts";
 import { createKeyPair } from "./authority.ts";
 import { fingerprintOf } from "./join-token.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
@@ -113,7 +114,7 @@ export class TlsListener {
     if (!options.onDemand) await listener.renew();
     const { host, port } = options;
     await new Promise<void>((resolve, reject) => {
-      listener.#tcp.once("error", (cause) => reject(listenFailed(`${host}:${port}`, cause)));
+      listener.#tcp.once("error", (cause) => reject(listenFailed(`${host}:${port}`, cause.message, cause)));
       const { acceptQueueMax: backlog } = listener.#limits;
       listener.#tcp.listen({ port, host, backlog }, resolve);
     });
@@ -253,12 +254,4 @@ function handshakeFailure(error: Error): string {
   return hasLeft
     ? "the client aborted the handshake; if the node does not trust the authority, its log says so"
     : error.message;
-}
-
-function listenFailed(address: string, cause: Error): FabricError {
-  return new FabricError(
-    "CONTROL_LISTEN_FAILED",
-    `listen on ${address}: ${cause.message}; choose another address or stop the program that uses it`,
-    { cause, details: { address } },
-  );
 }

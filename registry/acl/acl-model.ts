@@ -90,7 +90,7 @@ export const aclTitles: Readonly<Record<AclKind, string>> = {
 export const noGrants: Grants = { policies: [], serviceIdentities: [], nodeIdentities: [], templates: [] };
 
 export const managementPolicyId = "00000000-0000-0000-0000-000000000001";
-export const readOnlyPolicyId = "00000000-0000-0000-0000-000000000002";
+const readOnlyPolicyId = "00000000-0000-0000-0000-000000000002";
 export const anonymousTokenId = "00000000-0000-0000-0000-000000000002";
 export const anonymousSecret = "anonymous";
 

@@ -10,11 +10,13 @@
  * Always holds: a check's service is registered; ids are unique; counts are within the limits; repeated registration
  * keeps the status of the checks, as in Consul.
  */
+
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { familyOf, isIp, parseIp } from "../../base/addr/index.ts";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import type { Store } from "../../store/index.ts";
 import { mainPort } from "../catalog/plan-ports.ts";
 import {
@@ -65,7 +67,7 @@ export class AgentState {
   readonly #queue = writeQueue();
   readonly #services = new Map<string, ServiceRecord>();
   readonly #checks = new Map<string, RegisteredCheck>();
-  readonly #listeners = new Set<(delta: AgentDelta) => void>();
+  readonly #listeners = new Listeners<[delta: AgentDelta]>();
   readonly #onJournalError: (error: unknown) => void;
   readonly #clock: Clock;
   readonly #renewed = new Set<string>();
@@ -124,8 +126,7 @@ export class AgentState {
 
   /** Calls the listener for every later change, in order. Returns a function that unsubscribes. */
   onChange(listener: (delta: AgentDelta) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Returns the whole state, for a full sync. */
@@ -298,7 +299,7 @@ export class AgentState {
     const records = checks.map(({ record }) => record);
     const sync = { full: false, services, checks: records, removedServices, removedChecks };
     const delta = { revision: this.#revision, sync, started, stopped: removedChecks };
-    for (const listener of this.#listeners) listener(delta);
+    this.#listeners.notify(delta);
   }
 
   /** Also keeps the running TTL, unless the definition has changed. */

@@ -7,7 +7,7 @@
  *   standby@dc2    another service, also in this datacenter
  *   v2.web@dc2     only instances with a tag, as in DNS
  */
-export const failoverMeta = "heddle-failover";
+const failoverMeta = "heddle-failover";
 
 export interface FailoverTarget {
   readonly datacenter: string;

@@ -5,7 +5,7 @@
  *
  * Cost: one pass over the query's texts per execution. `queryNameBytesMax` limits the length of names.
  */
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import type { QueryEntry, QueryRecord } from "../model.ts";
 import { LinearRegex } from "../regex/linear-regex.ts";
 
@@ -26,7 +26,7 @@ export function assertTemplate(spec: Spec): void {
     render(spec, { full: spec.name, prefix: spec.name, groups: [] });
     if (spec.template.regexp !== "") new LinearRegex(spec.template.regexp);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : "invalid";
+    const why = messageOf(cause);
     throw new FabricError("REGISTRY_INVALID", `Bad template: ${why}`, { cause });
   }
 }

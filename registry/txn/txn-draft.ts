@@ -7,7 +7,7 @@ import type { Compare, Operation, OperationResult, StoreItem, Txn } from "../../
 import type { Indexes } from "../model.ts";
 
 /** Index of entries written in this transaction; it never equals an index that a client can know. */
-export const pendingIndex = -1;
+const pendingIndex = -1;
 
 export class TxnDraft {
   readonly #compares = new Map<string, Compare>();

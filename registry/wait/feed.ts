@@ -6,7 +6,7 @@
  * "applied up to revision R" is well defined. The pages of a load have different revisions. The watch starts after
  * the first page, and changes that a later page already contains are recognised by their revision.
  */
-import type { Clock } from "../../base/clock/index.ts";
+import { Backoff, type Clock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../../store/index.ts";
 import { aclPrefixes } from "../acl/acl-codec.ts";
@@ -91,7 +91,7 @@ export async function follow(
 ): Promise<void> {
   const { store, clock, random } = options;
   let applied = loaded;
-  let retryMs = retryMinMs;
+  const backoff = new Backoff(retryMinMs, retryMaxMs);
   while (!signal.aborted) {
     try {
       await store.range(livePrefix, { limit: 1, keysOnly: true });
@@ -99,7 +99,7 @@ export async function follow(
       for await (const batch of store.watch("", applied + 1, signal)) {
         target.apply(batch);
         applied = batch.revision;
-        retryMs = retryMinMs;
+        backoff.reset();
       }
       if (signal.aborted) return;
       target.following(false);
@@ -114,7 +114,6 @@ export async function follow(
       }
       target.following(false);
     }
-    await clock.sleep(retryMs * (0.5 + random() / 2), signal).catch(() => undefined);
-    retryMs = Math.min(retryMs * 2, retryMaxMs);
+    await clock.sleep(backoff.nextMs() * (0.5 + random() / 2), signal).catch(() => undefined);
   }
 }

@@ -9,7 +9,7 @@
  *
  * Always holds: two attempts without progress between them are separated by a delay.
  */
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { storeClosed } from "../core/state-store.ts";
 import type { ConsulApi } from "./consul-api.ts";
@@ -161,7 +161,7 @@ export class Appender {
 
   async #place(replica: Replica, writer: string, text: string): Promise<void> {
     const { api, keys, clock, limits } = this.#options;
-    let waitMs = limits.retryMinMs;
+    const backoff = new Backoff(limits.retryMinMs, limits.retryMaxMs);
     /** An earlier attempt may still succeed. */
     let isUnsure = false;
     while (this.#writer === writer && !this.#ended) {
@@ -171,7 +171,7 @@ export class Appender {
         if (index !== undefined) replica.apply(seq, { value: text, index });
         else await replica.catchUp();
         if (replica.current.seq >= seq) {
-          waitMs = limits.retryMinMs;
+          backoff.reset();
           continue;
         }
       } catch (error) {
@@ -182,8 +182,7 @@ export class Appender {
         // The entry may have been created; the next attempt finds out.
         isUnsure = true;
       }
-      await clock.sleep(waitMs);
-      waitMs = Math.min(waitMs * 2, limits.retryMaxMs);
+      await clock.sleep(backoff.nextMs());
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Repeats a task until it is closed, with an increasing delay after failures. */
-import type { Clock } from "../../base/clock/index.ts";
+import { Backoff, type Clock } from "../../base/clock/index.ts";
 import type { ConsulLimits } from "./limits.ts";
 
 export interface RepeatOptions {
@@ -31,16 +31,15 @@ export class Repeat {
   async #run(): Promise<void> {
     const { clock, limits, turn, failed } = this.#options;
     const { signal } = this.#ending;
-    let waitMs = limits.retryMinMs;
+    const backoff = new Backoff(limits.retryMinMs, limits.retryMaxMs);
     while (!signal.aborted) {
       try {
         await turn(signal);
-        waitMs = limits.retryMinMs;
+        backoff.reset();
       } catch (error) {
         if (signal.aborted) return;
         failed(error);
-        await clock.sleep(waitMs, signal).catch(() => undefined);
-        waitMs = Math.min(waitMs * 2, limits.retryMaxMs);
+        await clock.sleep(backoff.nextMs(), signal).catch(() => undefined);
       }
     }
   }

@@ -48,7 +48,7 @@ export class WatchHub {
     this.#history.push(batch);
     this.#last = batch.revision;
     this.#events += batch.events.length;
-    this.#bytes += batchBytes(batch);
+    this.#bytes += eventBytes(batch.events);
     this.#trim();
     for (const sleeper of this.#sleepers) {
       if (batch.events.some((event) => eventKey(event).startsWith(sleeper.prefix)))
@@ -192,7 +192,7 @@ export class WatchHub {
     while (this.#events > this.#limits.historyEventsMax || this.#bytes > this.#limits.historyBytesMax) {
       const oldest = this.#history[this.#head++] as WatchBatch;
       this.#events -= oldest.events.length;
-      this.#bytes -= batchBytes(oldest);
+      this.#bytes -= eventBytes(oldest.events);
       this.#floor = oldest.revision + 1;
     }
     // The dropped front is removed once it is half of the array: amortised O(1) per batch.
@@ -207,9 +207,9 @@ function eventKey(event: StoreEvent): string {
   return event.kind === "put" ? event.item.key : event.key;
 }
 
-function batchBytes(batch: WatchBatch): number {
+export function eventBytes(events: readonly StoreEvent[]): number {
   let bytes = 0;
-  for (const event of batch.events) {
+  for (const event of events) {
     bytes += event.kind === "put" ? itemBytes(event.item.key, event.item.value) : event.key.length;
   }
   return bytes;

@@ -14,7 +14,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { type ChannelCredentials, Metadata, type ServiceError } from "@grpc/grpc-js";
-import type { Clock } from "../../base/clock/index.ts";
+import { Backoff, backoffMs, type Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
@@ -150,7 +150,7 @@ export class Cluster {
   ): Promise<Result> {
     const { clock, limits } = this.#options;
     const endMs = clock.monotonicMs() + timeoutMs;
-    let waitMs = limits.retryMinMs;
+    const backoff = new Backoff(limits.retryMinMs, limits.retryMaxMs);
     let last: unknown;
     for (let round = 0; ; round++) {
       for (const member of this.inOrder()) {
@@ -161,7 +161,7 @@ export class Cluster {
           throw unavailable(action, `no member responded within ${timeoutMs} ms${why}`, last);
         }
         try {
-          await this.admit(member, Math.min(leftMs, limits.connectTimeoutMs * 2 ** round));
+          await this.admit(member, backoffMs(limits.connectTimeoutMs, leftMs, round));
         } catch (error) {
           if (error instanceof FabricError && error.code !== "STORE_UNAVAILABLE") throw error;
           last = error;
@@ -169,7 +169,7 @@ export class Cluster {
           continue;
         }
         const remainingMs = Math.max(1, endMs - clock.monotonicMs());
-        const attemptMs = Math.min(remainingMs, limits.attemptTimeoutMs * 2 ** round);
+        const attemptMs = backoffMs(limits.attemptTimeoutMs, remainingMs, round);
         const result = await use(member, { leftMs: remainingMs, attemptMs });
         if (result !== undefined) {
           this.#first = this.#members.indexOf(member);
@@ -177,8 +177,7 @@ export class Cluster {
         }
         this.failed(member);
       }
-      await clock.sleep(waitMs);
-      waitMs = Math.min(waitMs * 2, limits.retryMaxMs);
+      await clock.sleep(backoff.nextMs());
     }
   }
 

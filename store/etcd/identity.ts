@@ -6,6 +6,7 @@
  *
  * A restore in place keeps the cluster id and starts again at term 1 (etcd's etcdutl/snapshot/v3_snapshot.go).
  */
+
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { RollbackOptions } from "../core/rollback.ts";
@@ -14,18 +15,15 @@ import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Keyspace } from "./keyspace.ts";
 import {
-  CompareSchema,
   type KeyValue,
   RangeRequestSchema,
-  type RequestOp,
-  RequestOpSchema,
   type ResponseHeader,
   TxnRequestSchema,
   type TxnResponse,
 } from "./proto/gen/etcd_pb.ts";
+import { putRequest, wireCompare } from "./txn-plan.ts";
 
 const attemptsMax = 5;
-const modTarget = 2;
 
 export interface Identity {
   readonly id: string;
@@ -129,14 +127,10 @@ async function writeRecord(
   marks: ReturnType<RollbackOptions["marks"]>,
   action: string,
 ): Promise<TxnResponse | undefined> {
-  const unchanged = create(CompareSchema, {
-    key: space.storeKey,
-    target: modTarget,
-    targetUnion: { case: "modRevision", value: before?.modRevision ?? 0n },
-  });
+  const unchanged = wireCompare(space.storeKey, { modRevision: Number(before?.modRevision ?? 0n) });
   const success = [
-    putOp(space.storeKey, encodeStoreRecord(record)),
-    ...marks.map(({ key, value }) => putOp(space.key(key), value)),
+    putRequest(space.storeKey, encodeStoreRecord(record)),
+    ...marks.map(({ key, value }) => putRequest(space.key(key), value)),
   ];
   const request = create(TxnRequestSchema, { compare: [unchanged], success });
   try {
@@ -145,11 +139,6 @@ async function writeRecord(
     if (isFabricError(error, "STORE_AMBIGUOUS")) return undefined;
     throw error;
   }
-}
-
-function putOp(key: Uint8Array, value: Uint8Array): RequestOp {
-  const put = { key, value: new Uint8Array(value) };
-  return create(RequestOpSchema, { request: { case: "requestPut", value: put } });
 }
 
 /** Checks the revision that had no record: another server may have created it since and started to write. */

@@ -10,7 +10,7 @@ import { defaultStoreLimits } from "../core/limits.ts";
 import { applyTxn, isReadOnly, restoreState } from "../core/state.ts";
 import type { Compare, Operation, OperationResult, StoreItem, Txn } from "../store.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { type NetPut, netWrites } from "./net-writes.ts";
+import { netWrites } from "./net-writes.ts";
 import {
   CompareSchema,
   type RequestOp,
@@ -102,7 +102,7 @@ const target = { createRevision: 1, modRevision: 2, value: 3 } as const;
 
 type Condition = Compare extends infer Each ? (Each extends Compare ? Omit<Each, "key"> : never) : never;
 
-function wireCompare(key: Uint8Array, compare: Condition): WireCompare {
+export function wireCompare(key: Uint8Array, compare: Condition): WireCompare {
   if ("exists" in compare) {
     return create(CompareSchema, {
       key,
@@ -150,7 +150,7 @@ function plain(space: Keyspace, operations: readonly Operation[]): Branch {
     requests: operations.map((operation) => {
       switch (operation.op) {
         case "put":
-          return putRequest(space, operation, true);
+          return putRequest(space.key(operation.key), operation.value, operation.lease, true);
         case "delete":
           return deleteRequest({ key: space.key(operation.key) });
         case "deletePrefix":
@@ -197,7 +197,7 @@ function simulated(space: Keyspace, operations: readonly Operation[]): Branch {
     requests: [
       ...reads,
       ...deletes.map((range) => deleteRequest(range)),
-      ...puts.map((each) => putRequest(space, each, false)),
+      ...puts.map(({ key, value, lease }) => putRequest(space.key(key), value, lease)),
     ],
     answer: (responses, revision) => {
       const found = responses.slice(0, reads.length).flatMap((answer) => itemsOf(space, answer));
@@ -236,16 +236,16 @@ function rangeRequest({ key, rangeEnd = new Uint8Array(0) }: Span, limit?: numbe
   return create(RequestOpSchema, { request: { case: "requestRange", value } });
 }
 
-function deleteRequest({ key, rangeEnd = new Uint8Array(0) }: Span): RequestOp {
+export function deleteRequest({ key, rangeEnd = new Uint8Array(0) }: Span): RequestOp {
   return create(RequestOpSchema, { request: { case: "requestDeleteRange", value: { key, rangeEnd } } });
 }
 
-function putRequest(space: Keyspace, { key, value, lease }: NetPut, prevKv: boolean): RequestOp {
-  const number = lease === undefined ? 0n : leaseNumber(lease);
-  return create(RequestOpSchema, {
-    request: {
-      case: "requestPut",
-      value: { key: space.key(key), value: new Uint8Array(value), lease: number, prevKv },
-    },
-  });
+export function putRequest(key: Uint8Array, value: Uint8Array, lease?: string, prevKv = false): RequestOp {
+  const put = {
+    key,
+    value: new Uint8Array(value),
+    lease: lease === undefined ? 0n : leaseNumber(lease),
+    prevKv,
+  };
+  return create(RequestOpSchema, { request: { case: "requestPut", value: put } });
 }

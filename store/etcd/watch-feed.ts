@@ -11,9 +11,11 @@
  * The reply to a progress request only proves that the member is alive: before 3.4.25 and 3.5.8 it could overtake
  * events (etcd issue 15220). The periodic progress notifications of a watch arrive in order and count.
  */
+
 import { create } from "@bufbuild/protobuf";
 import type { ServiceError } from "@grpc/grpc-js";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { RevisionWaiters } from "../core/revision-waiters.ts";
 import type { WatchHub } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";
@@ -99,7 +101,7 @@ export class WatchFeed {
 
   async #run(): Promise<void> {
     const { cluster, hub, clock, limits } = this.#options;
-    let waitMs: number = limits.retryMinMs;
+    const backoff = new Backoff(limits.retryMinMs, limits.retryMaxMs);
     let connectMs: number = limits.connectTimeoutMs;
     while (!this.#closed) {
       let why = "";
@@ -109,7 +111,7 @@ export class WatchFeed {
         if (this.#compacted) await this.#skipHole();
         if (served) {
           why = "";
-          waitMs = limits.retryMinMs;
+          backoff.reset();
           connectMs = limits.connectTimeoutMs;
           if (!this.#closed) await clock.sleep(limits.retryMinMs);
           break;
@@ -118,8 +120,7 @@ export class WatchFeed {
       }
       if (why === "" || this.#closed) continue;
       hub.interrupt(unavailable("watch the store", `no member serves a watch (${why})`));
-      await clock.sleep(waitMs);
-      waitMs = Math.min(waitMs * 2, limits.retryMaxMs);
+      await clock.sleep(backoff.nextMs());
       connectMs = Math.min(connectMs * 2, limits.requestTimeoutMs / 2);
     }
   }
@@ -179,7 +180,7 @@ export class WatchFeed {
       return { served, reason };
     } catch (error) {
       cluster.failed(member);
-      return { served, reason: (error as Error).message };
+      return { served, reason: messageOf(error) };
     } finally {
       this.#lose = undefined;
       this.#requestProgress = undefined;

@@ -6,8 +6,10 @@
  * commit fails, its jobs and all queued ones fail, since they were computed on top of it. After a commit with an
  * unknown outcome, nothing more is written.
  */
+
 import { FabricError } from "../../base/errors/index.ts";
-import { itemBytes, type StoreLimits } from "../core/limits.ts";
+import type { StoreLimits } from "../core/limits.ts";
+import { eventBytes } from "../core/watch-hub.ts";
 import type { StoreEvent } from "../store.ts";
 import type { Changes, ItemRow, LeaseRow } from "./protocol.ts";
 
@@ -69,7 +71,7 @@ export class GroupCommit {
 
   submit(job: Job): void {
     this.#queue.push(job);
-    this.#queueBytes += jobBytes(job);
+    this.#queueBytes += eventBytes(job.events);
     this.#running ??= this.#run();
   }
 
@@ -133,12 +135,4 @@ function netChanges(group: readonly Job[]): Changes | undefined {
   }
   const revision = group.at(-1)?.revision ?? 0;
   return { revision, puts, deletes, leasesGranted: [...granted.values()], leasesEnded: [...ended] };
-}
-
-function jobBytes(job: Job): number {
-  let bytes = 0;
-  for (const event of job.events) {
-    bytes += event.kind === "put" ? itemBytes(event.item.key, event.item.value) : event.key.length;
-  }
-  return bytes;
 }

@@ -3,6 +3,7 @@
  * the item's type does not have is an error. A missing key of a map is empty and unequal to every value. Below a list
  * of objects, a comparison is true if it is true for one of them.
  */
+import { messageOf } from "../../../base/errors/index.ts";
 import { LinearRegex } from "../../../registry/index.ts";
 import { type Expression, invalidFilter } from "./expression.ts";
 import { omittedValue } from "./omitted-fields.ts";
@@ -102,7 +103,7 @@ function compileRegex(pattern: string): LinearRegex {
   try {
     return new LinearRegex(pattern);
   } catch (error) {
-    throw invalidFilter(error instanceof Error ? error.message : "invalid regular expression");
+    throw invalidFilter(messageOf(error));
   }
 }
 

@@ -108,7 +108,7 @@ export function catalogRoutes(context: ReadContext, linked = (): readonly string
 }
 
 /** Topics use the node's name. An unknown id follows all nodes, so that its index does not go back with a deletion. */
-export function nodeTopic(reads: ContentReads, nameOrId: string): Topic {
+function nodeTopic(reads: ContentReads, nameOrId: string): Topic {
   const name = reads.node(nameOrId)?.name;
   return name === undefined && isUuid(nameOrId)
     ? { kind: "nodes" }

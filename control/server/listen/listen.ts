@@ -12,28 +12,22 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import {
+  isSocket,
+  listenFailed,
+  type SocketAddress,
+  socketAddress,
+  splitHostPort,
+} from "../../grpc/address.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { AdmissionControl } from "./admission-control.ts";
 
-const unixPrefix = "unix:";
-
 /** Returns true for an address that other machines can reach. */
 export function isExposed(address: string): boolean {
-  if (address.startsWith(unixPrefix)) return false;
+  if (isSocket(address)) return false;
   const { host } = splitHostPort(address);
   if (host.toLowerCase() === "localhost") return false;
   return !(isIp(host) && isLoopback(parseIp(host)));
-}
-
-export function isSocket(address: string): boolean {
-  return address.startsWith(unixPrefix);
-}
-
-/** `HOST:PORT`, IPv6 in brackets. */
-export function splitHostPort(address: string): { readonly host: string; readonly port: number } {
-  const colon = address.lastIndexOf(":");
-  const host = address.slice(0, colon).replace(/^\[(.*)\]$/, "$1");
-  return { host, port: Number(address.slice(colon + 1)) };
 }
 
 /** @throws CONTROL_INSECURE */
@@ -65,11 +59,11 @@ export interface ListenOptions {
 
 /** @throws CONTROL_LISTEN_FAILED */
 export async function listen(address: string, options: ListenOptions): Promise<Listener> {
-  const path = address.startsWith(unixPrefix) ? address.slice(unixPrefix.length) : undefined;
+  const place = socketAddress(address);
+  const path = "path" in place ? place.path : undefined;
   if (path !== undefined) await removeStale(path, address);
   const umask = path === undefined ? undefined : process.umask(0o177);
   try {
-    const place = path === undefined ? splitHostPort(address) : { path };
     const listener = await bind(options, place);
     if (path !== undefined) await chmod(path, 0o600);
     const bound =
@@ -82,9 +76,10 @@ export async function listen(address: string, options: ListenOptions): Promise<L
   }
 }
 
-type Place = { readonly path: string } | { readonly host: string; readonly port: number };
-
-async function bind({ grpc, clock, acceptQueueMax, admission, graceMs }: ListenOptions, place: Place) {
+async function bind(
+  { grpc, clock, acceptQueueMax, admission, graceMs }: ListenOptions,
+  place: SocketAddress,
+) {
   const sockets = new Set<Socket>();
   const isTcp = "port" in place;
   const server = createServer({ noDelay: true, pauseOnConnect: isTcp }, (socket) => {
@@ -118,15 +113,4 @@ async function removeStale(path: string, address: string): Promise<void> {
   });
   if (answers) throw listenFailed(address, "another process listens on it");
   await rm(path, { force: true });
-}
-
-function listenFailed(address: string, reason: string, cause?: unknown): FabricError {
-  return new FabricError(
-    "CONTROL_LISTEN_FAILED",
-    `listen on ${address}: ${reason}; choose another address or stop the program that uses it`,
-    {
-      cause,
-      details: { address },
-    },
-  );
 }

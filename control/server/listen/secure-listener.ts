@@ -10,6 +10,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import type { NodeRecord, RegistryReads } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import { enrollmentService, renewalService } from "../../control-service.ts";
+import { splitHostPort } from "../../grpc/address.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import { unary } from "../../grpc/unary.ts";
 import {
@@ -29,7 +30,6 @@ import {
   trustedAuthorities,
 } from "../../trust/index.ts";
 import { readNodeName } from "../session/read-hello.ts";
-import { splitHostPort } from "./listen.ts";
 
 export interface SecureListenerOptions {
   /** The control service. */

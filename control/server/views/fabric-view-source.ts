@@ -9,9 +9,8 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { peersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import { networkPoliciesPrefix, nodesPrefix } from "../../../registry/index.ts";
-import type { Store, StoreItem, WatchBatch } from "../../../store/index.ts";
+import { RevisionWaiters, type Store, type StoreItem, type WatchBatch } from "../../../store/index.ts";
 import { fabricView } from "../../view-items.ts";
-import { RevisionBarrier } from "./revision-barrier.ts";
 import type { ViewFeed, ViewSink, ViewSource } from "./view-source.ts";
 
 const prefixes: readonly string[] = [
@@ -31,13 +30,12 @@ export function fabricViewSource(store: Store, clock: Clock): ViewSource {
     prefix: fabricView,
     async open(_rest: string, sink: ViewSink): Promise<ViewFeed> {
       const ending = new AbortController();
-      const gate = new RevisionBarrier();
+      const waiters = new RevisionWaiters();
       let applied = await load(store, sink);
-      gate.reach(applied);
       const apply = (batch: WatchBatch) => {
         emit(batch, sink);
         applied = batch.revision;
-        gate.reach(applied);
+        waiters.reached(applied);
       };
       const follow = async () => {
         while (!ending.signal.aborted) {
@@ -46,7 +44,7 @@ export function fabricViewSource(store: Store, clock: Clock): ViewSource {
           } catch (error) {
             if (isFabricError(error, "STORE_COMPACTED")) {
               applied = await load(store, sink).catch(() => applied);
-              gate.reach(applied);
+              waiters.reached(applied);
             }
           }
           if (!ending.signal.aborted) await clock.sleep(retryMs, ending.signal).catch(() => undefined);
@@ -54,7 +52,8 @@ export function fabricViewSource(store: Store, clock: Clock): ViewSource {
       };
       void follow();
       return {
-        caughtUp: (revision, signal) => gate.wait(revision, signal),
+        caughtUp: async (revision, signal) =>
+          revision > applied ? waiters.add(revision, signal) : undefined,
         close: () => ending.abort(),
       };
     },

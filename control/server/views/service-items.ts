@@ -116,7 +116,7 @@ export function nodeItems(registry: RegistryReads, name: string): Items {
   return new Map([["node", JSON.stringify(item)]]);
 }
 
-export function checkBrief({ id, name, status, serviceId }: CheckEntry): CheckBrief {
+function checkBrief({ id, name, status, serviceId }: CheckEntry): CheckBrief {
   return { id, name: id === livenessCheckId ? "" : name, status, serviceId };
 }
 

@@ -11,23 +11,18 @@
  * wrote. If a server fails, any other server undoes its attempt (before step 3) or completes it (after),
  * `restoreStallMs` after its last progress. An attempt that was taken over writes nothing more.
  */
+
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { type ReplacementWrite, restoring } from "../../core/replacement.ts";
+import { storeClosed } from "../../core/state-store.ts";
 import { calls } from "../calls.ts";
 import type { Cluster } from "../cluster.ts";
 import type { Keyspace } from "../keyspace.ts";
-import {
-  CompareSchema,
-  DeleteRangeRequestSchema,
-  PutRequestSchema,
-  RangeRequestSchema,
-  type RequestOp,
-  RequestOpSchema,
-  TxnRequestSchema,
-} from "../proto/gen/etcd_pb.ts";
+import { RangeRequestSchema, type RequestOp, TxnRequestSchema } from "../proto/gen/etcd_pb.ts";
+import { deleteRequest, putRequest, wireCompare } from "../txn-plan.ts";
 import {
   decodeMarker,
   decodePart,
@@ -37,7 +32,6 @@ import {
   type RestoreMarker,
 } from "./restore-record.ts";
 
-const modTarget = 2;
 const action = "restore";
 
 export interface StoredMarker {
@@ -76,7 +70,7 @@ export class Restorer {
       const parts = partsOf(await plan());
       for (const [index, part] of parts.entries()) {
         const next: RestoreMarker = { ...begun, done: index + 1, parts: parts.length };
-        const put = putOp(this.#options.space.restoreChunk(index), encodePart(part));
+        const put = putRequest(this.#options.space.restoreChunk(index), encodePart(part));
         current = await this.#step(current, next, [put]);
         if (!current) throw restoring("restore a snapshot");
       }
@@ -148,8 +142,8 @@ export class Restorer {
       if (!part) return undefined;
       const writes = decodePart(part.value).map((write) =>
         write.op === "put"
-          ? putOp(space.key(write.key), write.value)
-          : deleteOp({ key: space.key(write.key) }),
+          ? putRequest(space.key(write.key), write.value)
+          : deleteRequest({ key: space.key(write.key) }),
       );
       const next = await this.#step(current, { ...current.marker, done: done + 1 }, writes);
       if (!next) return undefined;
@@ -162,8 +156,8 @@ export class Restorer {
   async #end({ modRevision }: StoredMarker): Promise<number | undefined> {
     const { space } = this.#options;
     const { succeeded, revision } = await this.#txn(modRevision, [
-      deleteOp(space.restoreChunks()),
-      deleteOp({ key: space.restoreKey }),
+      deleteRequest(space.restoreChunks()),
+      deleteRequest({ key: space.restoreKey }),
     ]);
     return succeeded ? revision : undefined;
   }
@@ -174,7 +168,7 @@ export class Restorer {
     next: RestoreMarker,
     writes: readonly RequestOp[],
   ): Promise<StoredMarker | undefined> {
-    const put = putOp(this.#options.space.restoreKey, encodeMarker(next));
+    const put = putRequest(this.#options.space.restoreKey, encodeMarker(next));
     const { succeeded, revision } = await this.#txn(current.modRevision, [...writes, put]);
     if (succeeded) return { marker: next, modRevision: BigInt(revision) };
     // The first attempt may have succeeded although its reply was lost.
@@ -190,26 +184,12 @@ export class Restorer {
     success: RequestOp[],
   ): Promise<{ readonly succeeded: boolean; readonly revision: number }> {
     const { cluster, space } = this.#options;
-    if (this.#closed) throw new FabricError("STORE_CLOSED", `${action}: the store is closed; open it again`);
-    const compare = create(CompareSchema, {
-      key: space.restoreKey,
-      target: modTarget,
-      targetUnion: { case: "modRevision", value: modRevision },
-    });
+    if (this.#closed) throw storeClosed(action);
+    const compare = wireCompare(space.restoreKey, { modRevision: Number(modRevision) });
     const request = create(TxnRequestSchema, { compare: [compare], success });
     const { succeeded, header } = await cluster.call(calls.txn, request, { action, repeatable: true });
     return { succeeded, revision: Number(header?.revision) };
   }
-}
-
-function putOp(key: Uint8Array, value: Uint8Array): RequestOp {
-  const put = create(PutRequestSchema, { key, value: new Uint8Array(value) });
-  return create(RequestOpSchema, { request: { case: "requestPut", value: put } });
-}
-
-function deleteOp(span: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }): RequestOp {
-  const value = create(DeleteRangeRequestSchema, span);
-  return create(RequestOpSchema, { request: { case: "requestDeleteRange", value } });
 }
 
 function ambiguous(cause: unknown): FabricError {

@@ -1,0 +1,77 @@
+/** Opens the agent's connections to servers, with the node's credentials, and makes the calls that need no session. */
+import { create } from "@bufbuild/protobuf";
+import type { FabricError } from "../../base/errors/index.ts";
+import { isSocket } from "../grpc/address.ts";
+import type { ControlClientLimits } from "../limits.ts";
+import { type Hello, RestateRequestSchema } from "../proto/gen/fabric_pb.ts";
+import { type Channel, grpcChannels } from "./channel.ts";
+import type { ControlClientOptions } from "./client-contract.ts";
+import { Connection, type ConnectionEvents } from "./connection.ts";
+import { joinFailure } from "./unavailable.ts";
+
+export interface ConnectorOptions extends Omit<ControlClientOptions, "limits"> {
+  readonly limits: ControlClientLimits;
+  readonly hello: () => Hello;
+  /** Called when the node gets no credentials for a server. */
+  readonly onRefused: (address: string, error: FabricError) => void;
+}
+
+export class Connector {
+  readonly #options: ConnectorOptions;
+
+  constructor(options: ConnectorOptions) {
+    this.#options = options;
+  }
+
+  /** Returns undefined when there are no credentials for the server. */
+  async connect(address: string, events: ConnectionEvents): Promise<Connection | undefined> {
+    const { clock, limits } = this.#options;
+    const channel = await this.#channelTo(address);
+    return channel && new Connection(address, channel, clock, limits, events);
+  }
+
+  /**
+   * Returns the first other server that welcomes the node; never rejects. A server that has lost its store cannot keep
+   * nodes alive, but still serves data that may be old, so the agent stays connected to it during this search.
+   */
+  async findOtherServer(current: string, isOver: () => boolean): Promise<string | undefined> {
+    const { servers, hello } = this.#options;
+    for (const server of servers.filter((address) => address !== current)) {
+      if (isOver()) return undefined;
+      const attempt = await this.connect(server, { onMessage: () => undefined, onLost: () => undefined });
+      const welcome = await attempt?.open(hello()).catch(() => undefined);
+      await attempt?.close(false);
+      if (welcome) return server;
+    }
+    return undefined;
+  }
+
+  /** Sends the node's inventory to a server that recovers a lost address plan; it admits no node before that. */
+  async reportInventory(address: string, signal: AbortSignal): Promise<void> {
+    const { node, limits, hello, log } = this.#options;
+    const inventory = this.#options.inventory?.();
+    const channel = inventory && (await this.#channelTo(address));
+    if (!channel) return;
+    const action = "report the node's inventory";
+    try {
+      const request = create(RestateRequestSchema, { node: node.name, hello: hello(), statement: inventory });
+      await channel.reached(limits.handshakeTimeoutMs);
+      await channel.call("restate", request, { action, timeoutMs: limits.callTimeoutMs, signal });
+      log?.({ kind: "restated", address });
+    } catch (error) {
+      log?.({ kind: "failed", action, error });
+    } finally {
+      channel.close();
+    }
+  }
+
+  async #channelTo(address: string): Promise<Channel | undefined> {
+    const { limits, channels = grpcChannels(limits), trust, onRefused } = this.#options;
+    try {
+      return channels(address, await (isSocket(address) ? undefined : trust?.credentials(address)));
+    } catch (error) {
+      onRefused(address, joinFailure(error));
+      return undefined;
+    }
+  }
+}

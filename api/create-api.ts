@@ -229,7 +229,7 @@ async function notFound(): Promise<ApiResponse> {
 }
 
 function undecodable(): ApiResponse {
-  return plainText(400, "Invalid URL path: percent-encoding is damaged");
+  return plainText(400, "Invalid URL path: percent-encoding is malformed");
 }
 
 function otherMethod(method: string, methods: Route["methods"]): ApiResponse {

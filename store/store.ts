@@ -16,7 +16,7 @@
 export interface StoreItem {
   readonly key: string;
   readonly value: Uint8Array;
-  /** Revision at which the key was created. A key that is deleted and created again starts anew. */
+  /** Revision at which the key was created. A key that is deleted and created again gets a new one. */
   readonly createRevision: number;
   /** Revision of the last change. */
   readonly modRevision: number;

@@ -12,8 +12,8 @@ export type ReadMode = "leader" | "stale" | "consistent";
 
 /** `near` (sorting), `cached` and `token` are missing here, because ignoring them does not make an answer wrong. */
 const unsupported: Readonly<Record<string, string>> = {
-  filter: "filter expressions here; filter the answer",
-  hash: "hash-based blocking queries here; use index and wait",
+  filter: "filter expressions on this route; filter the response in the client",
+  hash: "hash-based blocking queries on this route; use index and wait",
   peer: "cluster peering",
   ns: "namespaces",
   partition: "admin partitions",

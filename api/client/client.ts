@@ -296,7 +296,7 @@ function parse<T>(response: ClientResponse): T {
   } catch (cause) {
     throw new FabricError(
       "API_RESPONSE",
-      "read the API's answer: the response is not JSON; check that the address is Heddle's",
+      "read the API response: the response is not JSON; check that the address is Heddle's",
       { cause },
     );
   }

@@ -179,9 +179,9 @@ describe("the catalog", () => {
     expect(json.Errors.map(({ What }: { What: string }) => What)).toEqual([
       "Missing node registration",
       "Missing service registration",
-      'node "n1" is of the fabric: only its agent changes it',
-      'node "n1" is of the fabric: only its agent changes it',
-      'check "serfHealth" of a node of the fabric follows its agent',
+      'node "n1" belongs to the fabric: only its agent changes it',
+      'node "n1" belongs to the fabric: only its agent changes it',
+      'check "serfHealth" of a fabric node is set only by its agent',
     ]);
   });
 });

@@ -57,7 +57,7 @@ test("the format of Consul's definition files is accepted, with one definition p
   expect((await call(api, "PUT /v1/agent/check/register", check)).status).toBe(200);
   expect(await call(api, register, { services: [{ name: "a" }, { name: "b" }] })).toMatchObject({
     status: 400,
-    text: 'One request registers one service: send each of "services" by itself',
+    text: 'One request registers one service: send each entry of "services" separately',
   });
   expect(await call(api, register, { service: "web" })).toMatchObject({ text: "Missing service name" });
 });

@@ -232,7 +232,7 @@ describe("rejected requests", () => {
     ],
     [
       { Name: "web", Check: { AliasService: "x", TTL: "1s" } },
-      /^Invalid check: Interval and TTL do not go with an alias/,
+      /^Invalid check: Interval and TTL cannot be set for an alias/,
     ],
     [{ Name: "web", Check: { Status: "fine", TTL: "1s" } }, /^Invalid check status: 'fine'/],
     [{ Name: "web", Port: 70_000 }, /port 70000/],
@@ -305,7 +305,7 @@ describe("registrations", () => {
     expect(await parsed(api, "GET /v1/agent/service/a1")).toEqual(shown);
     expect(await call(api, "PUT /v1/agent/service/register", { Name: "web", Port: 1, Ports })).toMatchObject({
       status: 400,
-      text: 'register service "web": it has both Port 1 and Ports, whose default is 9090; leave Port out',
+      text: 'register service "web": it has both Port 1 and Ports, whose default is 9090; omit Port',
     });
   });
 

@@ -9,7 +9,7 @@ import { instanceOf, instanceShape, models } from "./shapes.ts";
 
 export const needsMax = 16;
 
-const need = z.string().max(255).refine(isResourcePath, 'expected a path as "/cluster/1"');
+const need = z.string().max(255).refine(isResourcePath, 'expected a path such as "/cluster/1"');
 
 const provider = z
   .strictObject({ ...instanceShape.shape, provides: z.array(z.string()) })

@@ -248,13 +248,13 @@ function readPosition(
 async function reach(registry: RegistryProgress, revision: number): Promise<void> {
   if (revision <= registry.index) return;
   await registry.barrier();
-  if (revision > registry.index) throw foreignRevision(revision, "a store that had come further");
+  if (revision > registry.index) throw foreignRevision(revision, "a later state of the store");
 }
 
 function foreignRevision(since: number, what: string): FabricError {
   return new FabricError(
     "REGISTRY_COMPACTED",
-    `follow changes after revision ${since}: it is of ${what}; start again without a revision`,
+    `follow changes after revision ${since}: the revision belongs to ${what}; start again without a revision`,
     { details: { since } },
   );
 }

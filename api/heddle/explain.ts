@@ -20,7 +20,7 @@ const explainQuery = z.strictObject({
     .transform((text, context) => {
       const number = typeNumber(text);
       if (number !== undefined) return number;
-      context.addIssue({ code: "custom", message: "expected a record type, as in SRV or TYPE65" });
+      context.addIssue({ code: "custom", message: "expected a record type such as SRV or TYPE65" });
       return z.NEVER;
     })
     .exactOptional()
@@ -39,7 +39,7 @@ const explainQuery = z.strictObject({
     .refine((bytes) => bytes <= 65_535, "expected at most 65535")
     .exactOptional()
     .describe(
-      `UDP size that the client announces with EDNS, in bytes; 0 for a client without EDNS. Default: ${ednsDefaultBytes}.`,
+      `UDP payload size that the client advertises with EDNS, in bytes; 0 for a client without EDNS. Default: ${ednsDefaultBytes}.`,
     ),
 });
 
@@ -127,7 +127,7 @@ export function explainOperation(local: LocalBackend | undefined): Operation {
     path: "/v1/heddle/explain",
     summary: "Explains how this node's DNS server answers a query.",
     query: explainQuery,
-    answers: { 200: { description: "The response and the reasons for it.", schema: explanation } },
+    answers: { 200: { description: "The DNS response and how it was built.", schema: explanation } },
     handle: async (call, { query }) => {
       if (!local?.explain)
         throw new FabricError(

@@ -218,5 +218,8 @@ export function localOperations(local: LocalBackend | undefined): readonly Opera
 /** @throws API_NO_AGENT in a part of the process that answers for other nodes */
 function known(local: LocalBackend | undefined): LocalBackend {
   if (local) return local;
-  throw new FabricError("API_NO_AGENT", "this is asked of the process on a node, not of a server behind it");
+  throw new FabricError(
+    "API_NO_AGENT",
+    "only the process on a node serves this route; send the request to an agent",
+  );
 }

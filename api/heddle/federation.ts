@@ -12,7 +12,7 @@ const spec = z
   .strictObject({
     name: z.string().describe("Name of the other datacenter in this one."),
     servers: texts.min(1).describe("HOST:PORT of its servers."),
-    token: z.string().describe("From `heddle token create --datacenter` there."),
+    token: z.string().describe("Token from `heddle token create --datacenter` in the other datacenter."),
   })
   .register(models, { id: "LinkSpec" });
 
@@ -24,9 +24,9 @@ const link = z
     roundTripMs: z.number().exactOptional(),
     ageMs: z.int().exactOptional().describe("Maximum age of the copy; absent before the first contact."),
     services: z.int(),
-    leftOutCount: z.int().describe("Number of instances without an address that can be used here."),
+    leftOutCount: z.int().describe("Number of instances without a locally usable address."),
     leftOut: texts.describe("The first of them, with the reason."),
-    overlaps: texts.describe("Pools there that overlap a range here."),
+    overlaps: texts.describe("Pools of the other datacenter that overlap a local range."),
     certificateUntilMs: z.int(),
     error: z.string().exactOptional(),
   })

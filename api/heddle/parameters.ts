@@ -26,11 +26,11 @@ export const uint64 = z
 /** A duration in Go's format (`30s`, `1h30m`), converted to milliseconds. */
 export const duration = z
   .string()
-  .regex(/^[\d.]+(ns|us|µs|ms|s|m|h)/, 'expected a duration, as in "30s"')
+  .regex(/^[\d.]+(ns|us|µs|ms|s|m|h)/, 'expected a duration such as "30s"')
   .transform((text, context) => {
     const ms = parseGoDuration(text);
     if (ms !== undefined && ms >= 0) return ms;
-    context.addIssue({ code: "custom", message: 'expected a duration, as in "30s"' });
+    context.addIssue({ code: "custom", message: 'expected a duration such as "30s"' });
     return z.NEVER;
   })
   .exactOptional();

@@ -38,7 +38,7 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       path: "/v1/heddle/policies",
       summary: "Creates network policies, or replaces those of the same network and name.",
       body: z.array(policy).min(1),
-      answers: { 204: { description: "They are stored; nodes apply them at once." } },
+      answers: { 204: { description: "The policies are stored; nodes apply them immediately." } },
       handle: async (_, { body }) => {
         await backend.applyPolicies(body);
         return empty(204);

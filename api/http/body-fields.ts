@@ -175,7 +175,7 @@ export class BodyFields {
     if (typeof value === "number") return value / 1e6;
     const ms = typeof value === "string" ? parseGoDuration(value) : undefined;
     if (ms === undefined)
-      throw failed(`time: invalid duration ${JSON.stringify(value)} for ${name}, as in "10s"`, name);
+      throw failed(`time: invalid duration ${JSON.stringify(value)} for ${name}, for example "10s"`, name);
     return ms;
   }
 

@@ -51,7 +51,7 @@ describe("the listener", () => {
     ["begin headers", "GET / HTTP/1.1\r\nHost: x\r\nX-Slow: "],
     ["begin a body", "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nx"],
   ])("hundreds of clients that %s", (_, text) => {
-    test("keep nobody from being served", async () => {
+    test("do not block other clients", async () => {
       const { http, client } = await startHttp(echo, { headersTimeoutMs: 60_000 });
       const slow = await Promise.all(Array.from({ length: 300 }, () => RawConnection.open(http.port)));
       for (const wire of slow) wire.send(text);

@@ -206,6 +206,6 @@ export class HttpServer implements Departures {
 
   /** Handlers answer unless the client left or the process stops. */
   #giveUp(response: ServerResponse): void {
-    this.#write(response, plainText(503, "The request was given up: the process is stopping."));
+    this.#write(response, plainText(503, "The request was aborted: the process is stopping."));
   }
 }

@@ -1,4 +1,4 @@
-/** What each release can do, and how this one works beside others: docs/internals/decisions/041-capabilities.md. */
+/** The capabilities of each release, and compatibility between releases: docs/internals/decisions/041-capabilities.md. */
 export {
   type Capability,
   capabilities,

@@ -57,7 +57,7 @@ describe("assertOffered()", () => {
     );
   });
 
-  test("asks only the servers for a feature of theirs", () => {
+  test("requires a server-only feature only of servers", () => {
     const nodes = [node("h1", {}), node("h2", { release: first })];
     const place = { id, address, port: 8502, datacenter: "dc1", startedAtMs: 0 };
     const earlier: ServerRecord = { ...place, name: "s1", version: "0.2.0" };

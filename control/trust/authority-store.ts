@@ -155,7 +155,7 @@ export class AuthorityStore {
 
   async #make(): Promise<StoredAuthority> {
     if ((await this.#store.range(issuedPrefix, { limit: 1 })).items.length > 0)
-      throw lost("the store has none any more, and nodes with certificates of one");
+      throw lost("it is missing from the store, although nodes have certificates");
     await this.#replace(0, await createAuthority(randomUUID(), this.#clock.wallMs()));
     return this.now();
   }

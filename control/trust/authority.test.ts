@@ -123,7 +123,7 @@ describe("a rotation", () => {
 
   const step = async () => stepOf(await issuer().authorities.state());
 
-  test("waits for every node at each step, whichever server looks", async () => {
+  test("waits for every node at each step, whichever server checks", async () => {
     for (const node of ["n1", "n2"]) await enroll(node);
     const [before] = trustedAuthorities(await issuer().authorities.state());
     await issuer().authorities.rotate();

@@ -12,7 +12,7 @@ export function assertCanonical(node: string): void {
   if (node === canonical) return;
   throw new FabricError(
     "CONTROL_TOKEN_REFUSED",
-    `admit node "${node}": names of nodes are in lower case; join as "${canonical}"`,
+    `admit node "${node}": node names must be in lower case; join as "${canonical}"`,
     { details: { node } },
   );
 }

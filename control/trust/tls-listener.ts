@@ -236,7 +236,7 @@ export class TlsListener {
       if (this.#closed) return;
       this.#tls.setSecureContext({ key, cert: chain, ca: authority, minVersion: "TLSv1.3" });
       if (this.#certificate && this.#certificate.resets !== resets)
-        for (const socket of this.#sockets) this.#refuse(socket, "the fabric has another authority");
+        for (const socket of this.#sockets) this.#refuse(socket, "the fabric's authority was reset");
       this.#certificate = { fabric, resets };
     } catch (error) {
       if (this.#closed) return;

@@ -153,7 +153,7 @@ export async function readSigningRequest(text: string): Promise<KeyObject> {
     if (!publicKey) throw invalid("it contains no public key", cause);
   }
   if (publicKey.asymmetricKeyDetails?.namedCurve !== "prime256v1")
-    throw invalid("its key is not of the curve P-256");
+    throw invalid("its key does not use the curve P-256");
   if (!isProven) throw invalid("its signature does not match its key");
   return publicKey;
 }

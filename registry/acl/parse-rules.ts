@@ -27,14 +27,14 @@ function rulesOf({ name, value }: Entry): Rule[] {
   const resource = namedResources.find((one) => name === one || name === `${one}_prefix`);
   if (!resource) throw invalid(`unknown rule ${JSON.stringify(name)}`);
   if (typeof value === "string")
-    throw invalid(`${name} wants a name and a policy: ${name} "…" { policy = "read" }`);
+    throw invalid(`${name} requires a name and a policy: ${name} "…" { policy = "read" }`);
   const match = name === resource ? "exact" : "prefix";
   return value.map((one) => ({ resource, match, name: one.name, access: policyOf(name, one) }));
 }
 
 function policyOf(kind: string, { name, value }: Entry): Access {
   const what = `${kind} ${JSON.stringify(name)}`;
-  if (typeof value === "string") throw invalid(`${what} wants { policy = "read" }`);
+  if (typeof value === "string") throw invalid(`${what} requires { policy = "read" }`);
   let policy: Access | undefined;
   for (const field of value) {
     if (field.name === "intentions" && kind.startsWith("service"))
@@ -43,7 +43,7 @@ function policyOf(kind: string, { name, value }: Entry): Access {
     else throw invalid(`${what}: unexpected ${JSON.stringify(field.name)}`);
   }
   if (policy === undefined) throw invalid(`${what} has no policy`);
-  if (policy === "list" && !kind.startsWith("key")) throw invalid(`${what}: only keys are listed`);
+  if (policy === "list" && !kind.startsWith("key")) throw invalid(`${what}: "list" applies only to keys`);
   return policy;
 }
 

@@ -96,7 +96,7 @@ export class TableWriter<Kind extends AclKind> {
     if (next) this.#check(next);
     throw new FabricError(
       "REGISTRY_CONTENDED",
-      `write the ${this.#noun}: a concurrent change won; read it again and retry`,
+      `write the ${this.#noun}: it was changed concurrently; read it again and retry`,
     );
   }
 

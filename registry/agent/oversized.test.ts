@@ -43,7 +43,7 @@ test("a node accepts no more than it can send, also after a restart", async () =
   await state.registerService(large("b"));
 });
 
-test("a registration that makes a listener fail is taken back", async () => {
+test("a registration that makes a listener fail is reverted", async () => {
   const state = await AgentState.open({ store: new MemoryStore(), node: "n1" });
   state.onChange(() => {
     if (state.service("odd")) throw new Error("cannot encode");

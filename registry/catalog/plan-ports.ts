@@ -34,12 +34,12 @@ export function planPorts(
     assertPort(what, port, 1);
   }
   const twice = ports.find(({ name }, at) => at !== ports.findIndex((other) => isSame(name, other.name)));
-  if (twice) throw invalid(what, `two of its ports are called "${twice.name}"; give each a name of its own`);
+  if (twice) throw invalid(what, `two of its ports are called "${twice.name}"; use unique names`);
   if (ports.filter(({ isDefault }) => isDefault).length > 1)
-    throw invalid(what, "more than one of its ports is the default; say so of one");
+    throw invalid(what, "more than one of its ports is the default; mark only one");
   const main = ports.find(({ isDefault }) => isDefault) ?? first;
   if (alone !== 0 && alone !== main.port)
-    throw invalid(what, `it has both Port ${alone} and Ports, whose default is ${main.port}; leave Port out`);
+    throw invalid(what, `it has both Port ${alone} and Ports, whose default is ${main.port}; omit Port`);
   return {
     port: main.port,
     ports: ports.map(({ name, port }): NamedPort => ({ name, port, isDefault: name === main.name })),

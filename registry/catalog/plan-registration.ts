@@ -147,7 +147,7 @@ export function cutText(text: string, bytesMax: number): string {
 }
 
 export function assertText(what: string, field: string, value: string, bytesMax: number): void {
-  if (value === "") throw invalid(what, `its ${field} is empty; give it one`);
+  if (value === "") throw invalid(what, `its ${field} is empty; set it`);
   assertBytes(what, field, value, bytesMax);
 }
 

@@ -67,7 +67,7 @@ export function kvAt(
   const [first] = registry.history.versions(key);
   throw new FabricError(
     "REGISTRY_COMPACTED",
-    `read ${JSON.stringify(key)} at revision ${revision}: ${first ? `its history begins at ${first.revision}` : "it keeps no history"}; name a newer one, or make a rule for its prefix`,
+    `read ${JSON.stringify(key)} at revision ${revision}: ${first ? `its history begins at ${first.revision}` : "it keeps no history"}; use a later revision, or create a history rule for its prefix`,
     { details: { revision, ...(first && { oldest: first.revision }) } },
   );
 }
@@ -79,7 +79,7 @@ function assertRule({ prefix, versions, ageMs }: HistoryRule): void {
   if (isValidCount && isAge && isPrefix) return;
   throw new FabricError(
     "REGISTRY_INVALID",
-    `keep history of ${JSON.stringify(prefix.slice(0, 64))}: 1 to ${historyVersionsMax} versions of a key for up to ${historyAgeMaxMs / 86_400_000} days, under a prefix that is not longer than a key`,
+    `keep history of ${JSON.stringify(prefix.slice(0, 64))}: a value is out of range; use 1 to ${historyVersionsMax} versions, up to ${historyAgeMaxMs / 86_400_000} days, and a prefix no longer than a key`,
     { details: { versionsMax: historyVersionsMax, ageMaxMs: historyAgeMaxMs } },
   );
 }

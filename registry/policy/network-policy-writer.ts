@@ -46,7 +46,7 @@ export class NetworkPolicyWriter {
       if (value.length > networkPolicyBytesMax)
         throw new FabricError(
           "POLICY_INVALID",
-          `apply policy ${namespace}/${name}: it has more than ${networkPolicyBytesMax} bytes; split it, as policies add up`,
+          `apply policy ${namespace}/${name}: it has more than ${networkPolicyBytesMax} bytes; split it into several policies`,
         );
       return { op: "put", key: networkPolicyKey(namespace, name), value };
     });

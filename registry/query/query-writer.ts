@@ -93,7 +93,7 @@ export class QueryWriter {
     }
     throw new FabricError(
       "REGISTRY_CONTENDED",
-      `write prepared query ${id}: a concurrent write won; retry later`,
+      `write prepared query ${id}: it was changed concurrently; retry later`,
     );
   }
   /** The queries of a session are deleted with it, and an ending session accepts no new ones. */

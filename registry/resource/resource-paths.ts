@@ -25,10 +25,12 @@ export function readProvides(text: string): readonly string[] {
   const wrong = paths.find((path) => !isResourcePath(path));
   if (wrong === undefined && paths.length <= resourcePathsMax) return paths;
   const why =
-    wrong === undefined ? `${paths.length} paths` : `${JSON.stringify(wrong.slice(0, 64))} is no such path`;
+    wrong === undefined
+      ? `${paths.length} paths`
+      : `${JSON.stringify(wrong.slice(0, 64))} is not a valid path`;
   throw new FabricError(
     "REGISTRY_INVALID",
-    `read ${providesMeta}: up to ${resourcePathsMax} paths as "/cluster/1 /gem", each of up to ${resourceDepthMax} segments, are expected; ${why}`,
+    `read ${providesMeta}: ${why}; use up to ${resourcePathsMax} paths of up to ${resourceDepthMax} segments, such as "/cluster/1 /gem"`,
     { details: { resourcePathsMax, resourceDepthMax } },
   );
 }

@@ -112,7 +112,7 @@ export class AddressAssigner {
     }
   }
 
-  /** Reads what the store has, and looks at every service once. */
+  /** Loads the stored addresses, and checks every service once. */
   async #load(): Promise<void> {
     const { store, registry, rangesAfter } = this.#options;
     const { items } = await store.range(serviceAddressPrefix);

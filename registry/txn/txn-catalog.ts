@@ -28,7 +28,9 @@ export function stepNode(registry: RegistryReads, draft: TxnDraft, operation: No
   const key = nodeKey(known?.name ?? record.name);
   const current = draft.see(key, known);
   if (current?.fabric && verb !== "get")
-    return { refused: `node ${JSON.stringify(record.name)} is of the fabric: only its agent changes it` };
+    return {
+      refused: `node ${JSON.stringify(record.name)} belongs to the fabric: only its agent changes it`,
+    };
   return step(operation, current, `node ${JSON.stringify(record.name)}`, {
     put: () => putChanged(draft, key, current, { ...record, name: current?.name ?? record.name }, encodeNode),
     delete: () => {
@@ -90,7 +92,7 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   const current = draft.see(key, isMade ? undefined : registry.checkOfNode(name, record.id));
   const writes = verb === "set" || verb === "cas";
   if (writes && isMade)
-    return { refused: `check "${livenessCheckId}" of a node of the fabric follows its agent` };
+    return { refused: `check "${livenessCheckId}" of a fabric node is set only by its agent` };
   if (writes && node === undefined) return { refused: missingNode };
   const service = registry.serviceOfNode(name, record.serviceId);
   const known = record.serviceId === "" ? undefined : draft.see(serviceKey(name, record.serviceId), service);

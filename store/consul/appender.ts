@@ -60,7 +60,7 @@ export class Appender {
     if (this.#queue.length >= pendingMax) {
       throw new FabricError(
         "STORE_UNAVAILABLE",
-        `write to Consul: ${this.#queue.length} transactions wait; try again later`,
+        `write to Consul: ${this.#queue.length} transactions are queued; try again later`,
         { details: { limit: "pendingTxnsMax", max: pendingMax } },
       );
     }

@@ -290,7 +290,7 @@ export class ConsulApi {
     );
   }
 
-  /** Repeats a request that timed out with more time, if the agent responds to a small one: the way is only slow. */
+  /** Repeats a request that timed out with more time, if the agent responds to a small one: the path is only slow. */
   async #askAgent<Result>({ client, name }: ConsulAgent, use: Use<Result>): Promise<Result> {
     const { attemptTimeoutMs, responseTimeoutMs, slowTimeoutMs } = this.#limits;
     await name.known();

@@ -5,7 +5,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 
-/** What the owner of a store configures for a rolled-back engine. */
+/** Options for an engine that may be rolled back. */
 export interface RollbackOptions {
   /** Keys that are put in the transaction that gives the store its new id, so that both become visible together. */
   readonly marks: () => readonly { readonly key: string; readonly value: Uint8Array }[];

@@ -167,7 +167,7 @@ export class WatchHub {
     return low;
   }
 
-  /** Returns the revision to read next: that of the batch that woke it, or `quiet` when it was told to end. */
+  /** Returns the revision to read next: that of the batch that woke it, or `quiet` when it must end. */
   #sleep(prefix: string, quiet: number, signal: AbortSignal): Promise<number> {
     return new Promise((resolve) => {
       const sleeper: Sleeper = {

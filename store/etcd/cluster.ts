@@ -120,7 +120,7 @@ export class Cluster {
     if (this.#pending >= pendingMax) {
       throw new FabricError(
         "STORE_UNAVAILABLE",
-        `${action}: ${this.#pending} calls wait for the store; try again later`,
+        `${action}: ${this.#pending} calls to the store are pending; try again later`,
         { details: { limit: "pendingTxnsMax", max: pendingMax } },
       );
     }

@@ -45,7 +45,7 @@ export function readCatalogService(body: BodyFields, node: string): ServiceRecor
   if (name === "") throw badRequest("Must provide service name");
   if (asksForSidecar(body))
     throw badRequest(
-      "Connect.SidecarService is not for the catalog; register the proxy as a service of its own",
+      "Connect.SidecarService is not for the catalog; register the proxy as a separate service",
     );
   const { service } = planService(node, { ...readService(body, name), checks: [] }, defaultAgentLimits);
   // Go clients cannot omit the weights here, and send zeros instead.

@@ -69,7 +69,10 @@ test("a mistake in one definition leaves the others", () => {
 describe("a mistake is reported with its line and cause", () => {
   test.each([
     ['{"service": {"name": "a"}', "line 1: the { of this line has no }"],
-    ['{"Port": 80,\n"Name": "web"}', 'line 2: a definition needs its kind around it; write {"service": {…}}'],
+    [
+      '{"Port": 80,\n"Name": "web"}',
+      'line 2: a definition must be wrapped in its kind; write {"service": {…}}',
+    ],
     ['service {\n name = "a"\n prot = 80 }', 'line 3: unknown field "prot"'],
     ["service {\n port = 80 }", "line 1: Missing service name"],
     ['service {\n name = "a"\n port = 80\n port = 81 }', "line 4: port is set twice"],
@@ -147,7 +150,7 @@ test.each([
   });
 });
 
-test("settings of a current Consul agent are no mistakes", () => {
+test("settings of a current Consul agent are not errors", () => {
   const text = 'raft_logstore { backend = "wal" }\nlocality { region = "eu" }\nexperiments = []';
   expect(readDefinitions(path, text)).toMatchObject({
     errors: [],

@@ -89,7 +89,7 @@ export function readDefinitions(
   try {
     const { entries } = parseHcl(text, { depthMax: definitionDepthMax, fail });
     const bare = entries.find(({ name }) => plainName(name) === "name");
-    if (bare) throw fail(bare.line, 'a definition needs its kind around it; write {"service": {…}}');
+    if (bare) throw fail(bare.line, 'a definition must be wrapped in its kind; write {"service": {…}}');
     const unknown = entries.find(({ name }) => !isAgentSetting(name) && !kindOf(name));
     for (const { name, line, value } of entries) {
       const kind = kindOf(name);

@@ -30,7 +30,7 @@ export function readProbe(body: BodyFields): CheckProbe {
   const named = [...selected.map(({ field }) => field), ...(alias ? ["Alias"] : [])];
   if (named.length > 1) throw invalid(`only one of ${named.join(", ")} may be given`);
   if (alias) {
-    if (intervalMs > 0 || ttlMs > 0) throw invalid("Interval and TTL do not go with an alias");
+    if (intervalMs > 0 || ttlMs > 0) throw invalid("Interval and TTL cannot be set for an alias");
     return alias;
   }
   const [one] = selected;

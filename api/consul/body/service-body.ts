@@ -110,7 +110,7 @@ export function readService(body: BodyFields, name = body.name("name")): Service
 /** Returns one sentence per part of an accepted registration that will not work. */
 export function serviceWarnings(body: BodyFields): readonly string[] {
   const name = body.name("name");
-  const sidecar = `service ${JSON.stringify(name)} is registered without its sidecar: Heddle starts no proxy; register yours as a service of its own`;
+  const sidecar = `service ${JSON.stringify(name)} is registered without its sidecar: Heddle starts no proxy; register yours as a separate service`;
   return [dnsNameWarning(name), asksForSidecar(body) ? sidecar : undefined].filter(
     (each) => each !== undefined,
   );

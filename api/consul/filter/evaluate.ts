@@ -90,7 +90,8 @@ function positiveLeaf(comparison: Extract<Expression, { kind: "match" }>["compar
     case "matches": {
       const regex = compileRegex(value);
       return (actual) => {
-        if (typeof actual !== "string") throw invalidFilter(`"matches" needs a text, not ${typeOf(actual)}`);
+        if (typeof actual !== "string")
+          throw invalidFilter(`"matches" needs a string, not ${typeOf(actual)}`);
         return regex.test(actual);
       };
     }
@@ -112,7 +113,7 @@ function isEqual(actual: unknown, value: string): boolean {
   if (typeof actual === "number") {
     const expected = Number(value);
     if (value.trim() === "" || Number.isNaN(expected))
-      throw invalidFilter(`${JSON.stringify(value)} is no number`);
+      throw invalidFilter(`${JSON.stringify(value)} is not a number`);
     return actual === expected;
   }
   if (typeof actual === "boolean") {
@@ -120,20 +121,20 @@ function isEqual(actual: unknown, value: string): boolean {
     if (/^(0|f|false)$/i.test(value)) return !actual;
     throw invalidFilter(`${JSON.stringify(value)} is not true or false`);
   }
-  throw invalidFilter(`"==" needs a text, a number or a truth value, not ${typeOf(actual)}`);
+  throw invalidFilter(`"==" needs a string, a number or a boolean, not ${typeOf(actual)}`);
 }
 
 function isIn(actual: unknown, value: string): boolean {
   if (typeof actual === "string") return actual.includes(value);
   if (Array.isArray(actual)) return actual.some((item) => item === value);
   if (typeof actual === "object" && actual !== null) return Object.hasOwn(actual, value);
-  throw invalidFilter(`"in" and "contains" need a text, a list or a map, not ${typeOf(actual)}`);
+  throw invalidFilter(`"in" and "contains" need a string, a list or a map, not ${typeOf(actual)}`);
 }
 
 function isEmpty(actual: unknown): boolean {
   if (typeof actual === "string") return actual === "";
   if (typeof actual === "object") return actual === null || Object.keys(actual).length === 0;
-  throw invalidFilter(`"is empty" needs a text, a list or a map, not ${typeOf(actual)}`);
+  throw invalidFilter(`"is empty" needs a string, a list or a map, not ${typeOf(actual)}`);
 }
 
 function typeOf(actual: unknown): string {

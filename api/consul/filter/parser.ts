@@ -140,7 +140,7 @@ function match(
   isNegated: boolean,
   value: string,
 ): Expression {
-  if (!selector) throw invalidFilter("a value stands where a selector belongs");
+  if (!selector) throw invalidFilter("expected a selector, not a value");
   return { kind: "match", selector, comparison, isNegated, value };
 }
 

@@ -137,7 +137,7 @@ function putOrGet(handler: RouteHandler): Route["methods"] {
 function unwrapped(body: BodyFields, kind: "service" | "check"): BodyFields {
   if (body.value("name") !== undefined) return body;
   if (Array.isArray(body.value(`${kind}s`)))
-    throw badRequest(`One request registers one ${kind}: send each of "${kind}s" by itself`);
+    throw badRequest(`One request registers one ${kind}: send each entry of "${kind}s" separately`);
   return typeof body.value(kind) === "object" ? (body.object(kind) ?? body) : body;
 }
 

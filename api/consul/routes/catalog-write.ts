@@ -105,7 +105,7 @@ function readEntries(body: BodyFields, node: string): TxnOperation[] {
 /** A registration may repeat the fields of a fabric node, or omit them. @throws API_BAD_REQUEST */
 function assertUnchanged(node: NodeRecord, body: BodyFields): void {
   const refused = (what: string) =>
-    badRequest(`node ${JSON.stringify(node.name)} is of the fabric: only its agent changes its ${what}`);
+    badRequest(`node ${JSON.stringify(node.name)} belongs to the fabric: only its agent changes its ${what}`);
   const differs = (current: NodeRecord["meta"], given: NodeRecord["meta"] = {}) =>
     Object.entries(given).some(([key, value]) => current[key] !== value);
   if (

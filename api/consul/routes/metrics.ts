@@ -34,7 +34,7 @@ export function metricsRoutes(
     const format = call.query.get("format") || (isScraper(call) ? "prometheus" : "");
     if (format === "") return json(call, await summary());
     if (format !== "prometheus")
-      throw badRequest(`Invalid format ${JSON.stringify(format)}: "prometheus" or nothing`);
+      throw badRequest(`Invalid format ${JSON.stringify(format)}: use "prometheus" or omit it`);
     const { contentType, printForPrometheus } = await import("../../metrics/prometheus.ts");
     return plainText(200, await printForPrometheus(await measure()), { "Content-Type": contentType });
   };

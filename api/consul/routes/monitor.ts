@@ -35,7 +35,7 @@ const levels = new Map<string, LogEntry["level"]>([
 export function monitorRoute(follow: FollowLog | undefined, streams: AgentStreams): Route {
   const monitor = (call: Call) =>
     streams.open(call, "text/plain; charset=utf-8", (signal) => {
-      if (!follow) throw new FabricError("API_NOT_IMPLEMENTED", "follow the log: this process has none");
+      if (!follow) throw new FabricError("API_NOT_IMPLEMENTED", "follow the log: this process has no log");
       const name = call.query.get("loglevel") || "info";
       const level = levels.get(name.toLowerCase());
       if (!level) throw badRequest(`Unknown log level: ${printable(name)}; use debug, info, warn or error`);

@@ -13,14 +13,14 @@ const paths: Readonly<Record<string, string>> = {
   "/v1/discovery-chain/*": "the service mesh",
   "/v1/config": "configuration entries",
   "/v1/config/*": "configuration entries",
-  "/v1/agent/join/*": "joining by gossip: agents are told their servers",
+  "/v1/agent/join/*": "joining by gossip: agents are configured with their servers",
   "/v1/agent/leave": "leaving by gossip: use `heddle down`",
   "/v1/agent/connect/*": "the service mesh",
   "/v1/event/fire/_rexec":
     "`consul exec`: agents run no remote commands; use ssh, or `heddle watch --type event`",
   "/v1/operator/keyring": "gossip keys: agents and servers use mutual TLS",
   "/v1/operator/raft/*":
-    "changes to Raft: the store has the consensus, and a stopped server leaves the list by itself",
+    "changes to Raft: the store provides consensus, and a stopped server is removed automatically",
   "/v1/operator/*": "this operator route",
   "/v1/internal/*": "the internal routes of Consul's web interface",
   "/v1/peerings": "cluster peering: use `heddle link`",

@@ -41,7 +41,7 @@ test("has Consul's three entries, and a version that Consul refuses to restore",
   expect([...decodeMulti(state)]).toEqual([{ LastIndex: 5 }, 2, { Key: "a", Value: value }]);
 });
 
-test("refuses a large archive of Consul itself with the way to migrate", async () => {
+test("refuses a large archive of Consul itself and explains how to migrate", async () => {
   const cwd = folder();
   writeFileSync(join(cwd, "meta.json"), '{"Version":1,"ID":"2-16-1","Index":16,"Term":2}');
   writeFileSync(join(cwd, "state.bin"), randomBytes(10_000_000));
@@ -54,7 +54,7 @@ test("refuses a large archive of Consul itself with the way to migrate", async (
   expect([status, String(body)]).toEqual([400, expect.stringContaining("consul kv export")]);
 });
 
-test("rejects modified, cut and oversized content", async () => {
+test("rejects modified, truncated and oversized content", async () => {
   const packed = await buffer(packForConsul(about, records));
   const tar = gunzipSync(packed).toString("latin1");
   const cuts = [100, 600, 1024, 1550, 2048, 2600].map((length) => tar.slice(0, length));

@@ -32,7 +32,7 @@ const restore = ({ client }: Api, archive: Uint8Array) => client.exchange("PUT",
 const outside = { Node: "printer", Address: "192.0.2.9", Service: { Service: "print", Port: 9100 } };
 
 describe("a snapshot", () => {
-  test("restores what people wrote, and leaves the agents' registrations unchanged", async () => {
+  test("restores the data that users wrote, and leaves the agents' registrations unchanged", async () => {
     const api = await startApi();
     const { writer, client, registry, consul } = api;
     await writer.kvPut("a", Buffer.from("1"), { flags: 7n });

@@ -138,7 +138,7 @@ describe("binding rules", () => {
     });
   });
 
-  test("tell a missing claim from an empty one, as Nomad's rules do", async () => {
+  test("distinguish a missing claim from an empty one, as Nomad's rules do", async () => {
     const { login } = await withMethod(config, [
       { BindType: "service", BindName: "with", Selector: '"team" in value' },
       { BindType: "service", BindName: "without", Selector: '"team" not in value and "groups" not in list' },

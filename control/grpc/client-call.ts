@@ -54,7 +54,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
 
   override read(reader: MessageReader<In>): void {
     this.#reader = reader;
-    const over = () => this.#finish(this.#outcome());
+    const over = () => this.#finish(this.endError());
     super.read({ message: (message) => reader.message(message), ended: over, gone: over });
   }
 
@@ -65,7 +65,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     } catch (error) {
       failure = error;
     }
-    const error = isFabricError(failure) ? failure : this.#outcome();
+    const error = isFabricError(failure) ? failure : this.endError();
     if (error) throw error;
   }
 
@@ -105,8 +105,8 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
     return this.#options.method.responseDeserialize(bytes);
   }
 
-  /** Returns the error of a call that is over; undefined after status OK. */
-  #outcome(): FabricError | undefined {
+  /** Returns the error of a call that is over; undefined after complete messages and status OK. */
+  protected override endError(): FabricError | undefined {
     if (this.#error) return this.#error;
     const { rstCode = constants.NGHTTP2_NO_ERROR } = this.http2;
     if (rstCode !== constants.NGHTTP2_NO_ERROR) {
@@ -114,7 +114,7 @@ export class ClientCall<Out, In> extends MessageStream<In, Out, ClientHttp2Strea
       return this.#errorOf({ code, details: `the stream ended with code ${rstCode}` });
     }
     const status = fromHeaders(this.#headers);
-    if (status) return status.code === statusCode.ok ? undefined : this.#errorOf(status);
+    if (status) return status.code === statusCode.ok ? super.endError() : this.#errorOf(status);
     const details = `the call ended without a status, HTTP status ${this.#headers[":status"]}`;
     return this.#errorOf({ code: statusCode.unavailable, details });
   }

@@ -48,6 +48,15 @@ export class FrameReader {
     return messages;
   }
 
+  /** Returns the error of a stream that ends here; undefined after a complete message. */
+  endError(): FabricError | undefined {
+    if (this.#bytes === 0) return undefined;
+    return new FabricError(
+      "CONTROL_PROTOCOL",
+      "read a message: the stream ended within the message; try again",
+    );
+  }
+
   /** Joins the kept chunks with this one; returns undefined while the message is incomplete. */
   #joined(chunk: Buffer): Buffer | undefined {
     if (this.#bytes === 0) return chunk;

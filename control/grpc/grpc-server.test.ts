@@ -106,6 +106,21 @@ describe("calls", () => {
     expect(await ask("Shout", { text: "a" })).toEqual({ text: "A" });
   });
 
+  test("that fail after their request are not served", async () => {
+    const { grpc, open } = await setup();
+    const work = vi.fn(async (request: Text) => request);
+    const over = Promise.withResolvers<unknown>();
+    grpc.serve(method("Echo"), (call) => {
+      call.signal.addEventListener("abort", over.resolve);
+      unary(work, () => undefined)(call);
+    });
+    const call = open("Echo").on("error", () => undefined);
+    call.write({ text: "a" });
+    call.end({ text: "x".repeat(1000) });
+    await over.promise;
+    expect(work).not.toHaveBeenCalled();
+  });
+
   test("may name only the node of the caller's certificate", async () => {
     const identity = { kind: "node", fabric: "f", name: "n1", generation: 0 } as const;
     const { grpc, ask } = await setup({ certified: { identity, fingerprint: () => "" } });
@@ -246,6 +261,21 @@ describe("connections", () => {
     talk.on("error", () => undefined);
     talk.cancel();
     await vi.waitFor(() => expect(busy?.destroyed).toBe(true));
+  });
+
+  test("close after GOAWAY and a malformed frame, even during a call", async () => {
+    const { grpc, port } = await setup({ idleMs: 100 });
+    grpc.serve(method("Talk"), (stream: TextStream) => void stream.signal);
+    const frames = [
+      "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+      "\0\0\0\x04\0\0\0\0\0", // SETTINGS
+      "\0\0\x2a\x01\x04\0\0\0\x01\x83\x86\x04\x10/test.Texts/Talk\x01\x01h\x0f\x10\x10application/grpc", // HEADERS
+      `\0\0\x08\x07${"\0".repeat(13)}`, // GOAWAY
+      "\x01\0\0\0\0\0\0\0\x01", // DATA above the maximum size
+    ];
+    const socket = connect(port, "127.0.0.1").on("error", () => undefined);
+    socket.resume().write(frames.join(""), "latin1");
+    await vi.waitFor(() => expect(socket.destroyed).toBe(true));
   });
 
   test("that use another protocol do not affect the server", async () => {

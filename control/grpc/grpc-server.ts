@@ -3,7 +3,8 @@
  * it takes twice the CPU time per message, and keeps some hundred objects and the last message per session. With ten
  * thousand agents, V8 spends most of a second at a time marking these (docs/internals/decisions/021-grpc-server.md).
  *
- * Always holds: an unknown path gets the status UNIMPLEMENTED; a connection without a call closes after `idleMs`.
+ * Always holds: an unknown path gets the status UNIMPLEMENTED; a connection closes `idleMs` after its last call
+ * or its GOAWAY.
  *
  * Source: gRPC over HTTP/2.
  */
@@ -98,6 +99,7 @@ export class GrpcServer {
     const connection = new Connection(session, arriving, this.#options);
     this.#connections.set(session, connection);
     session.on("error", ignored);
+    session.once("goaway", () => connection.leaving());
     session.once("close", () => {
       connection.closed();
       this.#connections.delete(session);
@@ -136,6 +138,7 @@ class Connection implements Caller, Due {
   readonly #clock: Clock;
   readonly #idleMs: number;
   #calls = 0;
+  #isLeaving = false;
   #idleSinceMs: number;
   /** Deadline of the next idle check; undefined while none is scheduled. */
   #checkAtMs: number | undefined;
@@ -161,14 +164,18 @@ class Connection implements Caller, Due {
 
   answered(): void {
     this.#calls -= 1;
-    if (this.#calls > 0) return;
-    this.#idleSinceMs = this.#clock.monotonicMs();
-    this.#checkAtMs ??= this.#deadlines.add(this, this.#idleMs);
+    if (this.#calls === 0) this.#startIdleTime();
+  }
+
+  /** Limits the remaining calls: after GOAWAY and a malformed frame, node:http2 neither reads nor closes the socket. */
+  leaving(): void {
+    this.#isLeaving = true;
+    this.#startIdleTime();
   }
 
   due(): void {
     this.#checkAtMs = undefined;
-    if (this.#calls > 0 || this.session.destroyed) return;
+    if ((this.#calls > 0 && !this.#isLeaving) || this.session.destroyed) return;
     const leftMs = this.#idleSinceMs + this.#idleMs - this.#clock.monotonicMs();
     if (leftMs > 0) this.#checkAtMs = this.#deadlines.add(this, leftMs);
     else if (this.session.closed) this.session.destroy();
@@ -181,6 +188,11 @@ class Connection implements Caller, Due {
 
   closed(): void {
     if (this.#checkAtMs !== undefined) this.#deadlines.remove(this, this.#checkAtMs);
+  }
+
+  #startIdleTime(): void {
+    this.#idleSinceMs = this.#clock.monotonicMs();
+    this.#checkAtMs ??= this.#deadlines.add(this, this.#idleMs);
   }
 }
 

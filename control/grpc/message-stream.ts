@@ -71,7 +71,12 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
         this.fail(error);
       }
     });
-    http2.on("end", () => http2.aborted || reader.ended());
+    http2.on("end", () => {
+      if (http2.aborted || this.isOver) return;
+      const error = this.endError();
+      if (error) this.fail(error);
+      else reader.ended();
+    });
     http2.on("close", () => reader.gone());
   }
 
@@ -80,7 +85,23 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
    * @throws when the call ends with an error or a message cannot be read
    */
   async *messages(): AsyncGenerator<In, void> {
-    for await (const chunk of this.http2) yield* this.#messagesIn(chunk as Buffer);
+    const { http2 } = this;
+    try {
+      for await (const chunk of http2.iterator({ destroyOnReturn: false })) {
+        try {
+          yield* this.#messagesIn(chunk as Buffer);
+        } catch (error) {
+          this.fail(error);
+          throw error;
+        }
+      }
+    } finally {
+      // A reset would discard the status of a finished call.
+      if (this.isOver) http2.resume();
+      else if (!http2.readableEnded) http2.destroy(new Error("the reader stopped"));
+    }
+    const error = this.endError();
+    if (error) throw error;
   }
 
   /** `taken` is called when the transport has accepted the message. */
@@ -115,6 +136,11 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
 
   /** @throws the reason why a message is refused */
   protected abstract decode(bytes: Buffer): In;
+
+  /** Returns the error of a call whose other end has sent everything. */
+  protected endError(): FabricError | undefined {
+    return this.#frames.endError();
+  }
 
   /** Called for each piece of data, before its messages. */
   protected received(): void {}

@@ -8,6 +8,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 export const statusCode = {
   ok: 0,
   cancelled: 1,
+  unknown: 2,
   deadlineExceeded: 4,
   resourceExhausted: 8,
   failedPrecondition: 9,
@@ -43,7 +44,11 @@ export function fromHeaders(headers: IncomingHttpHeaders): CallStatus | undefine
   const details = unquoted(String(headers["grpc-message"] ?? ""));
   const error = headers[errorKey];
   const carried = error === undefined ? [] : [Buffer.from(String(error), "base64")];
-  return { code: Number(code), details, metadata: new Map([[errorKey, carried]]) };
+  return {
+    code: /^\d+$/.test(String(code)) ? Number(code) : statusCode.unknown,
+    details,
+    metadata: new Map([[errorKey, carried]]),
+  };
 }
 
 /** Decodes gRPC's percent-encoding; malformed text is returned unchanged. */

@@ -1,0 +1,18 @@
+/** A short run of the gRPC fuzzer; `npm run fuzz -- grpc` is the long one. */
+import { expect, test } from "vitest";
+import { fuzzGrpc } from "./grpc.ts";
+
+test("3,000 mutated gRPC calls end as the reference implementation says, and reach every path", async () => {
+  const { failures, counts } = await fuzzGrpc({ count: 3000, seed: 1 });
+  expect(failures).toEqual([]);
+  const faults = ["valid", "compressed", "too long", "truncated"];
+  expect(Object.keys(counts).sort()).toEqual(
+    [
+      ...faults.flatMap((fault) => [`frames: ${fault}`, `request: ${fault}`, `response: ${fault}`]),
+      "request: undecodable",
+      "response: undecodable",
+      "response: bad status",
+      "connection: closed",
+    ].sort(),
+  );
+});

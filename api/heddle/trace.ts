@@ -6,7 +6,6 @@ import * as z from "zod";
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { json } from "../http/route.ts";
-import type { LocalBackend } from "./fabric-backend.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 
@@ -60,7 +59,11 @@ export type TraceRequest = z.infer<typeof traceRequest>;
 export type TraceHop = z.infer<typeof traceHopShape>;
 export type Trace = z.infer<typeof traceShape>;
 
-export function traceOperation(local: LocalBackend | undefined): Operation {
+interface Tracer {
+  trace?(request: TraceRequest, rights: { readonly mayProbeHosts: boolean }): Promise<Trace>;
+}
+
+export function traceOperation(local: Tracer | undefined): Operation {
   return operation({
     id: "trace",
     needs: "operator:read",

@@ -5,7 +5,7 @@
  * Always holds: every call ends. It succeeds exactly if the reference implementation reads its whole body and its
  * status is OK, and then with the same messages. Otherwise it fails with a FabricError, and its connection stays usable.
  */
-import { cancellationsPerSecond } from "../../control/grpc/limits.ts";
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -19,6 +19,7 @@ import { controlService } from "../../control/control-service.ts";
 import { FrameReader } from "../../control/grpc/frames.ts";
 import { GrpcClient } from "../../control/grpc/grpc-client.ts";
 import { GrpcServer } from "../../control/grpc/grpc-server.ts";
+import { cancellationsPerSecond } from "../../control/grpc/limits.ts";
 import type { MessageStream } from "../../control/grpc/message-stream.ts";
 import { errorKey, fromHeaders } from "../../control/grpc/status.ts";
 import type { AgentMessage } from "../../control/proto/gen/fabric_pb.ts";

@@ -1,7 +1,6 @@
 /**
  * The command line. Each command has a definition in `definitions/` and a module in `commands/`. The module is loaded only when
- * the command runs, so that `heddle kv get` does not load the daemon. Exit status: 0 success, 1 failure, 2 wrong usage,
- * 3 Heddle cannot be reached, 4 not found.
+ * the command runs, so that `heddle kv get` does not load the daemon.
  */
 import { Command, CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
@@ -67,7 +66,16 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineVersion,
 ];
 
-/** Every command with its options; nothing runs yet. */
+const epilog = `
+First steps:
+  heddle up                      # start one node with the embedded store
+  heddle status                  # show its state
+  heddle dns web.service.consul  # look up a name
+
+Commands read their ACL token from HEDDLE_TOKEN.
+Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 not found.`;
+
+/** Returns every command with its options; nothing runs yet. Subcommands inherit the settings of the program. */
 export function createProgram(): Command {
   const program = new Command("heddle")
     .enablePositionalOptions()
@@ -75,10 +83,7 @@ export function createProgram(): Command {
     .version(manifest.version, "-V, --version", "print the version")
     .exitOverride()
     .showHelpAfterError("(run the command with --help to list its arguments and options)")
-    .addHelpText(
-      "after",
-      "\nFirst steps:\n  heddle up                      # start one node with the embedded store\n  heddle status                  # show its state\n  heddle dns web.service.consul  # look up a name",
-    );
+    .addHelpText("after", epilog);
   program.hook("preAction", (_, command) => (isRole(command) ? undefined : findPlaces(command)));
   for (const define of definitions) define(program);
   return program;

@@ -165,7 +165,7 @@ function serversOf({ server: servers = [] }: JoiningFlags): readonly string[] {
   );
 }
 
-const liveOfAgent = {
+export const liveOfAgent = {
   aclTokenFile: (next: AgentSettings, { aclToken }: AgentSettings) => {
     aclToken?.set(next.aclToken?.current ?? "");
     return true;

@@ -2,12 +2,6 @@
 import type { Command } from "commander";
 import { define, remote } from "./options.ts";
 
-/** An option of `heddle server` and `heddle up`. */
-export const aclInitialToken = [
-  "--acl-initial-token-file <file>",
-  "file with the secret of the first ACL token, instead of `heddle acl bootstrap`",
-] as const;
-
 export function defineAcl(program: Command): void {
   const acl = define(
     program,
@@ -49,7 +43,10 @@ function defineTokens(acl: Command): void {
     .option("--secret <uuid>", "secret ID (default: a new one)")
     .option("--role <name...>", "names of roles")
     .option("--ttl <duration>", "time until the token expires, for example 8h (default: never)")
-    .option("--local", "mark the token as local to this datacenter")
+    .option(
+      "--local",
+      "mark the token as local, as in Consul; no effect, because tokens are never replicated",
+    )
     .action(async (options) => (await load()).create(options));
   changedGrants(
     define(
@@ -90,7 +87,7 @@ function defineTokens(acl: Command): void {
 
 function grants(command: Command): Command {
   return remote(command)
-    .option("--description <text>", "description")
+    .option("--description <text>", "description for operators")
     .option("--policy <name...>", "names of policies")
     .option("--service-identity <name...>", "services that tokens may register, NAME or NAME:DATACENTER")
     .option("--node-identity <name...>", "nodes that tokens may register, NAME:DATACENTER")
@@ -181,7 +178,7 @@ function definePolicies(acl: Command): void {
 
 function policyContent(command: Command): Command {
   return remote(command)
-    .option("--description <text>", "description")
+    .option("--description <text>", "description for operators")
     .option("--rules <rules>", "rules in HCL or JSON, @FILE, or - for standard input")
     .option("--valid-datacenter <name...>", "datacenters in which the policy applies (default: all)");
 }

@@ -11,7 +11,7 @@ export function defineBgp(program: Command): void {
     "heddle bgp peer add tor1 --address 10.1.0.1 --as 65000",
     "heddle bgp status",
   );
-  const peer = define(bgp, "peer", "manage the routers that nodes talk to", "heddle bgp peer ls");
+  const peer = define(bgp, "peer", "manage BGP peers", "heddle bgp peer ls");
   remote(
     define(
       peer,
@@ -22,7 +22,7 @@ export function defineBgp(program: Command): void {
       "heddle bgp peer add mesh --mesh",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the peer")
     .option("--address <ip>", "address of the router")
     .option("--mesh", "instead of a router: each node is a peer of all others")
     .option("--as <number>", "AS number of the router (default: that of the nodes)")
@@ -36,9 +36,14 @@ export function defineBgp(program: Command): void {
     (await import("../commands/bgp.ts")).listPeers(options),
   );
   remote(define(peer, "rm", "remove a BGP peer", "heddle bgp peer rm tor1"))
-    .argument("<name>")
+    .argument("<name>", "name of the peer")
     .action(async (name, options) => (await import("../commands/bgp.ts")).removePeer(name, options));
-  remote(define(bgp, "status", "show the BGP sessions of this node", "heddle bgp status")).action(
-    async (options) => (await import("../commands/bgp.ts")).status(options),
-  );
+  remote(
+    define(
+      bgp,
+      "status",
+      "show the BGP sessions of this node; exits with 1 if BGP has a problem",
+      "heddle bgp status",
+    ),
+  ).action(async (options) => (await import("../commands/bgp.ts")).status(options));
 }

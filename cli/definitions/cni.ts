@@ -1,6 +1,6 @@
 /** `heddle cni`. */
-import { type Command, Option } from "commander";
-import { define } from "./options.ts";
+import type { Command } from "commander";
+import { define, runDirOption } from "./options.ts";
 
 const examples = {
   install: [
@@ -28,11 +28,7 @@ export function defineCni(program: Command): void {
         "directory in which the runtime looks for network configurations",
         "/etc/cni/net.d",
       )
-      .addOption(
-        new Option("--run-dir <dir>", "directory of the agent's sockets")
-          .default("/run/heddle")
-          .env("HEDDLE_RUN_DIR"),
-      )
+      .addOption(runDirOption("directory of the agent's sockets"))
       .option("--dry-run", "print the changes without making them")
       .option("--json", "print JSON");
     if (action === "install") {

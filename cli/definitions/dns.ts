@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import { define, remote } from "./options.ts";
 
+const exitStatus = "\nExit status: 4 if the name does not exist, 1 if the query fails or is refused.";
+
 export function defineDns(program: Command): void {
   remote(
     define(
@@ -17,6 +19,7 @@ export function defineDns(program: Command): void {
     .option("--client <ip>", "address of the client", "127.0.0.1")
     .option("--edns <bytes>", "UDP payload size that the client announces; 0: a client without EDNS", "1232")
     .option("--tcp", "query over TCP")
+    .addHelpText("after", exitStatus)
     .action(async (name, type, options) =>
       (await import("../commands/explain.ts")).explain(name, type, options),
     );
@@ -34,5 +37,6 @@ export function defineDns(program: Command): void {
     .argument("[type]", "record type", "A")
     .option("--server <host:port>", "DNS server to query", "127.0.0.1:8600")
     .option("--tcp", "query over TCP")
+    .addHelpText("after", exitStatus)
     .action(async (name, type, options) => (await import("../commands/dns.ts")).ask(name, type, options));
 }

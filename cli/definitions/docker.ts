@@ -1,6 +1,6 @@
 /** `heddle docker`. */
-import { type Command, Option } from "commander";
-import { define } from "./options.ts";
+import type { Command } from "commander";
+import { define, runDirOption } from "./options.ts";
 
 export function defineDocker(program: Command): void {
   const docker = define(program, "docker", "install or remove the Docker plugin", "heddle docker install");
@@ -14,11 +14,7 @@ export function defineDocker(program: Command): void {
       `heddle docker ${action}`,
     )
       .option("--plugin-dir <dir>", "directory in which engines look for plugins", "/etc/docker/plugins")
-      .addOption(
-        new Option("--run-dir <dir>", "directory of the agent's sockets")
-          .default("/run/heddle")
-          .env("HEDDLE_RUN_DIR"),
-      )
+      .addOption(runDirOption("directory of the agent's sockets"))
       .option("--dry-run", "print the changes without making them")
       .option("--json", "print JSON")
       .action(async (options) => (await import("../commands/docker.ts"))[action](options));

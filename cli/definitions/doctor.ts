@@ -1,6 +1,6 @@
 /** `heddle doctor`. */
-import { type Command, Option } from "commander";
-import { define } from "./options.ts";
+import type { Command } from "commander";
+import { dataDirOption, define, runDirOption } from "./options.ts";
 
 export function defineDoctor(program: Command): void {
   define(
@@ -11,16 +11,8 @@ export function defineDoctor(program: Command): void {
     "sudo heddle doctor --fix",
   )
     .option("--fix", "apply the safe fixes; `heddle down --purge` undoes them")
-    .addOption(
-      new Option("--run-dir <dir>", "directory of the local sockets")
-        .default("/run/heddle")
-        .env("HEDDLE_RUN_DIR"),
-    )
-    .addOption(
-      new Option("--data-dir <dir>", "directory of the store and the journal")
-        .default("/var/lib/heddle")
-        .env("HEDDLE_DATA_DIR"),
-    )
+    .addOption(runDirOption("directory of the local sockets"))
+    .addOption(dataDirOption())
     .option("--json", "print JSON")
     .addHelpText(
       "after",

@@ -16,14 +16,13 @@ export function defineEvent(program: Command): void {
       "fire",
       "send an event to every client that watches events",
       "heddle event fire deploy 1.4.2",
-      "heddle event fire restart --service '^web$' --node '^shop-'",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the event")
     .argument("[payload]", "text for the receivers")
-    .option("--node <regex>", "for receivers on these nodes")
-    .option("--service <regex>", "for receivers on nodes with these services")
-    .option("--tag <regex>", "for receivers with these tags of the service")
+    .option("--node <regex>", "node filter, stored with the event; Heddle does not apply it")
+    .option("--service <regex>", "service filter, stored with the event; Heddle does not apply it")
+    .option("--tag <regex>", "tag filter, stored with the event; Heddle does not apply it")
     .action(async (name, payload, options) =>
       (await import("../commands/event.ts")).fire(name, payload, options),
     );

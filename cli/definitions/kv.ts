@@ -19,7 +19,7 @@ export function defineKv(program: Command): void {
       "heddle kv get config/ --recurse",
     ),
   )
-    .argument("[key]", "key to read; with --recurse, start of the keys (default: all keys)")
+    .argument("[key]", "key to read; with --recurse, prefix of the keys (default: all keys)")
     .option("--recurse", "print KEY:VALUE for every key that starts with [key]")
     .addOption(staleOption())
     .action(async (key, options) => (await import("../commands/kv.ts")).get(key, options));
@@ -41,23 +41,23 @@ export function defineKv(program: Command): void {
     )
     .action(async (key, value, options) => (await import("../commands/kv.ts")).put(key, value, options));
   remote(define(kv, "ls", "list keys", "heddle kv ls", "heddle kv ls config/"))
-    .argument("[prefix]", "start of the keys (default: all keys)")
+    .argument("[prefix]", "prefix of the keys (default: all keys)")
     .addOption(staleOption())
     .action(async (prefix, options) => (await import("../commands/kv.ts")).list(prefix, options));
   remote(define(kv, "rm", "delete a key", "heddle kv rm config/color", "heddle kv rm config/ --recurse"))
-    .argument("<key>")
+    .argument("<key>", "key to delete; with --recurse, prefix of the keys")
     .option("--recurse", "delete every key that starts with <key>")
     .action(async (key, options) => (await import("../commands/kv.ts")).remove(key, options));
   remote(
     define(
       kv,
       "export",
-      "print keys with their values as JSON, in the form of `consul kv export`",
+      "print keys with their values as JSON, in the format of `consul kv export`",
       "heddle kv export > keys.json",
       "heddle kv export config/ > config.json",
     ),
   )
-    .argument("[prefix]", "start of the keys (default: all keys)")
+    .argument("[prefix]", "prefix of the keys (default: all keys)")
     .addOption(staleOption())
     .action(async (prefix, options) =>
       (await import("../commands/kv-transfer.ts")).exportKeys(prefix, options),

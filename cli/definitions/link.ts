@@ -17,16 +17,19 @@ export function defineLink(program: Command): void {
   remote(define(link, "add", "let this datacenter read the exports of another one", example))
     .argument("<name>", "name of the other datacenter in DNS and in ?dc=")
     .requiredOption("--server <host:port...>", "--grpc addresses of its servers")
-    .requiredOption("--token <token>", "printed there by `heddle token create --datacenter NAME`, or @FILE")
+    .requiredOption(
+      "--token <token>",
+      "token that `heddle token create --datacenter NAME` prints in that datacenter, or @FILE",
+    )
     .action(async (name, options) => (await links()).add(name, options));
   remote(define(link, "ls", "list links, nearest first", "heddle link ls", "heddle link ls --admitted"))
     .option("--admitted", "list the datacenters that have a link to this one instead")
     .action(async (options) => (await links())[options.admitted ? "listAdmitted" : "list"](options));
   remote(define(link, "rm", "remove a link to another datacenter", "heddle link rm dc2"))
-    .argument("<name>")
+    .argument("<name>", "name of the link")
     .action(async (name, options) => (await links()).remove(name, options));
   remote(define(link, "revoke", "end another datacenter's access to this one", "heddle link revoke dc1"))
-    .argument("<name>", "as listed by `heddle link ls --admitted`")
+    .argument("<name>", "name of the datacenter, as listed by `heddle link ls --admitted`")
     .action(async (name, options) => (await links()).revoke(name, options));
 }
 
@@ -40,6 +43,6 @@ export function defineExport(program: Command): void {
     (await exported()).list(options),
   );
   remote(define(command, "rm", "stop exporting services", "heddle export rm api"))
-    .argument("<service...>")
+    .argument("<service...>", "names of services, or *")
     .action(async (services, options) => (await exported()).remove(services, options));
 }

@@ -1,6 +1,6 @@
 /** `heddle netavark`. */
-import { type Command, Option } from "commander";
-import { define } from "./options.ts";
+import type { Command } from "commander";
+import { define, runDirOption } from "./options.ts";
 
 const examples = {
   install: [
@@ -30,11 +30,7 @@ export function defineNetavark(program: Command): void {
         "directory in which netavark looks for drivers",
         "/usr/local/lib/netavark",
       )
-      .addOption(
-        new Option("--run-dir <dir>", "directory of the agent's sockets")
-          .default("/run/heddle")
-          .env("HEDDLE_RUN_DIR"),
-      )
+      .addOption(runDirOption("directory of the agent's sockets"))
       .option("--dry-run", "print the changes without making them")
       .option("--json", "print JSON")
       .action(async (options) => (await import("../commands/netavark.ts"))[action](options));

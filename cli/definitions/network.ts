@@ -25,7 +25,7 @@ export function defineNetwork(program: Command): void {
       "heddle network create lab --pool 10.22.0.0/16 --policy open --label stage=dev",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the network")
     .requiredOption("--pool <cidr...>", "address pools (IPv4, IPv6 or both)")
     .addOption(
       new Option(
@@ -59,7 +59,7 @@ export function defineNetwork(program: Command): void {
       "heddle network update shop --label stage=prod --remove-label team",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the network")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
     .action(async (name, options) => (await import("../commands/network.ts")).update(name, options));
@@ -67,7 +67,7 @@ export function defineNetwork(program: Command): void {
     (await import("../commands/network.ts")).list(options),
   );
   remote(define(network, "rm", "delete an unused network", "heddle network rm shop"))
-    .argument("<name>")
+    .argument("<name>", "name of the network")
     .option(
       "--force",
       "delete the network although nodes hold addresses of it; confirms that no container uses them",

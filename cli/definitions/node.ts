@@ -23,7 +23,7 @@ export function defineNode(program: Command): void {
       "heddle node forget node-3",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the node")
     .option("--force", "free the blocks at once; confirms that no container of the node runs")
     .action(async (name, options) => (await import("../commands/node.ts")).forget(name, options));
 
@@ -31,7 +31,7 @@ export function defineNode(program: Command): void {
     define(
       node,
       "maintenance",
-      "list what is in maintenance on this node, or change the whole node",
+      "begin or end maintenance of this node; without options, list its maintenance",
       "heddle node maintenance",
       'heddle node maintenance --enable --reason "new kernel"',
       "heddle node maintenance --disable",
@@ -39,7 +39,7 @@ export function defineNode(program: Command): void {
   )
     .option("--enable", "begin maintenance: DNS leaves out every service of this node")
     .option("--disable", "end maintenance")
-    .option("--reason <text>", "shown in the output of the check")
+    .option("--reason <text>", "reason, shown in the output of the check")
     .action(async (options) => (await import("../commands/maintenance.ts")).ofNode(options));
   remote(
     define(
@@ -62,6 +62,6 @@ export function defineNode(program: Command): void {
       "heddle node revoke node-3",
     ),
   )
-    .argument("<name>")
+    .argument("<name>", "name of the node")
     .action(async (name, options) => (await import("../commands/node.ts")).revoke(name, options));
 }

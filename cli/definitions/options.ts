@@ -3,20 +3,16 @@
  * It loads the command's code only when the command runs.
  */
 import { type Command, Option } from "commander";
-import { addExamples } from "./examples.ts";
 
 /** Options of every command that talks to a running Heddle. */
 export function remote(command: Command): Command {
   return command
+    .addOption(runDirOption("directory of the local sockets"))
     .addOption(
-      new Option("--run-dir <dir>", "directory of the local sockets")
-        .default("/run/heddle")
-        .env("HEDDLE_RUN_DIR"),
-    )
-    .addOption(
-      new Option("--http <url>", "HTTP address to use instead, for example https://192.0.2.10:8501").env(
-        "HEDDLE_HTTP",
-      ),
+      new Option(
+        "--http <url>",
+        "address of the API instead of the local socket, for example https://192.0.2.10:8501 or unix:PATH",
+      ).env("HEDDLE_HTTP"),
     )
     .addOption(
       new Option("--ca-file <file>", "CA certificates (PEM) that verify the server's certificate").env(
@@ -42,21 +38,9 @@ export function remote(command: Command): Command {
 /** Options of every command that runs a process. */
 export function running(command: Command): Command {
   return command
-    .addOption(
-      new Option("--run-dir <dir>", "directory of the sockets and the PID file")
-        .default("/run/heddle")
-        .env("HEDDLE_RUN_DIR"),
-    )
-    .addOption(
-      new Option("--data-dir <dir>", "directory of the store and the journal")
-        .default("/var/lib/heddle")
-        .env("HEDDLE_DATA_DIR"),
-    )
-    .addOption(
-      new Option("--log-level <level>", "lowest level that is logged to standard error")
-        .choices(["debug", "info", "warn", "error"])
-        .default("info"),
-    )
+    .addOption(runDirOption("directory of the sockets and the PID file"))
+    .addOption(dataDirOption())
+    .addOption(logLevelOption())
     .option("--datacenter <name>", "name of this datacenter", "dc1")
     .option("--json", "print JSON");
 }
@@ -86,7 +70,7 @@ export function stored(command: Command): Command {
     .option("--store-cert <file>", "client certificate for the store (PEM); needs --store-key")
     .option("--store-key <file>", "private key of --store-cert (PEM)")
     .option("--store-user <name>", "user name for the store")
-    .option("--store-secret <file>", "file with the password of that user, or with the token for Consul");
+    .option("--store-secret <file>", "file with the password of --store-user, or with the token for Consul");
 }
 
 /** Options of every process that listens. */
@@ -122,7 +106,7 @@ export function agentOptions(command: Command): Command {
     )
     .option(
       "--zone <name>",
-      "network zone of this node; nodes in the same zone reach each other directly",
+      "zone of this node, such as its rack; selects BGP peers and breaks ties when DNS sorts by proximity; changes no path",
       "default",
     )
     .option("--http <host:port>", "listen address for HTTP", "127.0.0.1:8500")
@@ -163,7 +147,7 @@ export function agentOptions(command: Command): Command {
       "--public-address <ip[:port]>",
       "address at which nodes of other networks reach this node by WireGuard (UDP; default port: 51872)",
     )
-    .option("--relay", "forward WireGuard traffic between nodes that do not reach each other")
+    .option("--relay", "forward WireGuard traffic between nodes that cannot reach each other")
     .option(
       "--wireguard-port <port>",
       "UDP port for WireGuard (default: that of --public-address; 51872 for a relay; otherwise 51873)",
@@ -201,19 +185,34 @@ export function agentOptions(command: Command): Command {
     );
 }
 
-/** Adds a command to `parent`. The examples appear at the end of its help text. */
+/** Adds a command to `parent`. The examples, complete command lines that can be copied, end its help text. */
 export function define(
   parent: Command,
   name: string,
   description: string,
   ...examples: readonly string[]
 ): Command {
-  const command = parent
+  const title = examples.length === 1 ? "Example" : "Examples";
+  return parent
     .command(name)
     .description(description)
-    .exitOverride()
-    .showHelpAfterError("(run the command with --help to list its arguments and options)");
-  return addExamples(command, examples);
+    .addHelpText("after", `\n${title}:\n${examples.map((line) => `  ${line}`).join("\n")}`);
+}
+
+export function runDirOption(description: string): Option {
+  return new Option("--run-dir <dir>", description).default("/run/heddle").env("HEDDLE_RUN_DIR");
+}
+
+export function dataDirOption(): Option {
+  return new Option("--data-dir <dir>", "directory of the store and the journal")
+    .default("/var/lib/heddle")
+    .env("HEDDLE_DATA_DIR");
+}
+
+export function logLevelOption(): Option {
+  return new Option("--log-level <level>", "lowest level that is logged to standard error")
+    .choices(["debug", "info", "warn", "error"])
+    .default("info");
 }
 
 /** For commands that only read keys or the catalog. */

@@ -29,6 +29,6 @@ export function definePolicy(program: Command): void {
   remote(
     define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access"),
   )
-    .argument("<name>", "name of the policy, after its network and a slash unless that is default")
+    .argument("<name>", "NETWORK/NAME of the policy, or NAME in the network default")
     .action(async (name, options) => (await import("../commands/policy.ts")).remove(name, options));
 }

@@ -2,9 +2,16 @@
 import { type Command, Option } from "commander";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ServerFlags } from "../options.ts";
-import { aclInitialToken } from "./acl.ts";
 import { agentOptions, configurable, define, listening, running, stored } from "./options.ts";
 
+const aclPolicy = [
+  "--acl <policy>",
+  "enable ACLs; allow or deny is the policy for requests without a matching rule (default: no ACLs)",
+] as const;
+const aclInitialToken = [
+  "--acl-initial-token-file <file>",
+  "file with the secret of the first ACL token, instead of `heddle acl bootstrap`",
+] as const;
 const serviceRange = [
   "--service-range <cidr...>",
   "ranges of service addresses, at most one per address family; the same on every server (default: unused ranges)",
@@ -21,13 +28,10 @@ export function defineProcesses(program: Command): void {
       "up",
       "run a server and an agent in one process, with the embedded store",
       "heddle up",
-      "heddle up --http 127.0.0.1:8500 --dns 127.0.0.1:8600",
+      "heddle up --grpc 0.0.0.0:8502 --default-pool 10.72.0.0/16",
     ),
   )
-    .option(
-      "--acl <policy>",
-      "enable ACLs; allow or deny is the policy for requests without a matching rule (default: no ACLs)",
-    )
+    .option(...aclPolicy)
     .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
@@ -42,16 +46,13 @@ export function defineProcesses(program: Command): void {
       define(
         program,
         "server",
-        "run a server",
+        "run a server, which keeps the state of the fabric and serves agents",
         "heddle server --grpc 0.0.0.0:8502",
         "heddle server --store etcd:https://192.0.2.10:2379 --store-ca ca.pem --grpc 0.0.0.0:8502",
       ),
     ),
   )
-    .option(
-      "--acl <policy>",
-      "enable ACLs; allow or deny is the policy for requests without a matching rule (default: no ACLs)",
-    )
+    .option(...aclPolicy)
     .option(...aclInitialToken)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
@@ -66,7 +67,10 @@ export function defineProcesses(program: Command): void {
       "--server-http <host:port>",
       "replaces --http, for a configuration file that the server shares with an agent",
     )
-    .option("--server-https <host:port>", "replaces --https in the same way")
+    .option(
+      "--server-https <host:port>",
+      "replaces --https, for a configuration file that the server shares with an agent",
+    )
     .action((_, command) =>
       configured<ServerFlags>(command, async (flags, reread) =>
         (await import("../commands/run.ts")).server(flags, reread),

@@ -48,7 +48,7 @@ export function defineRecover(program: Command): void {
     define(
       recover,
       "cancel",
-      "discard the reports and admit nodes again; the nodes give up their addresses",
+      "discard the reports and admit nodes again; the nodes release their addresses",
       "heddle recover cancel",
     ),
   ).action(async (options) => (await import("../commands/recover.ts")).cancel(options));

@@ -1,6 +1,6 @@
 /** `heddle render`. */
-import { type Command, Option } from "commander";
-import { define, remote } from "./options.ts";
+import type { Command } from "commander";
+import { define, logLevelOption, remote } from "./options.ts";
 
 export function defineRender(program: Command): void {
   remote(
@@ -14,7 +14,7 @@ export function defineRender(program: Command): void {
       "heddle render site.ts --dry-run",
     ),
   )
-    .argument("[module]", "haproxy, nginx, or a TypeScript file of your own")
+    .argument("[module]", "haproxy, nginx, or the path of a TypeScript module")
     .option(
       "--service <name...>",
       "haproxy, nginx: services to publish, as NAME, NAME=PORT or NAME=HOST:PORT (default port: 8080); NAME@DATACENTER reads a linked datacenter",
@@ -22,7 +22,7 @@ export function defineRender(program: Command): void {
     .option("--allow-none", "haproxy, nginx: write a service without a healthy instance, too")
     .option(
       "--output <file>",
-      "file for the text (default for haproxy: a section of /etc/haproxy/haproxy.cfg; for nginx: /etc/nginx/conf.d/heddle.conf)",
+      "output file (default for haproxy: a section of /etc/haproxy/haproxy.cfg; for nginx: /etc/nginx/conf.d/heddle.conf)",
     )
     .option(
       "--check <command>",
@@ -35,13 +35,9 @@ export function defineRender(program: Command): void {
     .option("--quiet <duration>", "render when nothing has changed for this time", "1s")
     .option("--quiet-max <duration>", "render at the latest this time after a change", "10s")
     .option("--once", "render once and exit")
-    .option("--dry-run", "print the texts instead of writing them, and exit")
+    .option("--dry-run", "print the files instead of writing them, and exit")
     .option("--timeout <duration>", "with --once and --dry-run: time to wait for missing data", "30s")
     .option("--types", "print the types for modules, and exit; save them as heddle.d.ts")
-    .addOption(
-      new Option("--log-level <level>", "lowest level that is logged to standard error")
-        .choices(["debug", "info", "warn", "error"])
-        .default("info"),
-    )
+    .addOption(logLevelOption())
     .action(async (module, options) => (await import("../commands/render.ts")).render(module, options));
 }

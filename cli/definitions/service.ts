@@ -27,8 +27,8 @@ export function defineService(program: Command): void {
     .option("--id <id>", "ID of the instance on this node (default: the name)")
     .option("--address <address>", "address of the instance (default: that of the node)")
     .option("--port <port>", "port of the instance")
-    .option("--tag <tag...>", "tags")
-    .option("--meta <key=value...>", "metadata")
+    .option("--tag <tag...>", "tags of the instance")
+    .option("--meta <key=value...>", "metadata of the instance")
     .action(async (files, options) => (await import("../commands/register.ts")).register(files, options));
   remote(
     define(
@@ -45,7 +45,7 @@ export function defineService(program: Command): void {
     define(
       service,
       "maintenance",
-      "list what is in maintenance on this node, or change it; DNS leaves out such instances",
+      "begin or end maintenance of a service, which DNS then leaves out; without options, list maintenance",
       "heddle service maintenance",
       'heddle service maintenance web --enable --reason "new disk"',
       "heddle service maintenance web --disable",
@@ -54,6 +54,6 @@ export function defineService(program: Command): void {
     .argument("[id]", "ID of the service")
     .option("--enable", "begin maintenance")
     .option("--disable", "end maintenance")
-    .option("--reason <text>", "shown in the output of the check")
+    .option("--reason <text>", "reason, shown in the output of the check")
     .action(async (id, options) => (await import("../commands/maintenance.ts")).ofService(id, options));
 }

@@ -15,7 +15,7 @@ export function defineSnapshot(program: Command): void {
       define(
         snapshot,
         "save",
-        "save keys, prepared queries and external nodes to a file",
+        "save keys, history rules, network policies, prepared queries and external nodes to a file",
         "heddle snapshot save backup.snap",
         "heddle snapshot save --all complete.snap",
       ),

@@ -17,7 +17,7 @@ export function defineTrace(program: Command): void {
     .addHelpText(
       "after",
       `
-A container is given by its name, its id or the start of its id, on its own node. Other nodes know its address
+A container is given by its name, its ID or a prefix of its ID, on its own node. Other nodes know its address
 and its DNS name. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
 A packet to the sender's own host or out of the fabric is sent only if the command runs on the sender's node.
 

@@ -14,12 +14,12 @@ export function defineWatch(program: Command): void {
     ),
   )
     .addOption(
-      new Option("--type <type>", "what to watch")
+      new Option("--type <type>", "kind of data to watch")
         .choices(["key", "keyprefix", "services", "nodes", "service", "checks", "event"])
         .makeOptionMandatory(),
     )
     .option("--key <key>", "for key: the key")
-    .option("--prefix <prefix>", "for keyprefix: start of the keys")
+    .option("--prefix <prefix>", "for keyprefix: prefix of the keys")
     .option("--service <name>", "for service and checks: name of the service")
     .option(
       "--tag <tag...>",

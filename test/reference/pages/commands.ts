@@ -9,12 +9,25 @@ import {
   withSubcommands,
 } from "../../../packaging/described-command.ts";
 import { code, document, prose, table } from "../markdown.ts";
+import { meaningAndDefault } from "../option-cells.ts";
 
 /** Options that many commands share. The page lists them once. */
 const groups = [
   { title: "Connection options", options: ownOptions(describeCommand(remote(new Command()))) },
   { title: "Store options", options: ownOptions(describeCommand(stored(new Command()))) },
 ];
+
+/** Read by cli/connection.ts, cli/heddle and base/files. A rule checks that the page names those of cli/connection.ts. */
+const variables = {
+  HEDDLE_TOKEN: "secret of the ACL token",
+  CONSUL_HTTP_TOKEN: "the same, if `HEDDLE_TOKEN` is not set",
+  CONSUL_HTTP_TOKEN_FILE: "file with the secret, if neither is set",
+  CONSUL_HTTP_ADDR: "address of the API without `--http`; commands that need a server's socket ignore it",
+  CONSUL_HTTP_SSL: "`true`: use HTTPS if `CONSUL_HTTP_ADDR` has no scheme",
+  CONSUL_HTTP_SSL_VERIFY: "`false`: do not verify the server's certificate",
+  SSL_CERT_FILE: "CA certificates (PEM) to trust instead of the host's",
+  HEDDLE_YOUNG_MIB: "semi-space size of the JavaScript heap in MiB (default: 4; 8 for `heddle server`)",
+};
 
 export function page(): string {
   const program = describeCommand(createProgram());
@@ -23,6 +36,13 @@ export function page(): string {
     table(
       ["command", "purpose"],
       program.subcommands.map(({ name, description }) => [link(code(name), name), prose(description)]),
+    ),
+    "## Environment and exit status",
+    program.epilog.split("\n").at(-1) ?? "",
+    "An option's own variable stands beside the option. These variables have no option:",
+    table(
+      ["variable", "meaning"],
+      Object.entries(variables).map(([name, meaning]) => [code(name), meaning]),
     ),
     ...groups.flatMap(({ title, options }) => [`## ${title}`, optionTable(options)]),
     ...program.subcommands.flatMap(withSubcommands).flatMap(section),
@@ -47,8 +67,7 @@ function section(command: DescribedCommand): string[] {
       ["argument", "meaning", "default"],
       command.arguments.map((each) => [
         code(each.name()),
-        prose(each.description),
-        each.defaultValue === undefined ? "" : code(each.defaultValue),
+        ...meaningAndDefault({ description: each.description, defaultValue: each.defaultValue }),
       ]),
     ),
     optionTable(options.filter((each) => !shared.some((group) => includes(group.options, each)))),
@@ -66,16 +85,7 @@ function epilogParagraph(text: string): string {
 function optionTable(options: readonly DescribedOption[]): string {
   return table(
     ["option", "meaning", "default"],
-    options.map(({ usage, description, choices, required, variable, defaultValue }) => [
-      code(usage),
-      [
-        prose(description),
-        ...(choices.length > 0 ? [`one of ${choices.map(code).join(", ")}`] : []),
-        ...(required ? ["required"] : []),
-        ...(variable === undefined ? [] : [`variable ${code(variable)}`]),
-      ].join("; "),
-      defaultValue === undefined ? "" : code(defaultValue),
-    ]),
+    options.map((option) => [code(option.usage), ...meaningAndDefault(option)]),
   );
 }
 

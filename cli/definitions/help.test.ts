@@ -1,0 +1,33 @@
+/** Checks the help texts of all commands against their definitions. */
+import type { Command } from "commander";
+import { expect, test } from "vitest";
+import { describeCommand, withSubcommands } from "../../packaging/described-command.ts";
+import { createProgram } from "../program.ts";
+
+const commands = withSubcommands(describeCommand(createProgram()));
+
+/** Returns the arguments of each call of `heddle` in the examples. */
+function examplesIn(epilog: string): string[][] {
+  return [...epilog.matchAll(/(?<=^ {2}.*)\bheddle (?!-o )([a-z][^|&>#;\n]*)/gm)].map(([, line = ""]) =>
+    (line.match(/'[^']*'|"[^"]*"|\S+/g) ?? []).map((word) => word.replace(/^(['"])(.*)\1$/, "$2")),
+  );
+}
+
+function withoutActions(command: Command): Command {
+  if (command.commands.length === 0) command.action(() => undefined);
+  command.commands.forEach(withoutActions);
+  return command;
+}
+
+test.each(commands)("$name has an example, and its examples are valid", async ({ name, epilog }) => {
+  const examples = examplesIn(epilog);
+  expect(examples.filter((words) => `heddle ${words.join(" ")}`.startsWith(name))).not.toEqual([]);
+  for (const words of examples) await withoutActions(createProgram()).parseAsync(words, { from: "user" });
+});
+
+test("every argument and option has a description", () => {
+  const bare = commands.filter((each) =>
+    [...each.arguments, ...each.options].some(({ description }) => !description),
+  );
+  expect(bare.map(({ name }) => name)).toEqual([]);
+});

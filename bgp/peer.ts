@@ -46,7 +46,7 @@ export interface BgpPeerSpec {
   readonly bfd?: boolean;
 }
 
-export const localAsDefault = 64_512;
+const localAsDefault = 64_512;
 const asMax = 2 ** 32 - 1;
 /** AS_TRANS (RFC 6793) and the last number of each size (RFC 7300) belong to nobody. */
 const reservedAs = [23_456, 65_535, asMax];

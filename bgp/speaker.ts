@@ -9,6 +9,7 @@
 
 import type { Family } from "../base/addr/index.ts";
 import type { Clock, Timer } from "../base/clock/index.ts";
+import { Backoff } from "../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { applyAll, type Kernel } from "../kernel/index.ts";
 import { BirdProcess } from "./bird-process.ts";
@@ -68,7 +69,7 @@ export class BgpSpeaker {
   #isStale = false;
   #isClosed = false;
   #retry: Timer | undefined;
-  #retryMs: number = bgpLimits.birdRetryMs;
+  readonly #backoff = new Backoff(bgpLimits.birdRetryMs, bgpLimits.birdRetryMaxMs);
   #problem: FabricError | undefined;
 
   constructor(options: SpeakerOptions) {
@@ -116,7 +117,7 @@ export class BgpSpeaker {
       try {
         await (this.#desired ? this.#settle(await this.#desired()) : this.#stop());
         this.#problem = undefined;
-        this.#retryMs = bgpLimits.birdRetryMs;
+        this.#backoff.reset();
         if (this.#desired)
           this.#retry = this.#options.clock.setTimer(bgpLimits.birdCheckMs, () => this.#look());
       } catch (error) {
@@ -192,7 +193,6 @@ export class BgpSpeaker {
           cause: error,
         });
     if (isNew) log({ kind: "failed", error });
-    this.#retry = clock.setTimer(this.#retryMs, () => this.#look());
-    this.#retryMs = Math.min(2 * this.#retryMs, bgpLimits.birdRetryMaxMs);
+    this.#retry = clock.setTimer(this.#backoff.nextMs(), () => this.#look());
   }
 }

@@ -1,6 +1,14 @@
 /** Prints results to standard output: JSON if requested, otherwise text without control sequences. */
+
 import { printableJson, printableLines } from "../base/files/index.ts";
+import type { InstallAction } from "../plugins/index.ts";
 
 export function print(options: { readonly json?: boolean }, value: unknown, text: () => string): void {
   process.stdout.write(`${options.json ? printableJson(value) : printableLines(text())}\n`);
+}
+
+/** Prints the completed or planned changes of an installation. */
+export function printActions(options: { readonly json?: boolean }, actions: readonly InstallAction[]): void {
+  const lines = actions.map(({ kind, path }) => `${kind.padEnd(7)}${path}`);
+  print(options, actions, () => lines.join("\n") || "nothing to do");
 }

@@ -1,16 +1,14 @@
 /**
- * Identity and normal form of kernel entries. The kernel holds at most one entry per key, and a `put` replaces
- * it. Reads return entries in normal form, without fields that repeat a default. So a desired entry equals the
- * observed one when their normal forms are equal.
+ * The normal form of kernel entries. Reads return entries in this form, without fields that repeat a default. So a
+ * desired entry equals the observed one when their normal forms are equal.
  */
 import { type Cidr, cidrFamily, familyOf } from "../base/addr/index.ts";
-import type { Address, FdbEntry, Neighbour, Route, Rule } from "./objects.ts";
+import type { Route } from "./objects.ts";
 import type { RouteSpec } from "./operation.ts";
 
 export const mainTable = 254;
+/** Linux looks here for the addresses that it may use as a source. */
 export const localTable = 255;
-/** rtm_protocol of routes and rules created by the kernel itself. */
-export const kernelProtocol = 2;
 export const scopeUniverse = 0;
 export const scopeLink = 253;
 export const scopeHost = 254;
@@ -38,35 +36,12 @@ export function normalRoute<T extends RouteSpec>(route: T): T {
   } as T;
 }
 
-export function routeKey(route: Pick<Route, "to" | "table" | "metric">): string {
-  return `${route.table} ${route.to} ${route.metric ?? defaultMetric(route.to)}`;
-}
-
-export function addressKey(address: Pick<Address, "linkIndex" | "ip" | "prefix">): string {
-  return `${address.linkIndex} ${address.ip}/${address.prefix}`;
-}
-
-export function neighbourKey(entry: Pick<Neighbour, "linkIndex" | "ip" | "proxy">): string {
-  return `${entry.linkIndex} ${entry.ip}${entry.proxy ? " proxy" : ""}`;
-}
-
 /**
  * True for a flood entry (all zeros, or a group address), which may have many destinations; other entries have
  * only one.
  */
 export function isFloodMac(mac: string): boolean {
   return mac === "00:00:00:00:00:00" || (Number.parseInt(mac.slice(0, 2), 16) & 1) === 1;
-}
-
-export function fdbKey(entry: Pick<FdbEntry, "linkIndex" | "mac" | "destination">): string {
-  return `${entry.linkIndex} ${entry.mac}${isFloodMac(entry.mac) ? ` ${entry.destination ?? ""}` : ""}`;
-}
-
-/** Rules have no separate key: all of their fields identify them. */
-export function ruleKey(rule: Rule): string {
-  const { family, priority, from = "", to = "", fwmark = 0, fwmask = 0xffffffff, table, protocol } = rule;
-  const suppressed = rule.suppressPrefix ?? "";
-  return `${family} ${priority} ${from} ${to} ${fwmark}/${fwmask} ${table} ${protocol} ${suppressed}`;
 }
 
 export function familyOfRoute(route: Pick<Route, "to">): 4 | 6 {

@@ -2,7 +2,15 @@
 
 export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";
-export { addressKey, fdbKey, isFloodMac, neighbourKey, normalRoute, routeKey, ruleKey } from "./entries.ts";
+export {
+  isFloodMac,
+  localTable,
+  mainTable,
+  normalRoute,
+  scopeHost,
+  scopeLink,
+  scopeUniverse,
+} from "./entries.ts";
 export type * from "./kernel.ts";
 export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";

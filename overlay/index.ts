@@ -26,7 +26,6 @@ export {
   churnLimits,
   type DefaultRoute,
   type DetachTarget,
-  detachEndpoint,
   type EndpointSpec,
   type HandOver,
   LinkReaper,

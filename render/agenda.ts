@@ -2,6 +2,7 @@
  * Decides when to render next. Changes are collected until the fabric has been quiet for the minimum time, but never for longer
  * than the maximum. Data that arrives for the first time and an edited module do not wait. Pure; times are monotonic.
  */
+import { backoffMs } from "../base/clock/index.ts";
 import { renderLimits } from "./limits.ts";
 
 export interface Quiet {
@@ -36,7 +37,7 @@ export function begin({ failures }: Agenda): Agenda {
 export function finish(agenda: Agenda, isDone: boolean, nowMs: number): Agenda {
   const { retryMs: _, ...rest } = agenda;
   if (isDone) return { ...rest, failures: 0 };
-  const delayMs = Math.min(renderLimits.retryMinMs * 2 ** agenda.failures, renderLimits.retryMaxMs);
+  const delayMs = backoffMs(renderLimits.retryMinMs, renderLimits.retryMaxMs, agenda.failures);
   return { ...rest, failures: agenda.failures + 1, retryMs: nowMs + delayMs };
 }
 

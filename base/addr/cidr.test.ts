@@ -4,7 +4,6 @@ import ipaddr from "ipaddr.js";
 import { describe, expect, test } from "vitest";
 import {
   addressCount,
-  addressOffset,
   type Cidr,
   cidrContains,
   cidrContainsCidr,
@@ -165,11 +164,11 @@ describe("a block", () => {
     );
   });
 
-  test("numbers its addresses: cidrNth() and addressOffset() are inverses, and both reject values outside the block", () => {
+  test("numbers its addresses: cidrNth() counts from the first one and rejects offsets outside the block", () => {
     fc.assert(
       fc.property(close, ([cidr, ip]) => {
-        if (cidrContains(cidr, ip)) expect(cidrNth(cidr, addressOffset(cidr, ip))).toBe(ip);
-        else expect(() => addressOffset(cidr, ip)).toThrow(outOfRange);
+        if (cidrContains(cidr, ip))
+          expect(cidrNth(cidr, ipToBigInt(ip) - ipToBigInt(cidrFirst(cidr)))).toBe(ip);
         expect(() => cidrNth(cidr, addressCount(cidr))).toThrow(outOfRange);
         expect(() => cidrNth(cidr, -1)).toThrow(outOfRange);
         expect(() => cidrNth(cidr, 0.5)).toThrow(outOfRange);

@@ -119,13 +119,6 @@ export function cidrNth(cidr: Cidr, offset: number | bigint): Ip {
   return ipFromBigInt(cidrFamily(cidr), ipToBigInt(cidrFirst(cidr)) + at);
 }
 
-/** Inverse of `cidrNth`. @throws ADDR_OUT_OF_RANGE if `ip` is outside */
-export function addressOffset(cidr: Cidr, ip: Ip): bigint {
-  if (!cidrContains(cidr, ip))
-    throw new FabricError("ADDR_OUT_OF_RANGE", `find ${ip} in ${cidr}: it is outside of the block`);
-  return ipToBigInt(ip) - ipToBigInt(cidrFirst(cidr));
-}
-
 /** Returns false also when the families differ. */
 export function cidrContains(cidr: Cidr, ip: Ip): boolean {
   return sharesPrefix(cidrFirst(cidr), ip, cidrPrefix(cidr));

@@ -1,15 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  compareFqdn,
-  type Fqdn,
-  fqdnLabels,
-  ipFromBytes,
-  isHostLabel,
-  parseFqdn,
-  parseIp,
-  reverseName,
-} from "./index.ts";
+import { type Fqdn, fqdnLabels, ipFromBytes, isHostLabel, parseFqdn, parseIp, reverseName } from "./index.ts";
 
 const invalid = expect.objectContaining({ code: "ADDR_INVALID_NAME" });
 const printable = fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.fromCharCode(code));
@@ -85,29 +76,6 @@ describe("parseFqdn()", () => {
 });
 
 describe("names", () => {
-  test("sort as RFC 4034 section 6.1 shows", () => {
-    const sorted = [
-      "example",
-      "a.example",
-      "yljkjljk.a.example",
-      "z.a.example",
-      "zabc.a.example",
-      "z.example",
-    ].map(parseFqdn);
-    expect(sorted.toReversed().toSorted(compareFqdn)).toEqual(sorted);
-  });
-
-  test("sort in a total order", () => {
-    fc.assert(
-      fc.property(name, name, name, (...texts) => {
-        const [a, b, c] = texts.map(parseFqdn).toSorted(compareFqdn) as [Fqdn, Fqdn, Fqdn];
-        expect(compareFqdn(a, c)).toBeLessThanOrEqual(0);
-        expect(Math.sign(compareFqdn(a, b))).toBe(-Math.sign(compareFqdn(b, a)) || 0);
-        expect(compareFqdn(a, b) === 0).toBe(a === b);
-      }),
-    );
-  });
-
   test.each([
     ["web", true],
     ["Web-1", true],

@@ -40,18 +40,6 @@ export function isHostLabel(label: string): boolean {
   return label.length <= labelMax && /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/i.test(label);
 }
 
-/** Canonical DNS order: by label from the right (RFC 4034 section 6.1). */
-export function compareFqdn(a: Fqdn, b: Fqdn): number {
-  const left = fqdnLabels(a).reverse();
-  const right = fqdnLabels(b).reverse();
-  for (let i = 0; i < Math.min(left.length, right.length); i++) {
-    const l = left[i] ?? "";
-    const r = right[i] ?? "";
-    if (l !== r) return l < r ? -1 : 1;
-  }
-  return left.length - right.length;
-}
-
 /** `4.3.2.1.in-addr.arpa` or the nibbles under `ip6.arpa` (RFC 1035 section 3.5, RFC 3596 section 2.5). */
 export function reverseName(ip: Ip): Fqdn {
   const bytes = ipToBytes(ip);

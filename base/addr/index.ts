@@ -5,7 +5,6 @@
  */
 export {
   addressCount,
-  addressOffset,
   type Cidr,
   cidrContains,
   cidrContainsCidr,
@@ -24,7 +23,7 @@ export {
   subnetCount,
   subnets,
 } from "./cidr.ts";
-export { compareFqdn, type Fqdn, fqdnLabels, isHostLabel, parseFqdn, reverseName } from "./fqdn.ts";
+export { type Fqdn, fqdnLabels, isHostLabel, parseFqdn, reverseName } from "./fqdn.ts";
 export {
   compareIp,
   type Family,

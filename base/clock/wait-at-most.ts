@@ -1,11 +1,15 @@
 /** A bounded wait. A plain race with `sleep` leaves its timer running, which delays the exit of the process. */
 import type { Clock } from "./clock.ts";
 
-/** Waits until the work has ended or the time has passed. The work continues. @throws what the work throws in time */
-export async function waitAtMost(clock: Clock, timeoutMs: number, work: Promise<unknown>): Promise<void> {
+/** Returns the result of the work, or undefined after the time. The work continues. @throws what the work throws in time */
+export async function waitAtMost<T>(
+  clock: Clock,
+  timeoutMs: number,
+  work: Promise<T>,
+): Promise<T | undefined> {
   const done = new AbortController();
   try {
-    await Promise.race([work, clock.sleep(timeoutMs, done.signal)]);
+    return await Promise.race([work, clock.sleep(timeoutMs, done.signal).then(() => undefined)]);
   } finally {
     done.abort();
   }

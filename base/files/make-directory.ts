@@ -3,9 +3,10 @@
  * `recursive` loops forever where a file system returns ENOENT below an existing directory, as /proc and /sys do, and
  * only SIGKILL ends that loop.
  */
+
 import { mkdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { FabricError } from "../errors/index.ts";
+import { FabricError, messageOf } from "../errors/index.ts";
 
 /** Leaves existing directories unchanged. `mode` applies to each new one. @throws FILES_DIRECTORY_FAILED */
 export function makeDirectory(path: string, mode: number): void {
@@ -32,7 +33,7 @@ function isDirectory(path: string, wanted: string): boolean {
 
 function failed(path: string, at: string, cause: unknown): FabricError {
   const code = codeOf(cause);
-  const why = reasons[code] ?? (cause as Error).message;
+  const why = reasons[code] ?? messageOf(cause);
   const remedy =
     why === refused ? "run this as root, or name another path" : "name another path, or make it by hand";
   return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}; ${remedy}`, {

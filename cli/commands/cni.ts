@@ -1,10 +1,11 @@
 /** `heddle cni install | uninstall`: the plugin's files on this host, with warnings if runtimes will not use them. */
+
 import { join, resolve } from "node:path";
 import { isFabricError } from "../../base/errors/index.ts";
 import { cniSocket } from "../../daemon/index.ts";
-import { type InstallAction, installCni, listsBefore, uninstallCni } from "../../plugins/index.ts";
+import { installCni, listsBefore, uninstallCni } from "../../plugins/index.ts";
 import { connect } from "../connection.ts";
-import { print } from "../print.ts";
+import { printActions } from "../print.ts";
 
 interface CniOptions {
   readonly binDir: string;
@@ -19,13 +20,13 @@ interface CniOptions {
 }
 
 export async function install(options: CniOptions): Promise<void> {
-  report(options, installCni(settle(options)));
+  printActions(options, installCni(settle(options)));
   if (!options.dryRun) warnIfBehind(options);
   await warnIfUnknown(options);
 }
 
 export async function uninstall(options: CniOptions): Promise<void> {
-  report(options, uninstallCni(settle(options)));
+  printActions(options, uninstallCni(settle(options)));
 }
 
 function settle(options: CniOptions) {
@@ -41,14 +42,6 @@ function settle(options: CniOptions) {
     ...(network !== undefined && { network }),
     ...(name !== undefined && { name }),
   };
-}
-
-function report(options: CniOptions, actions: readonly InstallAction[]): void {
-  print(options, actions, () =>
-    actions.length === 0
-      ? "nothing to do"
-      : actions.map(({ kind, path }) => `${kind.padEnd(7)}${path}`).join("\n"),
-  );
 }
 
 /** Most runtimes, such as containerd and CRI-O, use only the first configuration in the directory. */

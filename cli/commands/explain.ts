@@ -20,7 +20,7 @@ export async function explain(name: string, type: string, flags: ExplainFlags): 
   if (outcome !== "answer" && outcome !== "nodata") process.exitCode = outcome === "nxdomain" ? 4 : 1;
 }
 
-export function explanationText(found: Explanation): string {
+function explanationText(found: Explanation): string {
   const { question, parsed, choices, path, ttl, size, reply } = found;
   const parts = Object.entries(parsed.parts).map(([part, value]) => `${part} ${value}`);
   const rows = [

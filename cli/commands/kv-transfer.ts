@@ -2,9 +2,10 @@
  * `heddle kv export | import`: keys as JSON, in the form of `consul kv export`. Flags are unsigned 64-bit numbers, so they
  * are read from their digits.
  */
+
 import { existsSync } from "node:fs";
 import { type ApiClient, assertDone } from "../../api/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { importBytesMax, printable, printableJson, withoutMark } from "../../base/files/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -95,7 +96,7 @@ function parse(what: string, text: string): unknown {
   try {
     return JSON.parse(text, exact);
   } catch (cause) {
-    throw unusable(what, cause instanceof Error ? cause.message : "invalid JSON");
+    throw unusable(what, messageOf(cause));
   }
 }
 

@@ -2,8 +2,10 @@
  * `heddle watch`: passes the current value and every change to a command, as `consul watch` does. Changes during a run of
  * the command are passed together afterwards. After the first response, failed requests are repeated.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { BlockingRead } from "../../api/index.ts";
+import { Backoff } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { printableJsonText } from "../../base/files/index.ts";
 import { startChild } from "../child.ts";
@@ -35,17 +37,16 @@ export async function watch(command: readonly string[], options: WatchOptions): 
   const viewOf =
     options.type === "event" ? newEvents() : (response?: string) => shownAs(options.type, response);
   let last: string | undefined;
-  let retryMs = retryMinMs;
+  const backoff = new Backoff(retryMinMs, retryMaxMs);
   for (;;) {
     let view: string | undefined;
     try {
       view = viewOf(await read.next());
-      retryMs = retryMinMs;
+      backoff.reset();
     } catch (error) {
       if (last === undefined) throw error;
       reportError(error, options.json ?? false);
-      await sleep(retryMs);
-      retryMs = Math.min(retryMs * 2, retryMaxMs);
+      await sleep(backoff.nextMs());
       continue;
     }
     if (view === undefined || view === last) continue;

@@ -6,8 +6,10 @@
  * Bounded: a service is dropped when the reader releases it and no instance is suppressed or has a penalty. Above
  * `servicesMax`, the service unchanged for longest is dropped.
  */
+
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import {
   type CatalogChange,
   type CatalogReader,
@@ -43,7 +45,7 @@ export class DampedCatalog implements CatalogReader {
   readonly #servicesMax: number;
   /** By name in lower case, the service unchanged for longest first. */
   readonly #services = new Map<string, Watched>();
-  readonly #listeners = new Set<(change: CatalogChange) => void>();
+  readonly #listeners = new Listeners<[CatalogChange]>();
   readonly #unsubscribe: () => void;
 
   constructor(inner: CatalogReader, clock: Clock, policy: DampingPolicy, servicesMax: number) {
@@ -120,8 +122,7 @@ export class DampedCatalog implements CatalogReader {
   }
 
   onChange(listener: (change: CatalogChange) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   #marked(
@@ -200,6 +201,6 @@ export class DampedCatalog implements CatalogReader {
   }
 
   #announce(change: CatalogChange): void {
-    for (const listener of this.#listeners) listener(change);
+    this.#listeners.notify(change);
   }
 }

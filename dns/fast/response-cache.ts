@@ -10,6 +10,7 @@
  * Caching an answer costs more than a lookup, and if more names are requested than fit, most would be evicted before
  * their next use. A frequently requested name is soon among those cached.
  */
+import { Listeners } from "../../base/listeners/index.ts";
 import { type CatalogChange, changeKey } from "../catalog/index.ts";
 import type { Resolution } from "../naming/index.ts";
 import {
@@ -53,7 +54,7 @@ export class ResponseCache {
   readonly #dependents = new Dependents();
   readonly #replies: CachedReplies;
   readonly #random: () => number;
-  readonly #followers = new Set<(step: TableStep) => void>();
+  readonly #followers = new Listeners<[TableStep]>();
   #changes = 0;
   readonly #gate: RateAdmission | undefined;
   #notice: Uint8Array = new Uint8Array(0);
@@ -117,7 +118,7 @@ export class ResponseCache {
     if (at < 0) return;
     this.#table.learn(key, answer, at);
     this.#dependents.add(at, resolution.dependsOn);
-    this.#tell({ kind: "learn", key, answer, at, ...(evicted.length > 0 && { evicted }) });
+    this.#followers.notify({ kind: "learn", key, answer, at, ...(evicted.length > 0 && { evicted }) });
   }
 
   change(change: CatalogChange): void {
@@ -132,7 +133,7 @@ export class ResponseCache {
       this.#ring.free(place);
       return this.#drop(place);
     });
-    this.#tell({ kind: "forget", keys });
+    this.#followers.notify({ kind: "forget", keys });
   }
 
   /** Adds this extended error to every reply to a client with EDNS; undefined removes it. */
@@ -141,15 +142,14 @@ export class ResponseCache {
     if (Buffer.compare(option, this.#notice) === 0) return;
     this.#notice = option;
     this.#replies.setNotice(option);
-    this.#tell({ kind: "notice", option });
+    this.#followers.notify({ kind: "notice", option });
   }
 
   /** Calls the follower with the current contents, then with each step. Returns a function that unsubscribes. */
   follow(follower: (step: TableStep) => void): () => void {
     follower({ kind: "notice", option: this.#notice });
     for (const entry of this.#table.entries()) follower({ kind: "learn", ...entry });
-    this.#followers.add(follower);
-    return () => void this.#followers.delete(follower);
+    return this.#followers.add(follower);
   }
 
   /** Removes the response at that position and returns its key. */
@@ -164,11 +164,7 @@ export class ResponseCache {
     this.#table.clear();
     this.#ring.clear();
     this.#dependents.clear();
-    this.#tell({ kind: "clear" });
-  }
-
-  #tell(step: TableStep): void {
-    for (const follower of this.#followers) follower(step);
+    this.#followers.notify({ kind: "clear" });
   }
 }
 

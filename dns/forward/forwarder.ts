@@ -16,8 +16,10 @@
  * mark. A question that arrives with it was sent by a stub zone and is not forwarded to another one (SkyDNS's README,
  * "Stub Zones").
  */
+
 import { LRUCache } from "lru-cache";
 import { type Ip, isLoopback } from "../../base/addr/index.ts";
+import { waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { ExtendedError, Forwarded, Forwarder } from "../serve/index.ts";
 import {
@@ -188,10 +190,8 @@ export class UpstreamForwarder implements Forwarder {
   async #freshOrStale(kept: Kept, key: string, asked: Asked): Promise<Forwarded> {
     const { clock, staleAfterMs } = this.#options;
     const { name } = asked.question;
-    const late = Promise.withResolvers<undefined>();
-    const timer = clock.setTimer(staleAfterMs, () => late.resolve(undefined));
-    const message = await Promise.race([this.#start(key, asked).catch(() => undefined), late.promise]);
-    timer.cancel();
+    const fresh = this.#start(key, asked).catch(() => undefined);
+    const message = await waitAtMost(clock, staleAfterMs, fresh);
     return message && isAnswer(message) ? given(message, name) : this.#giveStale(kept, name);
   }
 

@@ -10,7 +10,9 @@
  * - A server that does not reply is suspended, twice as long each time. Then a probe checks whether it is back, so that
  *   no client has to wait for it. A server that forwards questions back to us is not suspended: it waits for us.
  */
+
 import type { Timer } from "../../base/clock/index.ts";
+import { backoffMs } from "../../base/clock/index.ts";
 import { exchangeUdp, type NameServer, StreamClient } from "../client/index.ts";
 import {
   classIn,
@@ -244,7 +246,7 @@ export class Upstream {
     this.#plain = false;
     this.#changesCase = false;
     this.#failures = failures;
-    const pauseMs = Math.min(pauseMaxMs, pauseMinMs * 2 ** Math.min(30, failures - 1));
+    const pauseMs = backoffMs(pauseMinMs, pauseMaxMs, failures - 1);
     this.#probing?.cancel();
     this.#probing = clock.setTimer(pauseMs, () => void this.#probe());
   }

@@ -8,7 +8,7 @@
  */
 import { sipHash } from "./siphash.ts";
 
-export const clientCookieBytes = 8;
+const clientCookieBytes = 8;
 const serverCookieBytes = 16;
 /** Size of the complete cookie in a reply: client cookie and server cookie. */
 export const cookieBytes = clientCookieBytes + serverCookieBytes;
@@ -36,9 +36,6 @@ export class ClientView {
   length = 0;
   nowSeconds = 0;
 }
-
-/** Result of checking a server cookie. */
-export type CookieState = "none" | "malformed" | "unknown" | "valid";
 
 /** RFC 7873 section 5.2.2: any other length causes FORMERR. */
 export function isCookieLength(length: number): boolean {

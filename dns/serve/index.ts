@@ -12,7 +12,7 @@ export {
   type Forwarder,
   staleNotice,
 } from "./exchange.ts";
-export { encodeShuffled, fixedOrder, isTruncated } from "./order.ts";
+export { encodeShuffled, fixedOrder } from "./order.ts";
 export { type ExemptRange, exemptRanges, RateAdmission } from "./rate-admission.ts";
 export type { RateLimitOptions } from "./rate-limit.ts";
 export {

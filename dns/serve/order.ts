@@ -9,7 +9,7 @@ import { type DnsRecord, encodeMessage, type Message } from "../wire/index.ts";
 const flagsAt = 2;
 const truncatedBit = 0x02;
 
-export function isTruncated(bytes: Uint8Array): boolean {
+function isTruncated(bytes: Uint8Array): boolean {
   return ((bytes[flagsAt] ?? 0) & truncatedBit) !== 0;
 }
 

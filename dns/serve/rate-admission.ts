@@ -61,7 +61,7 @@ export function exemptRanges(cidrs: () => readonly Cidr[], clock: Clock): () => 
   };
 }
 
-export function isExempt(client: ClientView, ranges: readonly ExemptRange[]): boolean {
+function isExempt(client: ClientView, ranges: readonly ExemptRange[]): boolean {
   for (const { bytes, bits } of ranges)
     if (bytes.length === client.length && inRange(client, bytes, bits)) return true;
   return false;

@@ -6,7 +6,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 
-export const labelBytesMax = 63;
+const labelBytesMax = 63;
 /** Maximum length on the wire, including all length bytes (RFC 1035 section 2.3.4). */
 export const nameBytesMax = 255;
 

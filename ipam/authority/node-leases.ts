@@ -175,7 +175,7 @@ export function checkNodeLease(nodeLease: NodeLease | undefined, node: string, e
   );
 }
 
-export async function retiredNodeLeases(store: Store, node: string): Promise<readonly NodeLease[]> {
+async function retiredNodeLeases(store: Store, node: string): Promise<readonly NodeLease[]> {
   const { items } = await store.range(ipamKeys.retiredOf(node), { limit: retiredNodeLeasesMax + 1 });
   return items.map((item) => decodeRecord<NodeLease>(item));
 }

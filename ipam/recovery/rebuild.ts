@@ -97,7 +97,7 @@ export function rebuild(
   };
 }
 
-export function nodeLeaseName({ node, epoch }: Pick<NodeLease, "node" | "epoch">): string {
+function nodeLeaseName({ node, epoch }: Pick<NodeLease, "node" | "epoch">): string {
   return `${epoch} ${node}`;
 }
 

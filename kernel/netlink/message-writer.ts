@@ -5,7 +5,6 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 
-const headerLength = 16;
 const startBytes = 64 * 1024;
 /** Far above the size of any valid message; limits the effect of oversized names. */
 export const bufferMaxBytes = 1024 * 1024;
@@ -133,5 +132,3 @@ export class MessageWriter {
     this.#bytes = larger;
   }
 }
-
-export const messageHeaderLength = headerLength;

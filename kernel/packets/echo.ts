@@ -97,7 +97,7 @@ function requestOf(family: Family, nonce: Buffer, packetBytes: number): Buffer {
 }
 
 /** Returns `reply`, the error that a router reports about this request, or undefined for any other message. */
-export function readAnswer(family: Family, packet: Buffer, nonce: Buffer): string | undefined {
+function readAnswer(family: Family, packet: Buffer, nonce: Buffer): string | undefined {
   const start = family === 4 ? ((packet[0] ?? 0) & 0x0f) * 4 : 0;
   const message = packet.subarray(start);
   const [type = -1, code = 0] = message;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
+import { remoteNode, localNode as self } from "../../test/fixtures/overlay-nodes.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";
 import { hostInterfaceName } from "../entry/index.ts";
@@ -9,14 +10,6 @@ import { Reconciler } from "../reconcile/index.ts";
 import { segmentOf } from "./index.ts";
 
 const netns = "/run/netns/c1";
-const self = {
-  name: "n1",
-  underlay: [parseIp("192.0.2.1")],
-  vtepMac: parseMac("02:00:00:00:01:00"),
-  vni: parseVni(7272),
-  vxlanPort: 4789,
-  zone: "z",
-};
 const lan: FabricNetwork = {
   name: "lan",
   pools: [parseCidr("10.7.0.0/24")],
@@ -25,11 +18,7 @@ const lan: FabricNetwork = {
   policy: "isolated",
 };
 const other: RemoteNode = {
-  name: "n2",
-  underlay: [parseIp("192.0.2.2")],
-  vtepMac: parseMac("02:00:00:00:02:00"),
-  vxlanPort: 4789,
-  zone: "z",
+  ...remoteNode,
   prefixes: [
     { network: "lan", cidr: parseCidr("10.7.0.64/26") },
     { network: "lan", cidr: parseCidr("10.7.0.200/32") },

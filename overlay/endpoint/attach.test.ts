@@ -3,12 +3,13 @@ import { parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 import { refusal } from "../../kernel/refusal.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
+import { detachEndpoint } from "../../test/fixtures/detach-endpoint.ts";
 import { endpointAlias, hostInterfaceName, peerInterfaceName } from "../entry/ownership.ts";
 import { entryText } from "../entry/table-entry.ts";
 import { kernelEntries } from "../observed/kernel-entries.ts";
 import { attachEndpoint } from "./attach.ts";
 import { checkEndpoint } from "./check.ts";
-import { detachEndpoint, withdrawEndpoint } from "./detach.ts";
+import { withdrawEndpoint } from "./detach.ts";
 import type { EndpointSpec } from "./spec.ts";
 
 const netns = "/run/netns/c1";
@@ -166,7 +167,7 @@ describe("attachEndpoint", () => {
   });
 });
 
-describe("detachEndpoint", () => {
+describe("withdrawEndpoint, followed by the deletion of the link", () => {
   test("leaves both namespaces as before attach, and succeeds again", async () => {
     const { host, container } = world();
     const before = [await stateOf(host), await stateOf(container)];

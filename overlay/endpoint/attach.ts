@@ -9,8 +9,9 @@
  * - A link of that name without Heddle's mark is never changed.
  * - The host end has its settings before it comes up.
  */
+
 import { type Family, familyOf } from "../../base/addr/index.ts";
-import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { type Kernel, type KernelOperation, type Link, refusedErrno } from "../../kernel/index.ts";
 import { endpointAlias, entryOperation, gatewayOf, isDevice, isHostEnd } from "../entry/index.ts";
 import { containerEntries, hasIpv6, hostEntries } from "./entries.ts";
@@ -200,7 +201,7 @@ function isOptional(operation: KernelOperation | undefined, error: FabricError):
 }
 
 function alsoNotUndone(spec: EndpointSpec, error: unknown, undone: FabricError): FabricError {
-  const message = isFabricError(error) ? error.message : String(error);
+  const message = messageOf(error);
   return new FabricError(
     "OVERLAY_ATTACH_FAILED",
     `${message}; the cleanup also failed, so delete link ${spec.hostIfname}: ${undone.message}`,

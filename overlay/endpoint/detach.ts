@@ -82,9 +82,3 @@ async function insideOf(kernel: Kernel, netns: string): Promise<Kernel | undefin
     throw error;
   }
 }
-
-/** Withdraws the addresses and deletes the pair. */
-export async function detachEndpoint(kernel: Kernel, target: DetachTarget): Promise<void> {
-  const index = await withdrawEndpoint(kernel, target);
-  if (index !== undefined) await applyAll(kernel, [{ op: "link.delete", link: index }]);
-}

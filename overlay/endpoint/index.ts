@@ -2,7 +2,7 @@
 export { attachEndpoint } from "./attach.ts";
 export { checkEndpoint } from "./check.ts";
 export { churnLimits, EndpointChurn } from "./churn.ts";
-export { detachEndpoint, withdrawEndpoint } from "./detach.ts";
+export { withdrawEndpoint } from "./detach.ts";
 export { hasIpv6, hostEntries, prefixOf } from "./entries.ts";
 export { LinkReaper, type LinkReaperLimits, linkReaperDefaults } from "./link-reaper.ts";
 export type { ContainerRouting, DefaultRoute } from "./routing.ts";

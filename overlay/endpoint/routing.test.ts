@@ -2,10 +2,11 @@ import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { Kernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
+import { detachEndpoint } from "../../test/fixtures/detach-endpoint.ts";
 import { hostInterfaceName } from "../entry/index.ts";
 import { attachEndpoint } from "./attach.ts";
 import { checkEndpoint } from "./check.ts";
-import { detachEndpoint } from "./detach.ts";
+
 import type { DefaultRoute } from "./routing.ts";
 import type { AttachedEndpoint } from "./spec.ts";
 

@@ -79,7 +79,7 @@ export async function decideRouting(container: Kernel, request: RoutingRequest):
   return planRouting(request, { links, addresses, routes, rules: rules.flat() });
 }
 
-export function planRouting(request: RoutingRequest, state: ContainerState): ContainerRouting {
+function planRouting(request: RoutingRequest, state: ContainerState): ContainerRouting {
   const others = new Set(state.links.map(({ index }) => index));
   const routes = state.routes.filter(
     ({ table, linkIndex }) => table === mainTable && linkIndex !== undefined && others.has(linkIndex),

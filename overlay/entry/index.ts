@@ -1,4 +1,6 @@
 /** Kernel entries in the form shared by desired and observed state, and the marks of Heddle's own. */
+
+export { localTable, mainTable, scopeHost, scopeLink, scopeUniverse } from "../../kernel/index.ts";
 export {
   aliasMark,
   announcedTable,
@@ -17,8 +19,6 @@ export {
   isGateway,
   isHostEnd,
   isOurs,
-  localTable,
-  mainTable,
   nftFamily,
   nftTableName,
   numberedGateway,
@@ -26,9 +26,6 @@ export {
   poolRulePriority,
   poolTable,
   routeProtocol,
-  scopeHost,
-  scopeLink,
-  scopeUniverse,
   vxlanDevice,
 } from "./ownership.ts";
 export {

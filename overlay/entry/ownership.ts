@@ -25,9 +25,6 @@ import type { Link } from "../../kernel/index.ts";
 
 /** rtm_protocol of every route of Heddle. */
 export const routeProtocol = 72;
-export const mainTable = 254;
-/** Linux looks here for the addresses that it may use as a source. */
-export const localTable = 255;
 /** Table with one unreachable route per pool; only rules for traffic from fabric addresses use it. */
 export const poolTable = 7272;
 /** Table with the blocks that BIRD announces. No rule uses it, so it does not affect packets. */
@@ -36,13 +33,10 @@ export const announcedTable = 7072;
 export const poolRulePriority = { claimed: 7272, unclaimed: 7273 } as const;
 /** Routes up to this metric take precedence over those that BIRD has learned. */
 export const hostMetricMax = 4999;
-export const scopeUniverse = 0;
-export const scopeLink = 253;
-export const scopeHost = 254;
 
 export const vxlanDevice = "heddle0";
 export const hostPrefix = "hd";
-export const peerPrefix = "hp";
+const peerPrefix = "hp";
 export const aliasMark = "heddle:";
 export const nftFamily = "inet";
 export const nftTableName = "heddle";

@@ -10,12 +10,14 @@ import {
   type FdbEntry,
   isFloodMac,
   type KernelOperation,
+  mainTable,
   type Neighbour,
   type Referring,
   type RouteSpec,
   type Rule,
+  scopeLink,
+  scopeUniverse,
 } from "../../kernel/index.ts";
-import { mainTable, scopeLink, scopeUniverse } from "./ownership.ts";
 
 type Named<T> = Omit<T, "link"> & { readonly link: string };
 

@@ -1,10 +1,12 @@
 /** Checks on the real kernel that hosts with common configurations lose nothing by joining the fabric. */
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { afterEach, describe, expect, test } from "vitest";
-import { ipToBytes, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { ipToBytes, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { closeDescriptor, openSocket, sendTo, setSocketOption, withNetns } from "../../kernel/libc/index.ts";
 import { withinNetns } from "../../kernel/libc/netns.ts";
+import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";
@@ -27,15 +29,7 @@ const spec: EndpointSpec = {
   addresses: [parseIp("10.1.1.5"), parseIp("fd00:1:1::5")],
 };
 const desired: NodeDesired = {
-  self: {
-    name: "n1",
-    underlay: [parseIp("192.0.2.1")],
-    vtepMac: parseMac("02:00:00:00:01:00"),
-    vni: parseVni(7272),
-    vxlanPort: 4789,
-    zone: "z",
-    fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")],
-  },
+  self: { ...localNode, fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")] },
   networks: [
     {
       name: "web",
@@ -47,11 +41,7 @@ const desired: NodeDesired = {
   ],
   remotes: [
     {
-      name: "n2",
-      underlay: [parseIp("192.0.2.2")],
-      vtepMac: parseMac("02:00:00:00:02:00"),
-      vxlanPort: 4789,
-      zone: "z",
+      ...remoteNode,
       prefixes: ["10.1.2.0/26", "fd00:1:2::/122"].map((cidr) => ({ network: "web", cidr: parseCidr(cidr) })),
     },
   ],

@@ -38,7 +38,7 @@ const rpFilterOfAll: Path = ["ipv4", "conf", "all", "rp_filter"];
 /** Linux resets it whenever `ip_forward` changes. */
 const redirects: Path = ["ipv4", "conf", "all", "accept_redirects"];
 
-export function sysctlKey(path: Path): string {
+function sysctlKey(path: Path): string {
   return path.join("/");
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { parseCidr } from "../../base/addr/index.ts";
+import { localNode as self } from "../../test/fixtures/overlay-nodes.ts";
 import { segmentOf } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { announcedEntries } from "./announced-entries.ts";
@@ -11,14 +12,6 @@ const lan: FabricNetwork = {
   backend: "bridge",
   masquerade: true,
   policy: "isolated",
-};
-const self = {
-  name: "n1",
-  underlay: [parseIp("192.0.2.1")],
-  vtepMac: parseMac("02:00:00:00:01:00"),
-  vni: parseVni(7272),
-  vxlanPort: 4789,
-  zone: "z",
 };
 
 function routeTypes(foreign: Readonly<Record<string, number>>, hasBridge = false): string[] {

@@ -1,29 +1,15 @@
 import { describe, expect, test } from "vitest";
-import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
+import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import type { TablesObserved } from "../observed/observed.ts";
 import { designNode } from "./design.ts";
 import { DesignCache } from "./design-cache.ts";
 
-const remote: RemoteNode = {
-  name: "n2",
-  underlay: [parseIp("192.0.2.2")],
-  vtepMac: parseMac("02:00:00:00:02:00"),
-  vxlanPort: 4789,
-  zone: "z",
-  prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }],
-};
+const remote: RemoteNode = { ...remoteNode, prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }] };
 const desired: NodeDesired = {
-  self: {
-    name: "n1",
-    underlay: [parseIp("192.0.2.1")],
-    vtepMac: parseMac("02:00:00:00:01:00"),
-    vni: parseVni(7272),
-    vxlanPort: 4789,
-    zone: "z",
-    blocks: [parseCidr("10.1.1.0/26")],
-  },
+  self: { ...localNode, blocks: [parseCidr("10.1.1.0/26")] },
   networks: [
     { name: "web", pools: [parseCidr("10.1.0.0/16")], backend: "auto", masquerade: true, policy: "isolated" },
   ],

@@ -16,7 +16,7 @@ import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
 import { type Direction, type FilterTable, open, policyTableName } from "./filter-table.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
-export const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
+const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
 const segmentTopic: NftTopic = `nft ${segmentFamily} ${policyTableName}`;
 
 /** Delay before a refused table is tried again. */

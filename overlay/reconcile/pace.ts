@@ -7,6 +7,7 @@
  * `forgiveMs` one of them is forgiven. Retries of refused operations have a separate backoff, which delays
  * nothing else.
  */
+import { backoffMs } from "../../base/clock/index.ts";
 export interface PaceLimits {
   /** Time to collect changes before a pass. */
   readonly debounceMs: number;
@@ -28,7 +29,6 @@ export const paceDefaults: PaceLimits = {
   backoffMaxMs: 10_000,
 };
 
-const doublingsMax = 20;
 /** About the duration of a pass without a dump, with 10,000 remote nodes. */
 const lightPassMs = 30;
 
@@ -88,7 +88,6 @@ export class Pace {
   }
 
   #spaced(delayMs: number, doublings: number): number {
-    const factor = 2 ** Math.min(doublingsMax, Math.max(0, doublings));
-    return Math.min(this.#limits.backoffMaxMs, delayMs * factor);
+    return backoffMs(delayMs, this.#limits.backoffMaxMs, doublings);
   }
 }

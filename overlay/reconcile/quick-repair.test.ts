@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import type { EntryChange, Link, Route } from "../../kernel/index.ts";
-import { mainTable } from "../entry/ownership.ts";
+import { mainTable } from "../../kernel/index.ts";
 import { entryKey, type TableEntry } from "../entry/table-entry.ts";
 import { brokenEntries, isUndoneByRepair } from "./quick-repair.ts";
 

@@ -1,9 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
-import { type Cidr, hostCidr, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { type Cidr, hostCidr, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";
 import { hostInterfaceName } from "../entry/ownership.ts";
@@ -11,14 +12,7 @@ import type { HostState } from "../host/host-state.ts";
 import { Reconciler, type ReconcilerLimits } from "./reconciler.ts";
 
 const desired: NodeDesired = {
-  self: {
-    name: "n1",
-    underlay: [parseIp("192.0.2.1")],
-    vtepMac: parseMac("02:00:00:00:01:00"),
-    vni: parseVni(7272),
-    vxlanPort: 4789,
-    zone: "z",
-  },
+  self: localNode,
   networks: [
     {
       name: "web",
@@ -28,16 +22,7 @@ const desired: NodeDesired = {
       policy: "isolated",
     },
   ],
-  remotes: [
-    {
-      name: "n2",
-      underlay: [parseIp("192.0.2.2")],
-      vtepMac: parseMac("02:00:00:00:02:00"),
-      vxlanPort: 4789,
-      zone: "z",
-      prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }],
-    },
-  ],
+  remotes: [{ ...remoteNode, prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }] }],
   endpoints: [],
 };
 

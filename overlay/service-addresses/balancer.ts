@@ -7,8 +7,10 @@
  * Runs one change at a time; changes meanwhile are merged. The table outlives the agent, so connections are balanced
  * while it restarts. A failure remains in `status` until a retry succeeds.
  */
+
 import type { Cidr } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { Backoff } from "../../base/clock/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
@@ -59,7 +61,6 @@ interface Loaded {
 
 /** Minimum time between two whole tables because of other programs' changes. */
 const restoreMs = 1000;
-/** Delay of the first retry, which doubles up to the second value. */
 const [retryMinMs, retryMaxMs] = [1000, 32_000];
 const topic: NftTopic = `nft ${nftFamily} ${servicesTableName}`;
 
@@ -76,7 +77,7 @@ export class ServiceBalancer {
   #working: Promise<void> | undefined;
   #timer: Timer | undefined;
   #problem: Problem | undefined;
-  #retryMs = retryMinMs;
+  readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
   #writtenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor({ kernel, clock, onLoaded }: ServiceBalancerOptions) {
@@ -147,12 +148,11 @@ export class ServiceBalancer {
       try {
         await this.#apply(this.#desired);
         this.#problem = undefined;
-        this.#retryMs = retryMinMs;
+        this.#backoff.reset();
       } catch (error) {
         this.#loaded = undefined;
         this.#problem = explained(problemOf("service addresses", error));
-        this.#workIn(this.#retryMs);
-        this.#retryMs = Math.min(this.#retryMs * 2, retryMaxMs);
+        this.#workIn(this.#backoff.nextMs());
         return;
       }
     }

@@ -4,7 +4,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 
-export const cniCommands = ["ADD", "DEL", "CHECK", "STATUS", "GC", "VERSION"] as const;
+const cniCommands = ["ADD", "DEL", "CHECK", "STATUS", "GC", "VERSION"] as const;
 
 export type CniCommand = (typeof cniCommands)[number];
 

@@ -133,7 +133,8 @@ function stateOf({ path, mode, content, ownerOf }: OwnFile): "absent" | "same" |
   return present?.equals(content) && (stat.mode & 0o777) === mode ? "same" : "outdated";
 }
 
-function attempt<T>(what: string, path: string, act: () => T): T {
+/** Runs a step of an installation. @throws CNI_INSTALL_FAILED */
+export function attempt<T>(what: string, path: string, act: () => T): T {
   try {
     return act();
   } catch (cause) {

@@ -6,8 +6,14 @@ import { systemClock } from "../../base/clock/index.ts";
 import { type EndpointRig, endpointRig, rigNetns, traces } from "../../test/lab/endpoint-rig.ts";
 import type { CniAnswer } from "./answer.ts";
 import { CniPlugin, type CniPluginOptions } from "./plugin.ts";
-import { formatRequest, parseRequest } from "./request.ts";
+import { parseRequest } from "./request.ts";
 import { cniVersions } from "./version.ts";
+
+/** Inverse of `parseRequest`: a call as the plugin binary sends it. */
+function formatRequest(variables: Readonly<Record<string, string>>, stdin: string): Buffer {
+  const lines = Object.entries(variables).map(([name, value]) => `${name}=${value}\0`);
+  return Buffer.from(`${lines.join("")}\0${stdin}`);
+}
 
 let rig: EndpointRig;
 let plugin: CniPlugin;

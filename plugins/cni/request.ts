@@ -28,12 +28,6 @@ export function parseRequest(bytes: Uint8Array): CniRequest {
   }
 }
 
-/** Inverse of `parseRequest`, for programs that use the socket directly instead of the binary. */
-export function formatRequest(variables: Readonly<Record<string, string>>, stdin: string): Buffer {
-  const lines = Object.entries(variables).map(([name, value]) => `${name}=${value}\0`);
-  return Buffer.from(`${lines.join("")}\0${stdin}`);
-}
-
 function undecodable(why: string): FabricError {
   return new FabricError("CNI_UNDECODABLE", `read the call of the CNI plugin binary: ${why}`);
 }

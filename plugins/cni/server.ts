@@ -6,11 +6,8 @@
  */
 import { rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import { dirname } from "node:path";
 import type { Clock } from "../../base/clock/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
-import { makeDirectory } from "../../base/files/index.ts";
-import { clearSocket } from "../unix-socket/index.ts";
+import { listenPrivately } from "../unix-socket.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import { requestBytesMax } from "./shim/index.ts";
 import { newestCniVersion } from "./version.ts";
@@ -51,10 +48,8 @@ export class CniServer {
 
   /** @throws CNI_SOCKET_IN_USE when another agent listens there or the path is not a socket, FILES_DIRECTORY_FAILED */
   static async listen(options: CniServerOptions): Promise<CniServer> {
-    await clearSocket(options.socketPath, "CNI_SOCKET_IN_USE");
-    makeDirectory(dirname(options.socketPath), 0o700);
     const server = new CniServer(options);
-    await server.#bind();
+    await listenPrivately(server.#server, options.socketPath, 0o700, "CNI_SOCKET_IN_USE");
     return server;
   }
 
@@ -67,25 +62,6 @@ export class CniServer {
     await closed;
     timer.cancel();
     rmSync(this.#options.socketPath, { force: true });
-  }
-
-  /** Binds with a temporary umask. libuv binds synchronously within `listen`, so no other code sees that umask. */
-  #bind(): Promise<void> {
-    const mask = process.umask(0o177);
-    try {
-      return new Promise((resolve, reject) => {
-        this.#server.once("error", (cause) =>
-          reject(
-            new FabricError("CNI_SOCKET_IN_USE", `listen at ${this.#options.socketPath}: ${cause.message}`, {
-              cause,
-            }),
-          ),
-        );
-        this.#server.listen(this.#options.socketPath, resolve);
-      });
-    } finally {
-      process.umask(mask);
-    }
   }
 
   #serve(socket: Socket): void {

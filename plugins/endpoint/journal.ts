@@ -4,7 +4,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { type Endpoint, type EndpointRef, showEndpoint } from "./endpoint.ts";
 
-export const endpointPrefix = "endpoint/";
+const endpointPrefix = "endpoint/";
 const trialKey = "endpoint-trial";
 /** Size of a typical entry of one container. */
 const trialBytes = 2048;

@@ -5,7 +5,9 @@
  * kernel entry, and a crash at any point leaves a journal entry that says what to complete. Here, the operations of a
  * container run one after another.
  */
+
 import { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import type { AttachedEndpoint, PublishedPort } from "../../overlay/index.ts";
 import { Attacher } from "./attacher.ts";
 import { Detacher } from "./detacher.ts";
@@ -34,7 +36,7 @@ export class EndpointService {
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #operations: OperationQueue;
-  readonly #listeners = new Set<(change: EndpointChange) => void>();
+  readonly #listeners = new Listeners<[EndpointChange]>();
   readonly #attacher: Attacher;
   readonly #detacher: Detacher;
 
@@ -42,9 +44,7 @@ export class EndpointService {
     this.#options = options;
     this.#journal = journal;
     this.#operations = new OperationQueue(options.clock, limits);
-    const tell = (change: EndpointChange) => {
-      for (const listener of this.#listeners) listener(change);
-    };
+    const tell = (change: EndpointChange) => this.#listeners.notify(change);
     this.#detacher = new Detacher(options, journal, tell, (ref, task) => this.#inTurn("detach", ref, task));
     this.#attacher = new Attacher(options, journal, this.#detacher, tell);
   }
@@ -155,8 +155,7 @@ export class EndpointService {
 
   /** Calls the listener synchronously at each change of `links()`. Returns a function that unsubscribes. */
   onChange(listener: (change: EndpointChange) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Resolves when no operation is running, for an orderly stop. */

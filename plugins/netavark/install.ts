@@ -5,9 +5,9 @@
 
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../base/files/index.ts";
-import { buildShim, failureTexts, type InstallAction, isShim } from "../cni/index.ts";
+import { attempt, buildShim, failureTexts, type InstallAction, isShim } from "../cni/index.ts";
 import { errorAnswer, infoOf } from "./plugin.ts";
 
 export interface NetavarkInstallOptions {
@@ -73,20 +73,4 @@ function present(path: string): Buffer | undefined {
     `install the netavark driver: ${path} belongs to another program; move it away, or use another directory`,
     { details: { path } },
   );
-}
-
-function attempt<T>(what: string, path: string, act: () => T): T {
-  try {
-    return act();
-  } catch (cause) {
-    const why = messageOf(cause);
-    throw new FabricError(
-      "CNI_INSTALL_FAILED",
-      `${what} ${path}: ${why}; run as root, or use another directory`,
-      {
-        cause,
-        details: { path },
-      },
-    );
-  }
 }

@@ -4,8 +4,10 @@
  * Always holds: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
  * of its items.
  */
+
 import type { ApiClient } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import { Backoff } from "../../base/clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import { readEvents } from "./events.ts";
 import { followHost, systemLookup } from "./follow-host.ts";
@@ -74,9 +76,9 @@ export class FabricFollower {
   async #run(query: Query, followed: Followed): Promise<void> {
     const { clock, onFailure } = this.#options;
     const { signal } = followed.stop;
-    let failures = 0;
+    const backoff = new Backoff(renderLimits.reconnectMinMs, renderLimits.reconnectMaxMs);
     const onComplete = () => {
-      failures = 0;
+      backoff.reset();
       followed.isFailing = false;
       if (!this.#firstFailing()) onFailure(undefined);
     };
@@ -91,8 +93,7 @@ export class FabricFollower {
         // An outage breaks all queries, each with a message of its own.
         if (this.#firstFailing() === followed) onFailure(error);
       }
-      const delayMs = Math.min(renderLimits.reconnectMinMs * 2 ** failures++, renderLimits.reconnectMaxMs);
-      await clock.sleep(delayMs, signal).catch(() => undefined);
+      await clock.sleep(backoff.nextMs(), signal).catch(() => undefined);
     }
   }
 

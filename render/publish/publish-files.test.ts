@@ -1,4 +1,5 @@
 /** Rendered texts reach the disk after a successful check, all or none, with one reload. */
+
 import {
   chmodSync,
   existsSync,
@@ -16,6 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { systemClock } from "../../base/clock/index.ts";
 import { renderLimits } from "../limits.ts";
 import { publishFiles } from "./publish-files.ts";
 
@@ -115,22 +117,22 @@ test("lets commands open /dev/stderr", async () => {
 });
 
 test("reports a reload that does not end and belongs to another user", async () => {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const sleep = vi.spyOn(systemClock, "sleep").mockResolvedValue();
   const kill = vi.spyOn(process, "kill").mockImplementation(() => {
     throw Object.assign(new Error("kill EPERM"), { code: "EPERM" });
   });
   onTestFinished(() => {
-    vi.useRealTimers();
+    sleep.mockRestore();
     const groups = kill.mock.calls.map(([group]) => group);
     kill.mockRestore();
     for (const group of groups) process.kill(group, "SIGKILL");
   });
   const failure = publishFiles({ [at("a")]: "1" }, { reload: "sleep 600" }).catch((error: unknown) => error);
-  await vi.advanceTimersByTimeAsync(2 * renderLimits.commandTimeoutMs);
   expect(await failure).toMatchObject({
     code: "RENDER_RELOAD_FAILED",
     message: expect.stringContaining("no end within 60 s, and this user may not end it"),
   });
+  expect(sleep).toHaveBeenCalledWith(renderLimits.commandTimeoutMs, expect.anything());
 });
 
 test("says what to do about a missing directory", async () => {

@@ -5,9 +5,11 @@
  * A check sees the new files in place of the old ones: they are mounted over them in a mount namespace that only the check has
  * (mount_namespaces(7)). Programs such as nginx can thus check their whole configuration before anything is replaced.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync } from "node:fs";
+import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { type ErrorCode, FabricError } from "../../base/errors/index.ts";
 import { printableLines } from "../../base/files/index.ts";
 import { openPipe } from "../../kernel/index.ts";
@@ -52,14 +54,14 @@ async function runShell(
   });
   const drained = once(relay, "close").catch(() => undefined);
   const exited = once(child, "exit").catch((error: Error) => [error.message, null]);
-  const ended = await within(commandTimeoutMs, exited);
+  const ended = await waitAtMost(systemClock, commandTimeoutMs, exited);
   const [status, signal] = ended ?? [];
   const cause = ended
     ? signal === null
       ? `status ${status}`
       : `ended by ${signal}`
     : `no end within ${commandTimeoutMs / 1000} s${kill(child) ? "" : ", and this user may not end it"}`;
-  if (status !== 0) await within(drainMs, drained);
+  if (status !== 0) await waitAtMost(systemClock, drainMs, drained);
   relay.stdout?.destroy();
   relay.unref();
   child.unref();
@@ -97,13 +99,6 @@ function kill({ pid }: ChildProcess): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "ESRCH";
   }
-}
-
-/** Resolves to undefined if the promise takes longer. */
-function within<T>(timeoutMs: number, promise: Promise<T>): Promise<T | undefined> {
-  const late = Promise.withResolvers<undefined>();
-  const timer = setTimeout(() => late.resolve(undefined), timeoutMs);
-  return Promise.race([promise, late.promise]).finally(() => clearTimeout(timer));
 }
 
 function adviceOn(status: unknown, output: string): string {

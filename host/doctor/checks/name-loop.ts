@@ -36,7 +36,7 @@ export const nameLoop: Check<ResolverFacts> = {
   },
 };
 
-export function serversIn(text: string): readonly Ip[] {
+function serversIn(text: string): readonly Ip[] {
   return [...text.matchAll(/^nameserver\s+(\S+)/gm)]
     .map(([, address = ""]) => address.replace(/%.*$/, ""))
     .filter(isIp)

@@ -18,7 +18,6 @@ export {
 } from "./docker-plugin.ts";
 export type { DockerAddresses, FabricPlan, OwnedLease, PlannedNetwork, PlannedSpec } from "./fabric-plan.ts";
 export {
-  type DockerInstallAction,
   type DockerInstallOptions,
   installDocker,
   specPath,

@@ -10,6 +10,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { makeDirectory, replaceFile } from "../../../base/files/index.ts";
+import type { InstallAction } from "../../cni/index.ts";
 
 export interface DockerInstallOptions {
   /** Plugin directory of engines: /etc/docker/plugins or /usr/lib/docker/plugins. */
@@ -18,11 +19,6 @@ export interface DockerInstallOptions {
   readonly address: string;
   /** Changes nothing and returns the planned actions. */
   readonly dryRun?: boolean;
-}
-
-export interface DockerInstallAction {
-  readonly kind: "write" | "keep" | "remove";
-  readonly path: string;
 }
 
 /** Matches Heddle's line: any path that ends like the agent's socket. */
@@ -37,7 +33,7 @@ export function installDocker({
   pluginDir,
   address,
   dryRun,
-}: DockerInstallOptions): readonly DockerInstallAction[] {
+}: DockerInstallOptions): readonly InstallAction[] {
   const path = specPath(pluginDir);
   const wanted = `${address}\n`;
   const current = readOwn(path);
@@ -53,7 +49,7 @@ export function installDocker({
 export function uninstallDocker({
   pluginDir,
   dryRun,
-}: Pick<DockerInstallOptions, "pluginDir" | "dryRun">): readonly DockerInstallAction[] {
+}: Pick<DockerInstallOptions, "pluginDir" | "dryRun">): readonly InstallAction[] {
   const path = specPath(pluginDir);
   if (readOwn(path) === undefined) return [];
   if (!dryRun) attempt("remove", path, () => rmSync(path, { force: true }));

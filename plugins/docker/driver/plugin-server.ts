@@ -6,10 +6,7 @@
  */
 import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { dirname } from "node:path";
-import { FabricError } from "../../../base/errors/index.ts";
-import { makeDirectory } from "../../../base/files/index.ts";
-import { clearSocket } from "../../unix-socket/index.ts";
+import { listenPrivately } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 
 export interface PluginServerLimits {
@@ -58,10 +55,8 @@ export class PluginServer {
    * @throws DOCKER_SOCKET_IN_USE when another agent listens there or the path is not a socket, FILES_DIRECTORY_FAILED
    */
   static async listen(options: PluginServerOptions): Promise<PluginServer> {
-    await clearSocket(options.socketPath, "DOCKER_SOCKET_IN_USE");
-    makeDirectory(dirname(options.socketPath), 0o755);
     const server = new PluginServer(options);
-    await server.#bind();
+    await listenPrivately(server.#server, options.socketPath, 0o755, "DOCKER_SOCKET_IN_USE");
     return server;
   }
 
@@ -71,24 +66,6 @@ export class PluginServer {
     this.#server.closeIdleConnections();
     await closed;
     rmSync(this.#options.socketPath, { force: true });
-  }
-
-  /** Binds with a temporary umask. libuv binds synchronously within `listen`, so no other code sees that umask. */
-  #bind(): Promise<void> {
-    const { socketPath } = this.#options;
-    const mask = process.umask(0o177);
-    try {
-      return new Promise((resolve, reject) => {
-        this.#server.once("error", (cause) =>
-          reject(
-            new FabricError("DOCKER_SOCKET_IN_USE", `listen at ${socketPath}: ${cause.message}`, { cause }),
-          ),
-        );
-        this.#server.listen(socketPath, resolve);
-      });
-    } finally {
-      process.umask(mask);
-    }
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -19,7 +19,7 @@ import {
 } from "../../../base/addr/index.ts";
 
 /** 2,048 blocks of 4,096 addresses. */
-export const drawRange: Cidr = parseCidr("10.128.0.0/9");
+const drawRange: Cidr = parseCidr("10.128.0.0/9");
 const drawPrefix = 20;
 /** Number of attempts before the range counts as full: with half of it in use, the probability of a failure is 2⁻⁶⁴. */
 const triesMax = 64;

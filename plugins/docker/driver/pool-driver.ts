@@ -4,6 +4,7 @@
  * RequestPool never changes the fabric. CreateNetwork creates a missing network, because only that call has its
  * id, its options and both families.
  */
+
 import {
   type Cidr,
   cidrContainsCidr,
@@ -15,7 +16,7 @@ import {
   parseIpWithPrefix,
 } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { gatewayOf } from "../../../overlay/index.ts";
 import type { FabricPlan } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
@@ -118,7 +119,7 @@ function blockIn(text: string): Cidr {
     const { ip, prefix } = parseIpWithPrefix(text);
     return cidrFromIp(ip, prefix);
   } catch (cause) {
-    throw poolInvalid(text, cause instanceof Error ? cause.message : "it is no block", cause);
+    throw poolInvalid(text, messageOf(cause), cause);
   }
 }
 

@@ -11,7 +11,7 @@
  */
 
 import type { Ip } from "../../../base/addr/index.ts";
-import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { Backoff, type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import type { EngineClient } from "../engine/index.ts";
 import { EffectQueue } from "./effect-queue.ts";
@@ -126,11 +126,11 @@ export class Registrar {
   /** @param tried called after the first attempt, whatever its result */
   async #run(tried: () => void): Promise<void> {
     const { log } = this.#options;
-    let backoffMs = this.#limits.backoffMinMs;
+    const backoff = new Backoff(this.#limits.backoffMinMs, this.#limits.backoffMaxMs);
     while (!this.#stopped.signal.aborted) {
       try {
         await this.#follow(() => {
-          backoffMs = this.#limits.backoffMinMs;
+          backoff.reset();
           tried();
         });
       } catch (error) {
@@ -140,8 +140,7 @@ export class Registrar {
           log("warn", "connection to the Docker Engine lost; its containers stay registered", { error });
         this.#connected = false;
         tried();
-        await this.#wait(backoffMs);
-        backoffMs = Math.min(backoffMs * 2, this.#limits.backoffMaxMs);
+        await this.#wait(backoff.nextMs());
       }
     }
     tried();

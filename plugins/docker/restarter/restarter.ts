@@ -8,7 +8,9 @@
  *
  * Cost: one list and one inspection per exited container, at the start and after a refused call; nothing otherwise.
  */
+
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { Backoff } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { type FailedStart, readFailedStart, readRunning } from "./failed-start.ts";
 
@@ -49,7 +51,7 @@ export class Restarter {
   #waiting: ReadonlyMap<string, FailedStart> = new Map();
   /** True if containers other than the waiting ones may have failed. */
   #mustList = false;
-  #delayMs: number = restarterLimits.restartMinMs;
+  readonly #backoff = new Backoff(restarterLimits.restartMinMs, restarterLimits.restartMaxMs);
   #dueMs = 0;
   #couldAllocate = false;
   #timer: Timer | undefined;
@@ -90,9 +92,8 @@ export class Restarter {
   /** Runs a round when its delay is over, or at once when the fence has opened. */
   async #tick(): Promise<void> {
     const { clock, canAllocate, log } = this.#options;
-    const { restartMinMs, restartMaxMs } = restarterLimits;
     if (canAllocate() && !this.#couldAllocate) {
-      this.#delayMs = restartMinMs;
+      this.#backoff.reset();
       this.#dueMs = 0;
     }
     this.#couldAllocate = canAllocate();
@@ -105,8 +106,7 @@ export class Restarter {
         const level = isFabricError(error, "DOCKER_ENGINE_UNREACHABLE") ? "debug" : "warn";
         log(level, "look for containers that could not start; retrying", { error });
       }
-      this.#dueMs = clock.monotonicMs() + this.#delayMs;
-      this.#delayMs = Math.min(this.#delayMs * 2, restartMaxMs);
+      this.#dueMs = clock.monotonicMs() + this.#backoff.nextMs();
     }
     if (this.#mustList || this.#waiting.size > 0) return this.#schedule();
     this.#timer = undefined;

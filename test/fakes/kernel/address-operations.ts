@@ -4,17 +4,10 @@
  * On loopback the whole IPv4 prefix is local.
  */
 import { cidrFromIp, familyBits, familyOf, hostCidr } from "../../../base/addr/index.ts";
-import {
-  addressKey,
-  kernelProtocol,
-  localTable,
-  mainTable,
-  normalRoute,
-  routeKey,
-  scopeLink,
-} from "../../../kernel/entries.ts";
+import { localTable, mainTable, normalRoute, scopeLink } from "../../../kernel/entries.ts";
 import type { Address, Route } from "../../../kernel/index.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";
+import { addressKey, kernelProtocol, routeKey } from "./entry-keys.ts";
 import { dropEntries, type MemoryNamespace } from "./namespace.ts";
 import { findLink, refuse, seekLink } from "./refuse.ts";
 

@@ -7,10 +7,10 @@
  */
 import { createHash } from "node:crypto";
 import { familyOf, type Ip, type Mac, privateMac } from "../../../base/addr/index.ts";
-import { kernelProtocol } from "../../../kernel/entries.ts";
 import type { Address, NetnsPath } from "../../../kernel/index.ts";
 import type { KernelOperation, LinkChange, LinkSpec, VethEnd } from "../../../kernel/operation.ts";
 import { addKernelRoutes, dropRoutesFrom } from "./address-operations.ts";
+import { kernelProtocol } from "./entry-keys.ts";
 import { dropEntries, type MemoryLink, type MemoryNamespace } from "./namespace.ts";
 import { findLink, refuse } from "./refuse.ts";
 

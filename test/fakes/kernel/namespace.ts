@@ -3,7 +3,7 @@
  * is one Map write, and the cost for 10,000 nodes stays linear.
  */
 import type { Mac } from "../../../base/addr/index.ts";
-import { kernelProtocol, localTable, mainTable, ruleKey } from "../../../kernel/entries.ts";
+import { localTable, mainTable } from "../../../kernel/entries.ts";
 import type { EventFeed } from "../../../kernel/event-feed.ts";
 import type {
   Address,
@@ -16,6 +16,7 @@ import type {
   Route,
   Rule,
 } from "../../../kernel/index.ts";
+import { kernelProtocol, ruleKey } from "./entry-keys.ts";
 import { NftState } from "./nft-state.ts";
 import { settingsOf } from "./sysctls.ts";
 

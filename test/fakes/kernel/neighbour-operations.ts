@@ -1,7 +1,7 @@
 /** Neighbours and FDB entries of the fake. */
 
-import { fdbKey, neighbourKey } from "../../../kernel/entries.ts";
 import type { KernelOperation } from "../../../kernel/operation.ts";
+import { fdbKey, neighbourKey } from "./entry-keys.ts";
 import type { MemoryLink, MemoryNamespace } from "./namespace.ts";
 import { findLink, refuse, seekLink } from "./refuse.ts";
 

@@ -12,10 +12,11 @@ import {
   isLinkLocal,
 } from "../../../base/addr/index.ts";
 import type { FabricError } from "../../../base/errors/index.ts";
-import { normalRoute, routeKey, ruleKey } from "../../../kernel/entries.ts";
+import { normalRoute } from "../../../kernel/entries.ts";
 import type { Route, RoutePath, Rule } from "../../../kernel/index.ts";
 import type { KernelOperation, LinkRef, RouteSpec } from "../../../kernel/operation.ts";
 import { refusal } from "../../../kernel/refusal.ts";
+import { routeKey, ruleKey } from "./entry-keys.ts";
 import type { MemoryNamespace } from "./namespace.ts";
 import { findLink, refuse, seekLink } from "./refuse.ts";
 

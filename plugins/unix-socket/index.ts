@@ -1,2 +1,0 @@
-/** Unix sockets on which plugins listen. */
-export { clearSocket } from "./clear-socket.ts";

@@ -41,5 +41,5 @@ test("a missing BIRD is named with its package", async () => {
     code: "BGP_BIRD_MISSING",
     message: expect.stringContaining("apt install bird2"),
   });
-  expect(bird.isWanted).toBe(false);
+  expect(bird.wasStarted).toBe(false);
 });

@@ -40,7 +40,7 @@ export class BirdProcess {
   }
 
   /** True if BIRD was started since the last boot and not stopped on purpose. */
-  get isWanted(): boolean {
+  get wasStarted(): boolean {
     return existsSync(this.#configuration);
   }
 
@@ -59,7 +59,7 @@ export class BirdProcess {
 
   /** Returns the text of the current configuration file. */
   configuration(): string | undefined {
-    return this.isWanted ? readFileSync(this.#configuration, "utf8") : undefined;
+    return this.wasStarted ? readFileSync(this.#configuration, "utf8") : undefined;
   }
 
   /** Replaces the configuration file if BIRD accepts the text. @throws BGP_CONFIGURATION_INVALID, BGP_BIRD_MISSING */
@@ -131,7 +131,7 @@ export class BirdProcess {
     }
   }
 
-  /** The last step of a removal, because `isWanted` tells the next agent that learned routes may remain. */
+  /** The last step of a removal, because `wasStarted` tells the next agent that learned routes may remain. */
   deleteFiles(): void {
     for (const path of this.files) rmSync(path, { force: true });
   }

@@ -26,7 +26,7 @@ export class ControlSocket {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #pending: Pending[] = [];
-  #rest = "";
+  #partialLine = "";
   #isOpen = true;
 
   /** Resolves when BIRD has greeted. @throws BGP_BIRD_UNREACHABLE */
@@ -81,15 +81,15 @@ export class ControlSocket {
   }
 
   #read(text: string): void {
-    this.#rest += text;
-    if (this.#rest.length > bgpLimits.birdAnswerBytesMax)
+    this.#partialLine += text;
+    if (this.#partialLine.length > bgpLimits.birdAnswerBytesMax)
       this.#socket.destroy(new Error("the answer is too long"));
     let start = 0;
-    for (let end = this.#rest.indexOf("\n"); end >= 0; end = this.#rest.indexOf("\n", start)) {
-      this.#readLine(this.#rest.slice(start, end));
+    for (let end = this.#partialLine.indexOf("\n"); end >= 0; end = this.#partialLine.indexOf("\n", start)) {
+      this.#readLine(this.#partialLine.slice(start, end));
       start = end + 1;
     }
-    this.#rest = this.#rest.slice(start);
+    this.#partialLine = this.#partialLine.slice(start);
   }
 
   #readLine(line: string): void {

@@ -5,12 +5,12 @@ import { PeerStore } from "./peer-store.ts";
 
 const tor = { name: "tor1", address: "10.1.0.1", as: 65_000 };
 
-function book(): PeerStore {
+function openStore(): PeerStore {
   return new PeerStore(new MemoryStore({ clock: new ManualClock() }));
 }
 
 test("a peer is listed until it is removed", async () => {
-  const peers = book();
+  const peers = openStore();
   const added = await peers.add(tor);
   expect(await peers.list()).toEqual([added]);
   await peers.remove("tor1");
@@ -19,7 +19,7 @@ test("a peer is listed until it is removed", async () => {
 });
 
 test("a name, and an address on one node, belong to one peer", async () => {
-  const peers = book();
+  const peers = openStore();
   await peers.add({ ...tor, zones: ["rack1"] });
   await expect(peers.add({ ...tor, address: "10.1.0.9" })).rejects.toThrow("the name is already in use");
   await expect(peers.add({ ...tor, name: "tor2" })).rejects.toThrow('10.1.0.1 is already peer "tor1"');

@@ -37,14 +37,14 @@ export class PeerStore {
         { details: { limit: "peersMax", value: bgpLimits.peersMax } },
       );
     }
-    const twin = others.find(
+    const duplicate = others.find(
       (other) => other.name !== peer.name && other.address === peer.address && canMeet(other, peer),
     );
-    if (twin) {
+    if (duplicate) {
       throw new FabricError(
         "BGP_PEER_EXISTS",
-        `add BGP peer "${peer.name}": ${peer.address ?? "a mesh"} is already peer "${twin.name}" of the same nodes; remove that one, or give each its own nodes or zones`,
-        { details: { name: peer.name, other: twin.name } },
+        `add BGP peer "${peer.name}": ${peer.address ?? "a mesh"} is already peer "${duplicate.name}" of the same nodes; remove that one, or give each its own nodes or zones`,
+        { details: { name: peer.name, other: duplicate.name } },
       );
     }
     const key = `${peersPrefix}${peer.name}`;

@@ -49,7 +49,7 @@ describe("peeringsOf()", () => {
 
   test("never has two sessions with one address, nor one with itself", () => {
     const own = definePeer({ name: "own", address: "10.1.0.2", as: 65_000 });
-    const twin = definePeer({ ...tor, name: "tor0" });
-    expect(peeringsOf([tor, own, twin], self, [], onLink).map(({ name }) => name)).toEqual(["tor0"]);
+    const duplicate = definePeer({ ...tor, name: "tor0" });
+    expect(peeringsOf([tor, own, duplicate], self, [], onLink).map(({ name }) => name)).toEqual(["tor0"]);
   });
 });

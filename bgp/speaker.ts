@@ -80,7 +80,7 @@ export class BgpSpeaker {
   /** Sets the source of the desired state; undefined if the node has no peer. */
   want(desired: DesiredSource | undefined): void {
     this.#desired = desired;
-    this.#look();
+    this.#reconcile();
   }
 
   /** Undefined if the node has no peer. */
@@ -101,12 +101,12 @@ export class BgpSpeaker {
     this.#control?.close();
   }
 
-  #look(): void {
+  #reconcile(): void {
     if (this.#isClosed) return;
     this.#isStale = true;
     this.#pass ??= this.#run().finally(() => {
       this.#pass = undefined;
-      if (this.#isStale) this.#look();
+      if (this.#isStale) this.#reconcile();
     });
   }
 
@@ -119,7 +119,7 @@ export class BgpSpeaker {
         this.#problem = undefined;
         this.#backoff.reset();
         if (this.#desired)
-          this.#retry = this.#options.clock.setTimer(bgpLimits.birdCheckMs, () => this.#look());
+          this.#retry = this.#options.clock.setTimer(bgpLimits.birdCheckMs, () => this.#reconcile());
       } catch (error) {
         this.#fail(error);
       }
@@ -132,7 +132,7 @@ export class BgpSpeaker {
     this.#families = desired.families;
     const text = birdConfiguration(desired, { announced, logFile: this.#bird.logFile });
     if (this.#control?.isOpen && text === this.#loaded) return this.#enableSessions(this.#control);
-    const recovers = this.#bird.isWanted;
+    const recovers = this.#bird.wasStarted;
     const previous = this.#bird.configuration();
     if (text !== previous) await this.#bird.replaceConfiguration(text);
     if (blocksUpgrade(previous)) await this.#bird.kill();
@@ -169,12 +169,12 @@ export class BgpSpeaker {
       if (this.#isClosed || this.#control !== control) return;
       this.#control = undefined;
       if (this.#desired) this.#options.log({ kind: "ended" });
-      this.#look();
+      this.#reconcile();
     });
   }
 
   async #stop(): Promise<void> {
-    if (!this.#bird.isWanted) return;
+    if (!this.#bird.wasStarted) return;
     this.#control?.close();
     this.#control = undefined;
     this.#loaded = undefined;
@@ -193,6 +193,6 @@ export class BgpSpeaker {
           cause: error,
         });
     if (isNew) log({ kind: "failed", error });
-    this.#retry = clock.setTimer(this.#backoff.nextMs(), () => this.#look());
+    this.#retry = clock.setTimer(this.#backoff.nextMs(), () => this.#reconcile());
   }
 }

@@ -378,9 +378,9 @@ describe("catalog", () => {
     async (udpMode) => {
       let since: number | undefined;
       const catalog = new MemoryCatalog();
-      let tell: (change: { readonly kind: "all" }) => void = () => {};
+      let notify: (change: { readonly kind: "all" }) => void = () => {};
       const onChange: CatalogReader["onChange"] = (listener) => {
-        tell = listener;
+        notify = listener;
         return () => {};
       };
       Object.assign(catalog, { onChange, staleSinceMs: () => since });
@@ -390,7 +390,7 @@ describe("catalog", () => {
       const turn = (to: number | undefined) => {
         since = to;
         catalog.setService("web", [instance(1)]);
-        tell({ kind: "all" });
+        notify({ kind: "all" });
       };
       turn(undefined);
       for (const [to, seconds] of [
@@ -401,8 +401,8 @@ describe("catalog", () => {
         for (let i = 0; i < 4; i++) {
           const { message } = await udp(port, asked);
           expect(message.answers).toMatchObject([{ ttlSeconds: seconds }]);
-          const [told] = message.edns?.options ?? [];
-          const text = told && Buffer.from(told.data).toString("latin1");
+          const [notice] = message.edns?.options ?? [];
+          const text = notice && Buffer.from(notice.data).toString("latin1");
           expect(text).toBe(to === undefined ? undefined : "\u0000\u0003as of 2020-09-13T12:26:40.000Z");
         }
         const no = await udp(port, { ...query("none.service.consul", typeNumbers.A), edns });

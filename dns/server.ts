@@ -61,10 +61,10 @@ class Server implements DnsServer {
   readonly #resolverOptions: ResolverOptions;
   readonly #exchangeOptions: ExplainParts["exchange"];
   readonly #exempt: ReturnType<typeof exemptRanges>;
-  readonly #gate: RateAdmission;
+  readonly #admission: RateAdmission;
   #endpoints: readonly Endpoint[] = [];
   #tlsEndpoints: readonly Endpoint[] = [];
-  readonly #ready: ResponseCache;
+  readonly #cache: ResponseCache;
   #udp: (UdpListener | WorkerUdpListener)[] = [];
   #tcp: TcpListener[] = [];
   #unsubscribe: () => void = () => {};
@@ -88,14 +88,14 @@ class Server implements DnsServer {
     const { limits, clock } = options;
     const cookies = new CookieJar(options.cookies);
     this.#exempt = exemptRanges(options.unlimited, clock);
-    this.#gate = new RateAdmission(this.#rate(), randomInt(0x7fffffff), clock, this.#exempt);
-    this.#ready = new ResponseCache(this.#bounds(), options.random, { cookies, gate: this.#gate });
+    this.#admission = new RateAdmission(this.#rate(), randomInt(0x7fffffff), clock, this.#exempt);
+    this.#cache = new ResponseCache(this.#bounds(), options.random, { cookies, admission: this.#admission });
     this.#exchangeOptions = {
       forwarder: this.#forwarder,
       mayForward: options.forward?.allowed ?? (() => false),
       facts: { recursionAvailable: options.forward !== undefined, udpBytesMax: limits.udpBytesMax },
       cookies,
-      gate: this.#gate,
+      admission: this.#admission,
       idleTimeoutMs: limits.tcpIdleTimeoutMs,
       staleSinceMs: () => options.catalog.staleSinceMs?.(),
       staleTtlSeconds: limits.staleTtlSecondsMax,
@@ -107,7 +107,7 @@ class Server implements DnsServer {
     this.#exchange = new Exchange({
       ...this.#exchangeOptions,
       resolver: this.#resolver,
-      cache: this.#ready,
+      cache: this.#cache,
       onReply: (rcode) => this.#counters.noteReply(rcode),
       onFailure: (question, error) => failures.note(question, error),
     });
@@ -116,7 +116,7 @@ class Server implements DnsServer {
   async start(): Promise<readonly Endpoint[]> {
     this.#unsubscribe = this.#options.catalog.onChange((change) => {
       this.#resolver.noteChange();
-      this.#ready.change(change);
+      this.#cache.change(change);
       this.#noteAge();
     });
     this.#noteAge();
@@ -147,14 +147,14 @@ class Server implements DnsServer {
   /** Cached responses must also report that names of our own domains may be out of date. */
   #noteAge(): void {
     const since = this.#options.catalog.staleSinceMs?.();
-    this.#ready.setNotice(since === undefined ? undefined : staleNotice(since, rcodes.NOERROR));
+    this.#cache.setNotice(since === undefined ? undefined : staleNotice(since, rcodes.NOERROR));
   }
 
   explain(question: ExplainQuestion): Promise<Explanation> {
     return explain(question, {
       resolver: this.#resolverOptions,
       exchange: this.#exchangeOptions,
-      isReady: (query) => this.#ready.has(query),
+      isCached: (query) => this.#cache.has(query),
       clock: this.#options.clock,
     });
   }
@@ -167,17 +167,20 @@ class Server implements DnsServer {
     const { udp, tcp, ready, dropped } = this.#counters;
     const none = { asked: 0, cacheHits: 0, stale: 0, failed: 0, inflight: 0, cached: 0, upstreams: [] };
     const threads = this.#udp.flatMap((listener) => ("counts" in listener ? [listener.counts()] : []));
-    const threadsReady = threads.reduce((sum, each) => sum + each.ready, 0);
+    const cachedInThreads = threads.reduce((sum, each) => sum + each.ready, 0);
     return {
-      udp: udp + threadsReady,
+      udp: udp + cachedInThreads,
       tcp,
-      ready: ready + threadsReady,
-      readyInThreads: threadsReady,
+      ready: ready + cachedInThreads,
+      readyInThreads: cachedInThreads,
       dropped: threads.reduce((sum, each) => sum + each.dropped, dropped),
-      limited: threads.reduce((sum, each) => sum + each.limited, this.#gate.slipped + this.#gate.dropped),
+      limited: threads.reduce(
+        (sum, each) => sum + each.limited,
+        this.#admission.slipped + this.#admission.dropped,
+      ),
       replies: this.#counters.replies(),
       tcpConnections: this.#tcp.reduce((sum, listener) => sum + listener.connections, 0),
-      readyEntries: this.#ready.size,
+      readyEntries: this.#cache.size,
       forward: this.#forwarder?.stats() ?? none,
     };
   }
@@ -221,8 +224,8 @@ class Server implements DnsServer {
     const { limits, udp, clock, log } = this.#options;
     const counters = this.#counters;
     const handlers = {
-      ready: (query: Uint8Array, ip: Ip) => {
-        const reply = this.#ready.reply(query, clientView({ ip }, clock.wallMs()));
+      cached: (query: Uint8Array, ip: Ip) => {
+        const reply = this.#cache.reply(query, clientView({ ip }, clock.wallMs()));
         if (reply) counters.ready++;
         if (reply) counters.udp++;
         return reply;
@@ -238,7 +241,7 @@ class Server implements DnsServer {
       receiveBufferBytes: limits.udpReceiveBufferBytes,
     };
     if (udp === "main") return new UdpListener(handlers, udpLimits);
-    return new WorkerUdpListener(handlers, this.#ready, {
+    return new WorkerUdpListener(handlers, this.#cache, {
       onDemand: udp === "worker on demand",
       bounds: this.#bounds(),
       limits: udpLimits,
@@ -303,7 +306,7 @@ class Server implements DnsServer {
       zonesMax: limits.stubZonesMax,
       serversMax: limits.stubServersMax,
       refreshMs: limits.stubRefreshMs,
-      onChange: () => this.#ready.change({ kind: "all" }),
+      onChange: () => this.#cache.change({ kind: "all" }),
       onFailure: (error) => log("warn", "read the stub zones of SkyDNS", { error }),
     });
   }

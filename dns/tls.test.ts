@@ -137,10 +137,10 @@ test("a client that asks for the idle timeout gets it over TCP and TLS, never ov
   const files = makePair(directory(), "dns.example");
   const { port, tlsPort } = await start({ tls: { ...files, port: 0 }, limits: { tcpIdleTimeoutMs: 7000 } });
   const asks = query([{ code: 11, data: nothing }]);
-  const told = { edns: { options: [{ code: 11, data: Uint8Array.of(0, 70) }] } };
-  expect(await exchange(connect(port, "127.0.0.1"), [asks])).toMatchObject([told]);
+  const notice = { edns: { options: [{ code: 11, data: Uint8Array.of(0, 70) }] } };
+  expect(await exchange(connect(port, "127.0.0.1"), [asks])).toMatchObject([notice]);
   const tls = connectTls({ port: tlsPort, host: "127.0.0.1", rejectUnauthorized: false });
-  expect(await exchange(tls, [asks])).toMatchObject([told]);
+  expect(await exchange(tls, [asks])).toMatchObject([notice]);
   expect(await exchange(connect(port, "127.0.0.1"), [query()])).toMatchObject([{ edns: { options: [] } }]);
   const wrong = query([{ code: 11, data: Uint8Array.of(0, 70) }]);
   expect(await exchange(connect(port, "127.0.0.1"), [wrong])).toMatchObject([{ rcode: 1 }]);

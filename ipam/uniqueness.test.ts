@@ -50,7 +50,7 @@ class Machine {
   readonly hardware = new ManualClock();
   bootId = 0;
   life: Life | undefined;
-  isCutOff = false;
+  isPartitioned = false;
   losesAnswers = false;
   /** Time at which the last confirmed renewal of any of its processes was sent. */
   renewedAtMs = Number.NEGATIVE_INFINITY;
@@ -62,7 +62,7 @@ class Machine {
   }
 }
 
-class World {
+class Fabric {
   readonly serverClock = new ManualClock();
   readonly store: Store;
   readonly machines: readonly Machine[];
@@ -108,10 +108,10 @@ class World {
 
   /** Runs a request of `life` at a server: the connection may fail before it, or its reply may be lost. */
   async #call<T>(machine: Machine, life: Life, act: () => Promise<T>): Promise<T> {
-    if (machine.isCutOff) throw new Error("unreachable");
+    if (machine.isPartitioned) throw new Error("unreachable");
     const answer = await act();
     if (!life.alive) return never;
-    if (machine.isCutOff || machine.losesAnswers) throw new Error("answer lost");
+    if (machine.isPartitioned || machine.losesAnswers) throw new Error("answer lost");
     return answer;
   }
 
@@ -321,7 +321,7 @@ class World {
     await this.settle(40);
     void this.authority.reclaimTick();
     await this.settle(30);
-    machine.isCutOff = true;
+    machine.isPartitioned = true;
     for (let passed = 0; passed < ms; ) {
       const stepMs = passed < 95_000 ? 5_000 : 1_000;
       passed += stepMs;
@@ -414,36 +414,36 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   },
 );
 
-async function perform(world: World, action: Op): Promise<void> {
-  if (action.kind === "reclaim") return void (await world.authority.reclaimTick());
+async function perform(fabric: Fabric, action: Op): Promise<void> {
+  if (action.kind === "reclaim") return void (await fabric.authority.reclaimTick());
   if (action.kind === "new server") {
-    world.authority = world.newAuthority();
+    fabric.authority = fabric.newAuthority();
     return;
   }
-  if (action.kind === "advance") return world.advance(action.ms);
-  if (action.kind === "pass") return world.pass(action.ms);
-  const machine = world.machines[action.node];
+  if (action.kind === "advance") return fabric.advance(action.ms);
+  if (action.kind === "pass") return fabric.pass(action.ms);
+  const machine = fabric.machines[action.node];
   if (!machine) return;
   const ipam = machine.life?.alive ? await machine.life.ipam : undefined;
   switch (action.kind) {
     case "allocate":
-      return world.allocate(
+      return fabric.allocate(
         machine,
         action.address === undefined ? undefined : (`10.9.0.${action.address}` as Ip),
       );
     case "release":
-      return world.release(machine);
+      return fabric.release(machine);
     case "renew":
-      return world.renew(machine);
+      return fabric.renew(machine);
     case "crash":
-      return world.crash(machine);
+      return fabric.crash(machine);
     case "power off":
-      return world.powerOff(machine);
+      return fabric.powerOff(machine);
     case "start":
-      return world.start(machine);
+      return fabric.start(machine);
     case "restart":
-      world.crash(machine);
-      return world.start(machine);
+      fabric.crash(machine);
+      return fabric.start(machine);
     case "idle":
       return ipam?.releaseIdleBlocks();
     case "surrender":
@@ -451,17 +451,17 @@ async function perform(world: World, action: Op): Promise<void> {
     case "tick":
       return ipam?.tick();
     case "cut off":
-      machine.isCutOff = action.on;
+      machine.isPartitioned = action.on;
       return;
     case "lose answers":
       machine.losesAnswers = action.on;
       return;
     case "outage":
-      return world.outage(machine, action.ms);
+      return fabric.outage(machine, action.ms);
     case "forget":
       // With force the operator confirms that the machine is off.
-      if (action.force) world.powerOff(machine);
-      await world.authority.forgetNode(machine.name, { force: action.force });
+      if (action.force) fabric.powerOff(machine);
+      await fabric.authority.forgetNode(machine.name, { force: action.force });
       return;
     default:
       return action satisfies never;
@@ -470,21 +470,21 @@ async function perform(world: World, action: Op): Promise<void> {
 
 test("containers of two nodes get different addresses, also after a restart", async () => {
   const scheduler = fc.schedulerFor(Array.from({ length: 1000 }, (_, at) => at + 1));
-  const world = new World(scheduler, [1, 1]);
+  const fabric = new Fabric(scheduler, [1, 1]);
   const play = async () => {
-    world.views.set(
+    fabric.views.set(
       "web",
-      await world.authority.createNetwork({ name: "web", pools: [{ cidr: "10.9.0.0/24" }] }),
+      await fabric.authority.createNetwork({ name: "web", pools: [{ cidr: "10.9.0.0/24" }] }),
     );
-    for (const machine of [...world.machines, ...world.machines]) {
-      await world.start(machine);
-      await world.renew(machine);
-      await world.allocate(machine, undefined);
-      world.crash(machine);
+    for (const machine of [...fabric.machines, ...fabric.machines]) {
+      await fabric.start(machine);
+      await fabric.renew(machine);
+      await fabric.allocate(machine, undefined);
+      fabric.crash(machine);
     }
   };
   await scheduler.waitFor(play());
-  expect(new Set([...world.containers].flatMap(({ ips }) => ips)).size).toBe(4);
+  expect(new Set([...fabric.containers].flatMap(({ ips }) => ips)).size).toBe(4);
 });
 
 test("no two live containers ever hold the same address", async () => {
@@ -497,32 +497,32 @@ test("no two live containers ever hold the same address", async () => {
       fc.constantFrom(30, 31, 32),
       fc.array(fc.tuple(op, fc.nat(20)), { minLength: 40, maxLength: 100, size: "max" }),
       async (scheduler, rates, pool, blockPrefix, ops) => {
-        const world = new World(scheduler, rates);
+        const fabric = new Fabric(scheduler, rates);
         const setUp = (async () => {
-          const network = await world.authority.createNetwork({
+          const network = await fabric.authority.createNetwork({
             name: "web",
             pools: [{ cidr: pool, blockPrefix }],
           });
-          world.views.set(network.name, network);
-          for (const machine of world.machines) {
-            await world.start(machine);
-            await world.renew(machine);
+          fabric.views.set(network.name, network);
+          for (const machine of fabric.machines) {
+            await fabric.start(machine);
+            await fabric.renew(machine);
           }
         })();
         await scheduler.waitFor(setUp);
-        const { failures } = world;
+        const { failures } = fabric;
         for (const [action, points] of ops) {
-          const run = perform(world, action).catch((error: unknown) => {
+          const run = perform(fabric, action).catch((error: unknown) => {
             if (!(error instanceof Error) || error.name === "AssertionError") failures.push(error);
           });
           if (["advance", "pass", "outage"].includes(action.kind)) await run;
-          await world.settle(points);
+          await fabric.settle(points);
           if (failures.length > 0) throw failures[0];
         }
         await scheduler.waitIdle();
-        world.check();
+        fabric.check();
         if (failures.length > 0) throw failures[0];
-        allocated += world.allocated;
+        allocated += fabric.allocated;
       },
     ),
     { numRuns: 300 },

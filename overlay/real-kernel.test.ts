@@ -248,18 +248,18 @@ describe("an endpoint", () => {
     ] as const;
     for (const [source, address] of spoofs) {
       run(`ip -n h1c1 address add ${address} dev eth0`);
-      const heard = echosAt("h2c1");
+      const received = echosAt("h2c1");
       expect(ping("h1c1", "10.1.2.1", "-I", source)).toBe(false);
-      expect(echosAt("h2c1"), source).toBe(heard);
+      expect(echosAt("h2c1"), source).toBe(received);
       run(`ip -n h1c1 address del ${address} dev eth0`);
     }
     run("ip -n h1c1 address add fd00:1:1::2/128 dev eth0 nodad");
-    const heard = echosAt("h2c1");
+    const received = echosAt("h2c1");
     expect(ping("h1c1", "fd00:1:2::1", "-I", "fd00:1:1::2")).toBe(false);
-    expect(echosAt("h2c1")).toBe(heard);
+    expect(echosAt("h2c1")).toBe(received);
     run("ip -n h1c1 address del fd00:1:1::2/128 dev eth0");
     expect(ping("h1c1", "fd00:1:2::1")).toBe(true);
-    expect(echosAt("h2c1")).toBe(heard + 1);
+    expect(echosAt("h2c1")).toBe(received + 1);
   });
 
   test("replies to the hosts of its fabric, also over VXLAN", () => {
@@ -285,9 +285,9 @@ describe("a peer of the host whose address lies in a pool", () => {
     expect(inside("h1", command).status).toBe(0);
     expect(ping("h1", peer)).toBe(true);
     expect(ping("router", "192.0.2.1", "-I", peer)).toBe(true);
-    const heard = echosAt("router");
+    const received = echosAt("router");
     expect(ping("h1c1", peer)).toBe(false);
-    expect(echosAt("router")).toBe(heard);
+    expect(echosAt("router")).toBe(received);
     expect(ping("h1c1", "10.1.2.1")).toBe(true);
     inside("h1", "ip route del 10.0.0.0/8");
   });

@@ -28,8 +28,8 @@ export function offsetOf(document: Document, path: Path): number {
     const node = document.getIn(path.slice(0, length), true);
     if (isNode(node) && node.range) return node.range[0];
   }
-  const whole = document.getIn([], true);
-  return isNode(whole) && whole.range ? whole.range[0] : 0;
+  const root = document.getIn([], true);
+  return isNode(root) && root.range ? root.range[0] : 0;
 }
 
 /** Such characters come with text that is copied from a web page. They are harmless inside of a value or a comment. */

@@ -78,8 +78,8 @@ function contradict(requirements: readonly LabelRequirement[]): boolean {
     requirements.flatMap(({ operator, values }) => (operator === "NotIn" ? values : [])),
   );
   const [first, ...others] = requirements.filter(({ operator }) => operator === "In");
-  const has = (wanted: LabelRequirement["operator"]) =>
-    requirements.some(({ operator }) => operator === wanted);
+  const has = (sought: LabelRequirement["operator"]) =>
+    requirements.some(({ operator }) => operator === sought);
   if (has("DoesNotExist")) return has("In") || has("Exists");
   if (!first) return false;
   const sets = others.map(({ values }) => new Set(values));

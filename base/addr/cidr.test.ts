@@ -137,9 +137,9 @@ describe("a block", () => {
   test("has the first and last address that ipaddr.js computes", () => {
     fc.assert(
       fc.property(cidr, (cidr) => {
-        const oracle = cidrFamily(cidr) === 4 ? ipaddr.IPv4 : ipaddr.IPv6;
-        expect(parseIp(oracle.networkAddressFromCIDR(cidr).toString())).toBe(cidrFirst(cidr));
-        expect(parseIp(oracle.broadcastAddressFromCIDR(cidr).toString())).toBe(cidrLast(cidr));
+        const reference = cidrFamily(cidr) === 4 ? ipaddr.IPv4 : ipaddr.IPv6;
+        expect(parseIp(reference.networkAddressFromCIDR(cidr).toString())).toBe(cidrFirst(cidr));
+        expect(parseIp(reference.broadcastAddressFromCIDR(cidr).toString())).toBe(cidrLast(cidr));
         expect(ipToBigInt(cidrLast(cidr)) - ipToBigInt(cidrFirst(cidr)) + 1n).toBe(addressCount(cidr));
       }),
       many,
@@ -221,8 +221,8 @@ describe("a block", () => {
 describe("subnets", () => {
   test("divide a block into equal blocks without gap or overlap", () => {
     fc.assert(
-      fc.property(cidr, fc.nat(6), (cidr, cut) => {
-        const prefix = Math.min(cidrPrefix(cidr) + cut, familyBits(cidrFamily(cidr)));
+      fc.property(cidr, fc.nat(6), (cidr, extraBits) => {
+        const prefix = Math.min(cidrPrefix(cidr) + extraBits, familyBits(cidrFamily(cidr)));
         const blocks = [...subnets(cidr, prefix)];
         expect(BigInt(blocks.length)).toBe(subnetCount(cidr, prefix));
         expect([cidrFirst(blocks[0] as Cidr), cidrLast(blocks.at(-1) as Cidr)]).toEqual([

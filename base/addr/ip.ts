@@ -123,9 +123,12 @@ export function sharesPrefix(a: Ip, b: Ip, prefix: number): boolean {
   if (family === 4) return prefix === 0 || (ipv4Number(a) ^ ipv4Number(b)) >>> (32 - prefix) === 0;
   const left = ipv6Bytes(a);
   const right = ipv6Bytes(b);
-  const whole = prefix >> 3;
-  for (let i = 0; i < whole; i++) if (left[i] !== right[i]) return false;
-  return whole === 16 || ((left[whole] as number) ^ (right[whole] as number)) >> (8 - (prefix & 7)) === 0;
+  const fullBytes = prefix >> 3;
+  for (let i = 0; i < fullBytes; i++) if (left[i] !== right[i]) return false;
+  return (
+    fullBytes === 16 ||
+    ((left[fullBytes] as number) ^ (right[fullBytes] as number)) >> (8 - (prefix & 7)) === 0
+  );
 }
 
 /** Returns the address `delta` after `ip`, or before it if negative. @throws ADDR_OUT_OF_RANGE beyond the family */

@@ -24,7 +24,7 @@ test("each item is notified once, within a 64th of its delay, and not after its 
     fc.asyncProperty(waits, async (all) => {
       const clock = new ManualClock();
       const deadlines = new Deadlines(clock);
-      const told = all.map(({ delayMs, removed }) => {
+      const notified = all.map(({ delayMs, removed }) => {
         const times: number[] = [];
         const item = { due: () => times.push(clock.monotonicMs()) };
         const atMs = deadlines.add(item, delayMs);
@@ -33,8 +33,8 @@ test("each item is notified once, within a 64th of its delay, and not after its 
       });
       await clock.advance(800_000);
       for (const [i, { delayMs, removed }] of all.entries()) {
-        const [atMs = Number.NaN] = told[i] ?? [];
-        expect(told[i]).toHaveLength(removed ? 0 : 1);
+        const [atMs = Number.NaN] = notified[i] ?? [];
+        expect(notified[i]).toHaveLength(removed ? 0 : 1);
         if (!removed) expect(atMs).toBeGreaterThanOrEqual(delayMs);
         if (!removed) expect(atMs).toBeLessThanOrEqual(Math.max(delayMs + 1, delayMs * (1 + 1 / 64)));
       }

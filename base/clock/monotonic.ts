@@ -4,7 +4,7 @@
  * wall clock continues and may jump. The result advances by the larger advance of the first two.
  *
  * Reading the boot clock every time took 28 % of the CPU time of a server with 3000 agents. It is therefore read only
- * after `lookEveryMs` of steady time, or at once when the wall clock and the steady clock differ, as after a suspend.
+ * after `readEveryMs` of steady time, or at once when the wall clock and the steady clock differ, as after a suspend.
  */
 export interface TimeSources {
   readonly steadyMs: () => number;
@@ -15,18 +15,18 @@ export interface TimeSources {
 /** A smaller difference is rounding, not a suspend. */
 const suspendThresholdMs = 1000;
 const wallThresholdMs = 500;
-const lookEveryMs = 100;
+const readEveryMs = 100;
 
 export function suspendAwareMs({ steadyMs, bootMs, wallMs }: TimeSources): () => number {
   const bootOffsetMs = bootMs() - steadyMs();
   let suspendedMs = 0;
-  let lookedAtMs = Number.NEGATIVE_INFINITY;
+  let readAtMs = Number.NEGATIVE_INFINITY;
   let wallOffsetMs = 0;
   return () => {
     const nowMs = steadyMs();
     const offsetMs = wallMs() - nowMs;
-    if (nowMs - lookedAtMs >= lookEveryMs || Math.abs(offsetMs - wallOffsetMs) >= wallThresholdMs) {
-      lookedAtMs = nowMs;
+    if (nowMs - readAtMs >= readEveryMs || Math.abs(offsetMs - wallOffsetMs) >= wallThresholdMs) {
+      readAtMs = nowMs;
       wallOffsetMs = offsetMs;
       const aheadMs = bootMs() - bootOffsetMs - (nowMs + suspendedMs);
       if (aheadMs > suspendThresholdMs) suspendedMs += aheadMs;

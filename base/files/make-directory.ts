@@ -22,21 +22,21 @@ export function makeDirectory(path: string, mode: number): void {
   }
 }
 
-function isDirectory(path: string, wanted: string): boolean {
+function isDirectory(path: string, target: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch (cause) {
     if (["ENOENT", "ENOTDIR"].includes(codeOf(cause))) return false;
-    throw failed(wanted, path, cause);
+    throw failed(target, path, cause);
   }
 }
 
 function failed(path: string, at: string, cause: unknown): FabricError {
   const code = codeOf(cause);
   const why = reasons[code] ?? messageOf(cause);
-  const remedy =
+  const fix =
     why === refused ? "run this as root, or name another path" : "name another path, or make it by hand";
-  return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}; ${remedy}`, {
+  return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}; ${fix}`, {
     cause,
     details: { path, at, code },
   });

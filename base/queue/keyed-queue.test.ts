@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { KeyedQueue } from "./keyed-queue.ts";
 
 /** A task that ends when `end` is called. */
-function held() {
+function pendingTask() {
   const { promise, resolve } = Promise.withResolvers<void>();
   return { task: () => promise, end: resolve };
 }
@@ -12,7 +12,7 @@ test("the second task of a key waits for the first; another key does not", async
   const queue = new KeyedQueue();
   const order: string[] = [];
   const note = (name: string) => async () => void order.push(name);
-  const first = held();
+  const first = pendingTask();
   const all = [queue.run("a", first.task), queue.run("a", note("second")), queue.run("b", note("other"))];
   await all[2];
   expect(order).toEqual(["other"]);
@@ -66,10 +66,10 @@ test("a task without a predecessor starts at once, and a task that it queues wai
 test("above the maximum, tasks fail until another one has ended, also one that threw synchronously", async () => {
   const full = (what: string, max: number) => new Error(`${what}: ${max} are queued`);
   const queue = new KeyedQueue({ tasksMax: 1, full });
-  const first = held();
+  const first = pendingTask();
   const running = queue.run("a", first.task);
-  await expect(queue.run("b", held().task)).rejects.toThrow("b: 1 are queued");
-  await expect(queue.run("b", held().task, "write b")).rejects.toThrow("write b: 1 are queued");
+  await expect(queue.run("b", pendingTask().task)).rejects.toThrow("b: 1 are queued");
+  await expect(queue.run("b", pendingTask().task, "write b")).rejects.toThrow("write b: 1 are queued");
   first.end();
   await running;
   const thrown = queue.run("a", () => {
@@ -82,7 +82,7 @@ test("above the maximum, tasks fail until another one has ended, also one that t
 test("idle() also waits for a task that a caller queues after the result of another one", async () => {
   const queue = new KeyedQueue();
   await queue.idle();
-  const [first, second] = [held(), held()];
+  const [first, second] = [pendingTask(), pendingTask()];
   let isIdle = false;
   const caller = async () => {
     await queue.run("a", first.task);

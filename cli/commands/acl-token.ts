@@ -46,9 +46,9 @@ export async function create(options: TokenOptions): Promise<void> {
 
 export async function update(accessor: string, options: TokenOptions): Promise<void> {
   const client = connect(options);
-  const { SecretID: _, ...held } = await tokenOf(client, accessor);
+  const { SecretID: _, ...current } = await tokenOf(client, accessor);
   const path = `/v1/acl/token/${encodeURIComponent(accessor)}`;
-  const token = await client.json<Token>("PUT", path, { ...held, ...grantsOf(options) });
+  const token = await client.json<Token>("PUT", path, { ...current, ...grantsOf(options) });
   print(options, token, () => shown(token));
 }
 

@@ -57,10 +57,10 @@ function warnIfBehind({ confDir }: CniOptions): void {
 async function warnIfUnknown({ runDir, network = "default", also = [] }: CniOptions): Promise<void> {
   try {
     const networks = await connect({ runDir }).networks();
-    for (const wanted of [network, ...also]) {
-      if (networks.some(({ name }) => name === wanted)) continue;
+    for (const requested of [network, ...also]) {
+      if (networks.some(({ name }) => name === requested)) continue;
       process.stderr.write(
-        `heddle: network ${JSON.stringify(wanted)} does not exist yet; create it with \`heddle network create\`\n`,
+        `heddle: network ${JSON.stringify(requested)} does not exist yet; create it with \`heddle network create\`\n`,
       );
     }
   } catch (error) {

@@ -24,7 +24,7 @@ export async function show(network: string | undefined, options: RemoteOptions):
       ]),
     );
     if (leases.length === 0) return `${use}\n\nno container on this node has an address`;
-    const held = table(
+    const blockTable = table(
       ["ADDRESS", "NETWORK", "CONTAINER", "INTERFACE", "SINCE"],
       leases.map(({ ip, network: name, owner, allocatedAtMs }) => [
         ip,
@@ -34,7 +34,7 @@ export async function show(network: string | undefined, options: RemoteOptions):
         new Date(allocatedAtMs).toISOString(),
       ]),
     );
-    return `${use}\n\n${held}`;
+    return `${use}\n\n${blockTable}`;
   });
 }
 

@@ -29,21 +29,21 @@ export async function lock(path: string, words: readonly string[], options: Lock
   const key = lockKey(prefix);
   const stopped = new AbortController();
   const stopListening = onSignals(() => stopped.abort());
-  const held = await KeyLock.open(connect(options), { prefix, name, limit });
+  const keyLock = await KeyLock.open(connect(options), { prefix, name, limit });
   try {
-    if (await held.acquire(stopped.signal, timeoutMs)) {
-      process.exitCode = await runHolding(held, command);
-      if (held.isLost)
+    if (await keyLock.acquire(stopped.signal, timeoutMs)) {
+      process.exitCode = await runHolding(keyLock, command);
+      if (keyLock.isLost)
         throw new FabricError("CLI_CONFLICT", `hold ${key}: the lock was lost, and the command was ended`);
     } else if (stopped.signal.aborted) process.exitCode = 130;
     else {
       const busy = limit > 1 ? `other sessions hold all ${limit} slots` : "another session holds it";
-      const cause = held.isLost ? "the session ended" : busy;
+      const cause = keyLock.isLost ? "the session ended" : busy;
       throw new FabricError("CLI_CONFLICT", `acquire ${key}: ${cause}; try again later`);
     }
   } finally {
     stopListening();
-    await held.close().catch((error: unknown) => {
+    await keyLock.close().catch((error: unknown) => {
       // The session ends by itself when its TTL has passed.
       if (!isFabricError(error)) throw error;
     });
@@ -51,7 +51,7 @@ export async function lock(path: string, words: readonly string[], options: Lock
 }
 
 /** Returns the status of the command. After a signal, it also waits for the processes that the command leaves behind. */
-async function runHolding(held: KeyLock, command: readonly string[]): Promise<number> {
+async function runHolding(keyLock: KeyLock, command: readonly string[]): Promise<number> {
   const env = { CONSUL_LOCK_HELD: "true", HEDDLE_LOCK_HELD: "true" };
   const child = startChild(command, { stdio: "inherit", env });
   const tree = new ProcessTree(child.process.pid);
@@ -60,13 +60,13 @@ async function runHolding(held: KeyLock, command: readonly string[]): Promise<nu
     // While the command runs, it decides how its children stop.
     if (!child.process.kill(signal)) tree.signal(signal);
   });
-  void held.whenLost().then(() => {
+  void keyLock.whenLost().then(() => {
     tree.signal("SIGTERM");
     setTimeout(() => tree.signal("SIGKILL"), lockLimits.killAfterMs).unref();
   });
   try {
     const status = await child.ended;
-    if (!held.isLost) tree.signal("SIGTERM");
+    if (!keyLock.isLost) tree.signal("SIGTERM");
     await tree.ended();
     return status;
   } finally {

@@ -24,7 +24,7 @@ export async function list(options: RemoteOptions & { readonly history?: boolean
             zone,
             epoch,
             version,
-            path && showWay(path),
+            path && pathText(path),
             path?.reason,
           ]),
         ),
@@ -49,13 +49,13 @@ function historyTable(paths: readonly NodePath[]): string {
       [path, ...path.history].map((each) => [
         path.node,
         new Date(each.sinceMs).toISOString(),
-        showWay(each),
+        pathText(each),
         each.reason,
       ]),
     );
   return table(["NODE", "SINCE", "PATH", "REASON"], rows);
 }
 
-function showWay({ way, relay }: PathChoice): string {
+function pathText({ way, relay }: PathChoice): string {
   return relay === undefined ? way : `${way} ${relay}`;
 }

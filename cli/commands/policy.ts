@@ -56,9 +56,9 @@ export async function list(options: RemoteOptions): Promise<void> {
 }
 
 export async function remove(name: string, options: RemoteOptions): Promise<void> {
-  const whole = name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
-  await connect(options).send("DELETE", `${path}/${whole.split("/").map(encodeURIComponent).join("/")}`);
-  print(options, { removed: whole }, () => `deleted policy ${whole}`);
+  const qualified = name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
+  await connect(options).send("DELETE", `${path}/${qualified.split("/").map(encodeURIComponent).join("/")}`);
+  print(options, { removed: qualified }, () => `deleted policy ${qualified}`);
 }
 
 function warn(warnings: readonly string[]): void {

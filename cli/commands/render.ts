@@ -139,18 +139,18 @@ async function keepRendering(
 /** @throws CLI_USAGE, FILES_READ_FAILED */
 function planOf(name: string, flags: RenderFlags): Plan {
   const { service = [], allowNone = false } = flags;
-  const isReady = name === "haproxy" || name === "nginx";
-  if (isReady && service.length === 0)
+  const isBuiltIn = name === "haproxy" || name === "nginx";
+  if (isBuiltIn && service.length === 0)
     throw new FabricError(
       "CLI_USAGE",
       `render ${name}: no service; name one, for example with --service web`,
     );
-  if (!isReady && (service.length > 0 || allowNone))
+  if (!isBuiltIn && (service.length > 0 || allowNone))
     throw new FabricError(
       "CLI_USAGE",
       `render ${name}: --service and --allow-none are for haproxy and nginx; a module names its services itself`,
     );
-  if (!isReady) {
+  if (!isBuiltIn) {
     const path = resolve(name);
     if (/\.(?:ctmpl|tmpl|tpl)$/.test(name))
       throw new FabricError(

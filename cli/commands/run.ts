@@ -88,8 +88,8 @@ async function ignoredStore(storeFile: string, config: string | undefined): Prom
   if (config === undefined && !existsSync(configPath)) return undefined;
   const { ConfigFile } = await import("../config/config-file.ts");
   const file = ConfigFile.read(config ?? configPath);
-  const wanted = file.text("store");
-  if (wanted === undefined || wanted === `sqlite:${storeFile}`) return undefined;
+  const configuredStore = file.text("store");
+  if (configuredStore === undefined || configuredStore === `sqlite:${storeFile}`) return undefined;
   const problem = `${file.path} sets store, but heddle up has only its embedded store; remove the key, or run heddle-server and heddle-agent`;
   if (existsSync(storeFile)) return problem;
   throw new FabricError("CLI_USAGE", `found a fabric: ${problem}`);

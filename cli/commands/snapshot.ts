@@ -63,11 +63,11 @@ export async function restore(file: string, options: RestoreOptions): Promise<vo
 async function restoreFile(file: string, options: RestoreOptions, progress: Progress) {
   // Detects a damaged file before anything is sent.
   const { head, records } = await unpack(file);
-  const isWhole = head.version === 2;
-  if (isWhole !== (options.store !== undefined)) {
+  const isCompleteStore = head.version === 2;
+  if (isCompleteStore !== (options.store !== undefined)) {
     throw new FabricError(
       "CLI_USAGE",
-      isWhole
+      isCompleteStore
         ? `restore ${file}: the file holds a complete store; stop the servers and name an empty store with --store`
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
@@ -76,7 +76,7 @@ async function restoreFile(file: string, options: RestoreOptions, progress: Prog
   if (options.store === undefined)
     await connect(options).upload("PUT", "/v1/snapshot", progress.counted(createReadStream(file)));
   else await withStore(options.store, options, (store) => restoreWhole(store, systemClock, records), "new");
-  const next = isWhole ? "\nStart the servers, then run `heddle recover status`." : "";
+  const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
   return {
     facts: { file, ...head, records: records.length },
     text: `restored ${file}: ${records.length} records of revision ${head.revision}${next}`,

@@ -27,7 +27,7 @@ export async function status(options: StatusOptions): Promise<void> {
     const since = new Date(startedAtMs).toISOString();
     const rows = components.map(({ name, state, summary }) => [name, state, summary]);
     const parts = table(["COMPONENT", "STATE", "SUMMARY"], rows);
-    return `${obstacles(found)}heddle ${mode} ${version} on ${node} in ${datacenter}, since ${since}\n\n${parts}`;
+    return `${problemsText(found)}heddle ${mode} ${version} on ${node} in ${datacenter}, since ${since}\n\n${parts}`;
   });
   if (missing) process.stderr.write(`heddle: not ready: ${missing.name}: ${missing.summary}\n`);
   if (missing || found.components.some(({ state }) => state === "failed")) process.exitCode = 1;
@@ -53,7 +53,7 @@ function notReady(components: readonly ComponentStatus[]): ComponentStatus | und
 }
 
 /** Problems in the format of `heddle doctor`; empty for a server without an agent. */
-function obstacles({ components }: ProcessStatus): string {
+function problemsText({ components }: ProcessStatus): string {
   const details = components.find(({ name }) => name === "host")?.details;
   const found = (details?.["obstacles"] ?? []) as readonly { summary: string; cure: string }[];
   return found.map(({ summary, cure }) => `${summary}\n  fix   ${cure}\n\n`).join("");

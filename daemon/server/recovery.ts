@@ -78,7 +78,7 @@ export function recoveryBackend(
   };
   const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
     phase: status.phase,
-    nodes: status.restated.map(({ node, atMs, hasLeft, blocks, statics }) => ({
+    nodes: status.reported.map(({ node, atMs, hasLeft, blocks, statics }) => ({
       node,
       atMs,
       hasLeft,

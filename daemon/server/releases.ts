@@ -75,7 +75,7 @@ export function guardedPools(pools: PoolAuthority, registry: RegistryReads): Poo
     },
     joinNode: pools.joinNode.bind(pools),
     renewNode: pools.renewNode.bind(pools),
-    confirmTerm: pools.confirmTerm.bind(pools),
+    confirmNodeLease: pools.confirmNodeLease.bind(pools),
     releaseBlock: pools.releaseBlock.bind(pools),
     releaseStatic: pools.releaseStatic.bind(pools),
     relinquish: pools.relinquish.bind(pools),

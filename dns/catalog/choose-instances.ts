@@ -91,10 +91,10 @@ export function chooseInstances(
   selector: InstanceSelector,
   client: Ip | undefined,
 ): ChosenInstances {
-  const asked = all.map((instance) => atPort(instance, selector));
-  const judgement = judgeInstances(asked, selector, health);
-  const usable = asked.filter((instance) => isNamed(judgement.verdicts.get(instance)));
-  const count = serviceSetting(asked, "subset") ?? subset.instancesMax;
+  const atPorts = all.map((instance) => atPort(instance, selector));
+  const judgement = judgeInstances(atPorts, selector, health);
+  const usable = atPorts.filter((instance) => isNamed(judgement.verdicts.get(instance)));
+  const count = serviceSetting(atPorts, "subset") ?? subset.instancesMax;
   const who = client === undefined || isLoopback(client) ? subset.node : client;
   const instances = stableSubset(usable, Math.floor(count), who, instanceKey);
   onChoice?.({ judgement, named: instances });
@@ -107,19 +107,19 @@ function judgeInstances(
   policy: HealthPolicy,
 ): Judgement {
   const verdicts = new Map<ServiceInstance, Verdict>();
-  let asked = 0;
+  let candidates = 0;
   let healthy = 0;
   for (const instance of instances) {
     const verdict = mismatchOf(instance, selector) ?? healthOf(instance, policy);
     verdicts.set(instance, verdict);
-    if (isAsked(verdict)) asked++;
+    if (isCandidate(verdict)) candidates++;
     if (verdict === "named") healthy++;
   }
   const panicThreshold = serviceSetting(instances, "panicThreshold") ?? policy.panicThreshold;
-  const panic = healthy < panicThreshold * asked;
+  const panic = healthy < panicThreshold * candidates;
   if (panic) {
     for (const [instance, verdict] of verdicts)
-      if (isAsked(verdict) && verdict !== "maintenance" && verdict !== "named")
+      if (isCandidate(verdict) && verdict !== "maintenance" && verdict !== "named")
         verdicts.set(instance, "panic");
   }
   return { verdicts, panicThreshold, panic };
@@ -152,7 +152,7 @@ function healthOf(instance: ServiceInstance, policy: HealthPolicy): Verdict {
 }
 
 /** An unreachable instance does not exist for clients here, so it does not count for the panic threshold. */
-function isAsked(verdict: Verdict): boolean {
+function isCandidate(verdict: Verdict): boolean {
   return verdict !== "other-tag" && verdict !== "other-port" && verdict !== "unreachable";
 }
 

@@ -134,8 +134,8 @@ export class DampedCatalog implements CatalogReader {
     const nowMs = this.#clock.monotonicMs();
     return instances.map((instance) => {
       const record = watched.records.get(instanceKey(instance));
-      const rests = record !== undefined && suppressedForMs(record, nowMs, this.#policy) > 0;
-      return rests ? { ...instance, damped: true } : instance;
+      const isSuppressed = record !== undefined && suppressedForMs(record, nowMs, this.#policy) > 0;
+      return isSuppressed ? { ...instance, damped: true } : instance;
     });
   }
 
@@ -162,16 +162,16 @@ export class DampedCatalog implements CatalogReader {
 
   /** A service without a setting keeps its previous one, for example while it is temporarily missing. */
   #isEnabled(instances: readonly ServiceInstance[], wasEnabled: boolean): boolean {
-    const asked = serviceSetting(instances, "flapDamping");
-    if (asked !== undefined) return asked > 0;
+    const setting = serviceSetting(instances, "flapDamping");
+    if (setting !== undefined) return setting > 0;
     return this.#policy.enabled || (wasEnabled && instances.length === 0);
   }
 
-  /** @param isWhole true when the instances are complete; otherwise nothing is known about missing ones */
+  /** @param isComplete true when the instances are complete; otherwise nothing is known about missing ones */
   #observed(
     before: ReadonlyMap<string, FlapRecord>,
     instances: readonly ServiceInstance[],
-    isWhole: boolean,
+    isComplete: boolean,
     nowMs: number,
   ): Map<string, FlapRecord> {
     const records = new Map<string, FlapRecord>();
@@ -183,18 +183,18 @@ export class DampedCatalog implements CatalogReader {
     }
     for (const [key, record] of before) {
       if (records.has(key)) continue;
-      const gone = isWhole ? observe(record, false, nowMs, this.#policy) : record;
+      const gone = isComplete ? observe(record, false, nowMs, this.#policy) : record;
       if (!isSettled(gone, nowMs, this.#policy)) records.set(key, gone);
     }
     return records;
   }
 
   #armReuse(watched: Watched, nowMs: number): void {
-    const rests = [...watched.records.values()]
+    const remainingMs = [...watched.records.values()]
       .map((record) => suppressedForMs(record, nowMs, this.#policy))
       .filter((leftMs) => leftMs > 0);
-    if (rests.length === 0) return;
-    watched.timer = this.#clock.setTimer(Math.ceil(Math.min(...rests)) + 1, () => {
+    if (remainingMs.length === 0) return;
+    watched.timer = this.#clock.setTimer(Math.ceil(Math.min(...remainingMs)) + 1, () => {
       this.#announce({ kind: "service", name: watched.name });
       this.#armReuse(watched, this.#clock.monotonicMs());
     });

@@ -93,7 +93,7 @@ describe("a damped catalog", () => {
     meta,
   });
 
-  function world(enabled: boolean, servicesMax = 10) {
+  function setUp(enabled: boolean, servicesMax = 10) {
     const clock = new ManualClock();
     const inner = new MemoryCatalog();
     const catalog = new DampedCatalog(inner, clock, { ...dampingDefaults, enabled }, servicesMax);
@@ -111,7 +111,7 @@ describe("a damped catalog", () => {
   }
 
   test("marks only the flapping instance, and announces the service when the suppression ends", async () => {
-    const { clock, inner, changes, damped, flap } = world(true);
+    const { clock, inner, changes, damped, flap } = setUp(true);
     inner.setService("web", [instance(1, "passing"), instance(2, "passing")]);
     flap(3);
     expect(await damped()).toEqual(["n1"]);
@@ -125,7 +125,7 @@ describe("a damped catalog", () => {
   });
 
   test("counts an instance that is repeatedly registered and removed as flapping", async () => {
-    const { inner, damped } = world(true);
+    const { inner, damped } = setUp(true);
     for (let i = 0; i < 3; i++) {
       inner.setService("web", [instance(1, "passing")]);
       inner.setService("web", undefined);
@@ -135,18 +135,18 @@ describe("a damped catalog", () => {
   });
 
   test("is disabled unless enabled for all services or by the service's metadata", async () => {
-    const off = world(false);
+    const off = setUp(false);
     off.flap(9);
     expect(await off.damped()).toEqual([]);
     off.flap(9, { "heddle-flap-damping": "1" });
     expect(await off.damped()).toEqual(["n1"]);
-    const on = world(true);
+    const on = setUp(true);
     on.flap(9, { "heddle-flap-damping": "0" });
     expect(await on.damped()).toEqual([]);
   });
 
   test("drops the service unchanged for longest when there are too many", async () => {
-    const { damped, flap } = world(true, 2);
+    const { damped, flap } = setUp(true, 2);
     for (const name of ["a", "b", "c"]) flap(4, {}, name);
     expect([await damped("a"), await damped("b"), await damped("c")]).toEqual([[], ["n1"], ["n1"]]);
   });

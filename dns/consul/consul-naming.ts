@@ -45,26 +45,26 @@ export class ConsulNaming implements NamingScheme {
     };
   }
 
-  async resolve(asked: NamingQuestion): Promise<Resolution> {
-    const { question, soa, ttl, nameservers } = asked;
-    const name = parseConsulName(asked.labels);
-    if (name.kind === "apex") return this.#resolveApex(asked);
+  async resolve(request: NamingQuestion): Promise<Resolution> {
+    const { question, soa, ttl, nameservers } = request;
+    const name = parseConsulName(request.labels);
+    if (name.kind === "apex") return this.#resolveApex(request);
     if (name.kind === "nameserver")
       return answer(addressAnswers(question, ttl.nodeSeconds, nameservers), soa, []);
     if (name.kind === "none") return negative(rcodes.NXDOMAIN, soa, []);
-    const datacenter = this.#datacenterOf(name, asked.datacenter);
+    const datacenter = this.#datacenterOf(name, request.datacenter);
     if (datacenter === undefined) return negative(rcodes.NXDOMAIN, soa, sourcesOf(name));
     switch (name.kind) {
       case "service":
-        return serviceAnswers(asked, name, datacenter, this.#options);
+        return serviceAnswers(request, name, datacenter, this.#options);
       case "query":
-        return queryAnswers(asked, name, datacenter, this.#options);
+        return queryAnswers(request, name, datacenter, this.#options);
       case "node":
-        return this.#resolveNode(asked, name, datacenter);
+        return this.#resolveNode(request, name, datacenter);
       case "virtual":
-        return this.#resolveVirtual(asked, name, datacenter);
+        return this.#resolveVirtual(request, name, datacenter);
       case "container":
-        return this.#resolveContainer(asked, name, datacenter);
+        return this.#resolveContainer(request, name, datacenter);
       case "address":
         return answer(addressAnswers(question, ttl.nodeSeconds, [name.ip]), soa, []);
       case "empty":
@@ -84,13 +84,13 @@ export class ConsulNaming implements NamingScheme {
     return found([nsRecord(question.name, ttl.nodeSeconds, target)], [], glue);
   }
 
-  async #resolveNode(asked: NamingQuestion, name: Of<"node">, datacenter: string): Promise<Resolution> {
+  async #resolveNode(request: NamingQuestion, name: Of<"node">, datacenter: string): Promise<Resolution> {
     const { catalog } = this.#options;
     if (!catalog.federation?.names().includes(datacenter))
-      return nodeAnswers(asked, await catalog.node(name.name, datacenter), sourcesOf(name));
+      return nodeAnswers(request, await catalog.node(name.name, datacenter), sourcesOf(name));
     const { found: node, staleSinceMs } = await catalog.federation.node(name.name, datacenter);
     return aged(
-      nodeAnswers(asked, node, [changeKey(remoteChange(datacenter, "node", name.name))]),
+      nodeAnswers(request, node, [changeKey(remoteChange(datacenter, "node", name.name))]),
       staleSinceMs,
     );
   }

@@ -35,18 +35,19 @@ export interface ConsulOptions {
 }
 
 export async function serviceAnswers(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   name: Extract<ConsulName, { kind: "service" }>,
   datacenter: string,
   { catalog, whereIs }: ConsulOptions,
 ): Promise<Resolution> {
-  const source = await serviceSource(asked, name, datacenter, catalog);
+  const source = await serviceSource(request, name, datacenter, catalog);
   const { instances, isPart, dependsOn, staleSinceMs } = source;
   const absent = name.tag === portLabel ? rcodes.NOERROR : rcodes.NXDOMAIN;
-  if (instances.length === 0) return aged(negative(absent, asked.soa, dependsOn), staleSinceMs);
-  const from = asked.subnet && source.datacenter === asked.datacenter ? whereIs(asked.subnet) : undefined;
-  const of = { datacenter: source.datacenter, ttlSeconds: serviceTtl(asked.ttl, name.name) };
-  return aged(await instanceAnswers(asked, instances, from, isPart ? [] : dependsOn, of), staleSinceMs);
+  if (instances.length === 0) return aged(negative(absent, request.soa, dependsOn), staleSinceMs);
+  const from =
+    request.subnet && source.datacenter === request.datacenter ? whereIs(request.subnet) : undefined;
+  const of = { datacenter: source.datacenter, ttlSeconds: serviceTtl(request.ttl, name.name) };
+  return aged(await instanceAnswers(request, instances, from, isPart ? [] : dependsOn, of), staleSinceMs);
 }
 
 /**
@@ -54,20 +55,20 @@ export async function serviceAnswers(
  * subnet.
  */
 export async function queryAnswers(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   { name }: Extract<ConsulName, { kind: "query" }>,
   datacenter: string,
   options: ConsulOptions,
 ): Promise<Resolution> {
   const dependsOn = [changeKey({ kind: "query", name })];
   const query = await options.catalog.query(name, datacenter);
-  if (!query || query.instances.length === 0) return negative(rcodes.NXDOMAIN, asked.soa, dependsOn);
+  if (!query || query.instances.length === 0) return negative(rcodes.NXDOMAIN, request.soa, dependsOn);
   const of = {
     datacenter: query.datacenter ?? datacenter,
-    ttlSeconds: query.ttlSeconds || serviceTtl(asked.ttl, query.service),
+    ttlSeconds: query.ttlSeconds || serviceTtl(request.ttl, query.service),
   };
-  const from = query.datacenter ? undefined : await locationFor(query, asked, datacenter, options);
-  return aged(await instanceAnswers(asked, query.instances, from, dependsOn, of), query.staleSinceMs);
+  const from = query.datacenter ? undefined : await locationFor(query, request, datacenter, options);
+  return aged(await instanceAnswers(request, query.instances, from, dependsOn, of), query.staleSinceMs);
 }
 
 /** Returns the location by which the query sorts; undefined if it does not. */
@@ -77,8 +78,8 @@ async function locationFor(
   datacenter: string,
   { catalog, whereIs, subset }: ConsulOptions,
 ): Promise<ClientLocation | undefined> {
-  const asking = subnet ?? (client && hostCidr(client));
-  const known = near === "_agent" ? { node: subset.node } : asking && whereIs(asking);
+  const clientSubnet = subnet ?? (client && hostCidr(client));
+  const known = near === "_agent" ? { node: subset.node } : clientSubnet && whereIs(clientSubnet);
   if (near === "") return subnet && known;
   if (near !== "_agent" && near !== "_ip") return { node: near, ...(origin && { coordinate: origin }) };
   const node = known?.node === undefined ? undefined : await catalog.node(known.node, datacenter);

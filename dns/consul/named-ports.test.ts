@@ -7,7 +7,7 @@ import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { Resolver, type ServiceInstance } from "../resolver/index.ts";
 import { rcodes, typeNumber } from "../wire/index.ts";
 
-function world(instances: readonly Partial<ServiceInstance>[]) {
+function setUp(instances: readonly Partial<ServiceInstance>[]) {
   const catalog = new MemoryCatalog();
   const resolver = new Resolver({
     catalog,
@@ -70,18 +70,18 @@ test.each([
   ["port.web.service.consul", []],
   ["_tcp.web.service.consul", []],
 ])("%s returns %s", async (name, expected) => {
-  const ask = world([several, { ...several, tags: ["v1"] }, { port: 7, tags: ["grpc"] }]);
+  const ask = setUp([several, { ...several, tags: ["v1"] }, { port: 7, tags: ["grpc"] }]);
   expect(await ask(name)).toEqual(expected);
 });
 
 test("A and AAAA return the addresses of the instances that have the port", async () => {
-  const ask = world([several, { port: 7 }]);
+  const ask = setUp([several, { port: 7 }]);
   expect(await ask("grpc.port.web.service.consul", "A")).toEqual(["10.0.0.0"]);
   expect(await ask("web.service.consul", "A")).toEqual(["10.0.0.0", "10.0.0.1"]);
 });
 
 test("a tag named `port` is an ordinary tag", async () => {
-  expect(await world([{ tags: ["port"] }])("port.web.service.consul")).toEqual(["n0:80"]);
+  expect(await setUp([{ tags: ["port"] }])("port.web.service.consul")).toEqual(["n0:80"]);
 });
 
 test("a port name never returns an instance without that port, another port number, or an unhealthy instance", async () => {
@@ -103,7 +103,7 @@ test("a port name never returns an instance without that port, another port numb
       name,
       fc.constantFrom(...forms),
       async (states, asked, form) => {
-        const ask = world(
+        const ask = setUp(
           states.map(({ ports, ...rest }) => ({ ...rest, port: 99, ...(ports && { ports }) })),
         );
         const said = await ask(form.replace("%", asked));

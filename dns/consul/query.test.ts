@@ -23,7 +23,7 @@ function instance(n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   };
 }
 
-function world(whereIs: (subnet: Cidr) => ClientLocation | undefined = () => undefined) {
+function setUp(whereIs: (subnet: Cidr) => ClientLocation | undefined = () => undefined) {
   const catalog = new MemoryCatalog();
   const resolver = new Resolver({
     catalog,
@@ -60,7 +60,7 @@ function world(whereIs: (subnet: Cidr) => ClientLocation | undefined = () => und
 
 describe("a query's name", () => {
   test("returns the result of the query with its TTL, or else the service's", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setQuery("geo.web", { service: "web", instances: [instance(1)], ttlSeconds: 30, near: "" });
     catalog.setQuery("plain", { service: "web", instances: [instance(1)], ttlSeconds: 0, near: "" });
     for (const [name, ttlSeconds] of [
@@ -79,7 +79,7 @@ describe("a query's name", () => {
   });
 
   test("does not exist without a query, without instances, or in another datacenter", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setQuery("empty", { service: "web", instances: [], ttlSeconds: 0, near: "" });
     for (const name of ["none.query.consul", "empty.query.consul", "empty.query.dc2.consul"])
       expect(await ask(name, "A")).toMatchObject({
@@ -90,7 +90,7 @@ describe("a query's name", () => {
   });
 
   test("returns a CNAME for an instance with a host name", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     const instances = [instance(1, { address: "www.example.com" })];
     catalog.setQuery("out", { service: "web", instances, ttlSeconds: 0, near: "" });
     expect(await ask("out.query.consul", "A")).toMatchObject({
@@ -101,7 +101,7 @@ describe("a query's name", () => {
 });
 
 test("the virtual name of a service is its own address, with the service's TTL; a service without one has no such name", async () => {
-  const { catalog, ask } = world();
+  const { catalog, ask } = setUp();
   const [ip, dependsOn] = ["240.72.0.9", [changeKey({ kind: "service-address", name: "web" })]];
   expect(await ask("web.virtual.consul", "A")).toMatchObject({ rcode: rcodes.NXDOMAIN, dependsOn });
   catalog.setServiceAddresses("web", [parseIp(ip)]);
@@ -117,7 +117,7 @@ test("the virtual name of a service is its own address, with the service's TTL; 
 test.each(["web.ingress.consul", "web.connect.consul"])(
   "%s does not exist, since there is no service mesh",
   async (name) => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setService("web", [instance(1)]);
     expect(await ask(name, "A")).toMatchObject({ rcode: rcodes.NXDOMAIN });
   },
@@ -133,7 +133,7 @@ describe("proximity", () => {
   ];
 
   test("_agent: this node first, then by distance, then instances without coordinates, those in the same zone first", async () => {
-    const { catalog, ask, order } = world();
+    const { catalog, ask, order } = setUp();
     const node = { name: "n2", up: true, addresses: [], meta: {}, zone: "z1", coordinate: coordinate(0) };
     catalog.setNode("n2", node);
     catalog.setQuery("q", { service: "web", instances: spread, ttlSeconds: 0, near: "_agent" });
@@ -142,14 +142,14 @@ describe("proximity", () => {
   });
 
   test("a node name: by distance from that node", async () => {
-    const { catalog, order } = world();
+    const { catalog, order } = setUp();
     const answer = { service: "web", instances: spread.slice(0, 3), ttlSeconds: 0 };
     catalog.setQuery("q", { ...answer, near: "far", origin: coordinate(0.4) });
     expect(await order("q.query.consul")).toEqual(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
   });
 
   test("_ip: the subnet that the resolver sends, otherwise the client", async () => {
-    const { catalog, order } = world((subnet) =>
+    const { catalog, order } = setUp((subnet) =>
       subnet === "10.9.0.0/24" ? { node: "n3" } : subnet === "10.8.0.1/32" ? { node: "n1" } : undefined,
     );
     const instances = [1, 2, 3].map((n) => instance(n));
@@ -160,7 +160,7 @@ describe("proximity", () => {
   });
 
   test("a service's instances in the subnet's zone come first, and the answer is only for that subnet", async () => {
-    const { catalog, ask, order } = world((subnet) =>
+    const { catalog, ask, order } = setUp((subnet) =>
       subnet === "10.9.0.0/24" ? { zone: "z2" } : undefined,
     );
     catalog.setService(

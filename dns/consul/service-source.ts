@@ -23,15 +23,15 @@ export interface ServiceSource extends ChosenInstances {
 }
 
 export async function serviceSource(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   name: ServiceName,
   datacenter: string,
   catalog: CatalogReader,
 ): Promise<ServiceSource> {
   const { federation } = catalog;
-  if (datacenter !== asked.datacenter) return readTarget(asked, name, { datacenter }, catalog);
+  if (datacenter !== request.datacenter) return readTarget(request, name, { datacenter }, catalog);
   const all = (await catalog.service(name.name, datacenter)) ?? [];
-  const here = localSource(asked, name, datacenter, all);
+  const here = localSource(request, name, datacenter, all);
   if (!federation || name.datacenter !== undefined) return here;
   const policy = all.length > 0 ? failoverPolicyOf(all) : federation.lastPolicy(name.name);
   if (policy === undefined) return here;
@@ -39,7 +39,10 @@ export async function serviceSource(
   if (here.instances.length > 0 && !federation.failback.isFailedOver(key)) return here;
   const others = await Promise.all(
     failoverTargets(policy, datacenter, federation.names()).targets.map(async (target) => {
-      const source = await readTarget(asked, name, target, catalog).catch(() => ({ ...here, instances: [] }));
+      const source = await readTarget(request, name, target, catalog).catch(() => ({
+        ...here,
+        instances: [],
+      }));
       return { ...source, id: JSON.stringify(target) };
     }),
   );
@@ -49,25 +52,25 @@ export async function serviceSource(
 }
 
 async function readTarget(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   requested: ServiceName,
   { datacenter, service = requested.name, tag }: FailoverTarget,
   catalog: CatalogReader,
 ): Promise<ServiceSource> {
   const name = { ...requested, name: service, ...(tag !== undefined && { tag }) };
   if (!catalog.federation?.names().includes(datacenter))
-    return localSource(asked, name, datacenter, (await catalog.service(service, datacenter)) ?? []);
+    return localSource(request, name, datacenter, (await catalog.service(service, datacenter)) ?? []);
   const { found, staleSinceMs } = await catalog.federation.service(service, datacenter);
   const dependsOn = [changeKey(remoteChange(datacenter, "service", service))];
-  return { ...asked.choose(found, name), datacenter, dependsOn, staleSinceMs };
+  return { ...request.choose(found, name), datacenter, dependsOn, staleSinceMs };
 }
 
 function localSource(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   name: ServiceName,
   datacenter: string,
   all: readonly ServiceInstance[],
 ): ServiceSource {
-  const { instances, isPart } = asked.choose(all, name);
+  const { instances, isPart } = request.choose(all, name);
   return { instances, isPart, datacenter, dependsOn: [changeKey({ kind: "service", name: name.name })] };
 }

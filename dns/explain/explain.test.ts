@@ -19,7 +19,7 @@ const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   ...more,
 });
 
-function world(more: Partial<DnsServerOptions> = {}) {
+function setUp(more: Partial<DnsServerOptions> = {}) {
   const catalog = new MemoryCatalog();
   const server = dnsServer({
     catalog,
@@ -41,7 +41,7 @@ function world(more: Partial<DnsServerOptions> = {}) {
 
 describe("instances", () => {
   test("one instance is in the answer, and the other is omitted because a check is critical", async () => {
-    const { catalog, explain } = world();
+    const { catalog, explain } = setUp();
     catalog.setService("web", [instance(1), instance(2, { status: "critical" })]);
     const { choices, reply } = await explain("web.service.consul");
     expect(reply.answers).toEqual(["web.service.consul. 0 IN A 10.0.0.1"]);
@@ -66,7 +66,7 @@ describe("instances", () => {
         fc.constantFrom(0, 2),
         fc.constantFrom("web.service.consul", "v1.web.service.consul", "web.marathon.mesos"),
         async (states, panicThreshold, instancesMax, name) => {
-          const { catalog, explain } = world({ health: { panicThreshold }, subset: { instancesMax } });
+          const { catalog, explain } = setUp({ health: { panicThreshold }, subset: { instancesMax } });
           catalog.setService(
             "web",
             states.map((each, i) => instance(i, each)),
@@ -86,7 +86,7 @@ describe("instances", () => {
   });
 
   test("each omitted instance has a reason, with the checks that are not passing", async () => {
-    const { catalog, explain } = world();
+    const { catalog, explain } = setUp();
     const failing = [{ id: "http", name: "Web answers", status: "critical" as const }];
     catalog.setService("web", [
       instance(1, { status: "critical", failing }),
@@ -110,7 +110,7 @@ describe("instances", () => {
 
 describe("negative replies", () => {
   test("a name that ACLs hide is not called unknown", async () => {
-    const { catalog, explain } = world();
+    const { catalog, explain } = setUp();
     Object.assign(catalog, { whyHidden: (source: string) => `the token may not read ${source}` });
     expect((await explain("db.service.consul")).reply.meaning).toBe(
       "there is no such name: ACLs hide it, if it exists; the token may not read service/db",
@@ -118,7 +118,7 @@ describe("negative replies", () => {
   });
 
   test("distinguishes NXDOMAIN, NODATA, SERVFAIL and REFUSED in words", async () => {
-    const { catalog, explain } = world();
+    const { catalog, explain } = setUp();
     catalog.setService("web", [instance(1)]);
     expect((await explain("web.service.consul", "MX")).reply).toMatchObject({
       outcome: "nodata",
@@ -155,13 +155,13 @@ describe("names", () => {
     ["1.0.0.10.in-addr.arpa", { dialect: "reverse", kind: "address", parts: { ip: "10.0.0.1" } }],
     ["example.com", { dialect: "none", kind: "foreign" }],
   ])("%s is parsed", async (name, parsed) => {
-    expect((await world().explain(name)).parsed).toMatchObject(parsed);
+    expect((await setUp().explain(name)).parsed).toMatchObject(parsed);
   });
 });
 
 describe("size", () => {
   test("reports the size limit for the client: with EDNS, without it, and over TCP", async () => {
-    const { catalog, explain } = world();
+    const { catalog, explain } = setUp();
     catalog.setService(
       "web",
       Array.from({ length: 100 }, (_, i) => instance(i)),
@@ -186,7 +186,7 @@ test.each([
   ['{"address":"10.0.0.1"}', "host must be an address or a name"],
   ["10.0.0.1", "the value must be a JSON object"],
 ])("the invalid SkyDNS record %s is named", async (value, reason) => {
-  const { catalog, explain } = world();
+  const { catalog, explain } = setUp();
   catalog.setKey("skydns/local/skydns/web/1", value);
   const { reply } = await explain("web.skydns.local");
   expect(reply.meaning).toContain(`key skydns/local/skydns/web/1 is ignored: ${reason}`);

@@ -34,12 +34,12 @@ import { type Lookup, observedCatalog } from "./observed-catalog.ts";
 export interface ExplainParts {
   readonly resolver: ResolverOptions;
   readonly exchange: Omit<ExchangeOptions, "resolver" | "cache" | "onReply" | "onFailure">;
-  readonly isReady: (query: Message) => boolean;
+  readonly isCached: (query: Message) => boolean;
   readonly clock: Clock;
 }
 
 /** @throws DNS_INVALID_NAME */
-export async function explain(asked: ExplainQuestion, parts: ExplainParts): Promise<Explanation> {
+export async function explain(request: ExplainQuestion, parts: ExplainParts): Promise<Explanation> {
   const lookups: Lookup[] = [];
   const choices: ExplainedChoice[] = [];
   const forwards: { name: string; tookMs: number; failed: boolean }[] = [];
@@ -62,17 +62,17 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
       failure = messageOf(error);
     },
   });
-  const query = queryOf(asked);
-  const bytes = await exchange.handle(encodeMessage(query), { ip: asked.client, transport: "tcp" });
-  const whole = decodeMessage(bytes ?? encodeMessage(query));
-  const limitBytes = replyBytesMax(query, asked.transport, parts.exchange.facts);
-  const sent = decodeMessage(cut(whole, limitBytes, parts.resolver.random));
-  const { parsed, ttlReason } = parseName(asked.name, resolver);
-  const isForwarded = forwards.length > 0 && !whole.authoritative;
+  const query = queryOf(request);
+  const bytes = await exchange.handle(encodeMessage(query), { ip: request.client, transport: "tcp" });
+  const fullReply = decodeMessage(bytes ?? encodeMessage(query));
+  const limitBytes = replyBytesMax(query, request.transport, parts.exchange.facts);
+  const sent = decodeMessage(truncate(fullReply, limitBytes, parts.resolver.random));
+  const { parsed, ttlReason } = parseName(request.name, resolver);
+  const isForwarded = forwards.length > 0 && !fullReply.authoritative;
   const since = parts.exchange.staleSinceMs();
   const hidden = await hiddenIn(lookups, parts.resolver.catalog);
   const facts = {
-    typeName: typeName(asked.type),
+    typeName: typeName(request.type),
     parsed,
     lookups,
     choices,
@@ -82,34 +82,34 @@ export async function explain(asked: ExplainQuestion, parts: ExplainParts): Prom
   };
   return {
     question: {
-      name: asked.name,
+      name: request.name,
       type: facts.typeName,
-      client: asked.client,
-      transport: asked.transport,
-      ednsBytes: asked.ednsBytes,
+      client: request.client,
+      transport: request.transport,
+      ednsBytes: request.ednsBytes,
     },
     parsed,
     lookups,
     ...(since !== undefined && { staleForMs: Math.max(0, clock.wallMs() - since) }),
     choices,
-    path: { kind: pathOf(whole, isForwarded), forwards, ready: parts.isReady(query) },
+    path: { kind: pathOf(fullReply, isForwarded), forwards, ready: parts.isCached(query) },
     ttl: {
-      seconds: ttlSeconds(whole),
-      reason: ttlReasonOf(whole, ttlReason, isForwarded, since !== undefined),
+      seconds: ttlSeconds(fullReply),
+      reason: ttlReasonOf(fullReply, ttlReason, isForwarded, since !== undefined),
     },
-    order: orderOf(whole),
+    order: orderOf(fullReply),
     size: {
       wholeBytes: bytes?.length ?? 0,
       limitBytes,
-      limitReason: limitReason(asked, limitBytes),
-      answers: whole.answers.length,
+      limitReason: limitReason(request, limitBytes),
+      answers: fullReply.answers.length,
       answersSent: sent.answers.length,
       truncated: sent.truncated,
     },
     reply: {
       rcode: rcodeName(sent.rcode),
-      outcome: outcomeOf(whole),
-      meaning: [meaningOf(whole, facts), ...hidden, ...ignored].join("; "),
+      outcome: outcomeOf(fullReply),
+      meaning: [meaningOf(fullReply, facts), ...hidden, ...ignored].join("; "),
       answers: sent.answers.map(recordText),
       authorities: sent.authorities.map(recordText),
       additionals: sent.additionals.map(recordText),
@@ -137,8 +137,10 @@ function hasAlias({ answers }: Message): boolean {
   return answers.some(({ data }) => data.kind === "CNAME");
 }
 
-function cut(whole: Message, limitBytes: number, random: () => number): Uint8Array {
-  return hasAlias(whole) ? encodeMessage(whole, limitBytes) : encodeShuffled(whole, limitBytes, random);
+function truncate(fullReply: Message, limitBytes: number, random: () => number): Uint8Array {
+  return hasAlias(fullReply)
+    ? encodeMessage(fullReply, limitBytes)
+    : encodeShuffled(fullReply, limitBytes, random);
 }
 
 function explainedChoice({ judgement, named }: Choice): ExplainedChoice {
@@ -186,15 +188,15 @@ function watched(
   };
 }
 
-function pathOf(whole: Message, isForwarded: boolean): Explanation["path"]["kind"] {
-  if (whole.rcode === rcodes.SERVFAIL) return "failed";
-  if (whole.rcode === rcodes.REFUSED && !isForwarded) return "refused";
+function pathOf(fullReply: Message, isForwarded: boolean): Explanation["path"]["kind"] {
+  if (fullReply.rcode === rcodes.SERVFAIL) return "failed";
+  if (fullReply.rcode === rcodes.REFUSED && !isForwarded) return "refused";
   return isForwarded ? "forwarded" : "own";
 }
 
-function orderOf(whole: Message): string {
-  if (whole.answers.length < 2) return "nothing to order";
-  return hasAlias(whole)
+function orderOf(fullReply: Message): string {
+  if (fullReply.answers.length < 2) return "nothing to order";
+  return hasAlias(fullReply)
     ? "the alias first, then what it leads to"
     : "random each time, unless nearness decides; what does not fit is left out by a fixed order";
 }

@@ -3,7 +3,7 @@
  * For a new response, the hand examines the next blocks and takes the adjacent ones with the lowest cost. Free space is
  * cheapest, then responses that were not requested since the hand last passed. A response that the hand passes must be
  * requested again to stay the next time (second chance). Nothing is moved, and a step is bounded: the hand examines
- * `looksMax` blocks, about 1 µs.
+ * `scanMax` blocks, about 1 µs.
  *
  * Only the main thread has a ring. The threads that send the responses receive the position of each one
  * (table-step.ts). They mark requested responses in a shared array with one byte per position.
@@ -12,12 +12,12 @@
 /** Space is assigned in units. */
 export const unitBits = 5;
 export const unitBytes = 1 << unitBits;
-const looksMax = 128;
+const scanMax = 128;
 /** Marks a block that contains a response; the remaining bits are its length in units. */
 const liveBit = 0x8000;
 const unitsMask = 0x7fff;
 /** Evicting a requested response costs more than evicting any number of others. */
-const askedCost = 1 << 20;
+const requestedCost = 1 << 20;
 /** Above this fraction, the space counts as full, since the rest is fragmented. */
 const fullPart = 15 / 16;
 
@@ -112,7 +112,7 @@ export class AnswerRing {
   #cheapestRun(needed: number, mayFail: boolean): Run | undefined {
     let [tail, head, units, cost] = [this.#hand, this.#hand, 0, 0];
     let best: Run | undefined;
-    for (let looked = 0; looked < looksMax || !(best || mayFail); looked++) {
+    for (let scanned = 0; scanned < scanMax || !(best || mayFail); scanned++) {
       if (head >= this.#end) [tail, head, units, cost] = [0, 0, 0, 0];
       cost += this.#costOf(head);
       units += this.#unitsOf(head);
@@ -140,10 +140,10 @@ export class AnswerRing {
 
   /** Evicts the next response that was not requested, or any other if there is none nearby. */
   #evictOne(evict: (at: number) => void): void {
-    for (let looked = 0; ; looked++) {
+    for (let scanned = 0; ; scanned++) {
       if (this.#hand >= this.#end) this.#hand = 0;
       const unit = this.#hand;
-      if (this.#isLive(unit) && (this.#uses[unit] === 0 || looked >= looksMax)) {
+      if (this.#isLive(unit) && (this.#uses[unit] === 0 || scanned >= scanMax)) {
         this.#evict(unit, evict);
         return;
       }
@@ -165,7 +165,7 @@ export class AnswerRing {
 
   #costOf(unit: number): number {
     if (!this.#isLive(unit)) return 0;
-    return this.#uses[unit] === 0 ? 1 : askedCost;
+    return this.#uses[unit] === 0 ? 1 : requestedCost;
   }
 
   #isLive(unit: number): boolean {

@@ -74,11 +74,11 @@ describe("the table", () => {
           }
           expect(table.size).toBe(model.size);
         }
-        const held = [...table.entries()].map(({ key: bytes, answer }) => [
+        const stored = [...table.entries()].map(({ key: bytes, answer }) => [
           String(bytes),
           `${answer.body} ${answer.turn}`,
         ]);
-        expect(new Map(held as [string, string][])).toEqual(model);
+        expect(new Map(stored as [string, string][])).toEqual(model);
       }),
       { numRuns: 200 },
     );

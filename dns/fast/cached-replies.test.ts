@@ -87,13 +87,13 @@ function said(
   return out.subarray(0, replies.write(out, 0, random, client));
 }
 
-function world(random: () => number, required = false, staleSinceMs?: number) {
+function setUp(random: () => number, required = false, staleSinceMs?: number) {
   const catalog = new MemoryCatalog();
   const clock = new ManualClock();
   const cookies = new CookieJar({ secrets: [secret], required });
-  const gate = new RateAdmission(unlimited, 1, clock, () => []);
-  const ready = new ResponseCache(bounds, random, { cookies, gate });
-  if (staleSinceMs !== undefined) ready.setNotice(staleNotice(staleSinceMs, 0));
+  const admission = new RateAdmission(unlimited, 1, clock, () => []);
+  const cache = new ResponseCache(bounds, random, { cookies, admission });
+  if (staleSinceMs !== undefined) cache.setNotice(staleNotice(staleSinceMs, 0));
   const resolver = new Resolver({
     catalog,
     domains: ["consul"],
@@ -116,7 +116,7 @@ function world(random: () => number, required = false, staleSinceMs?: number) {
       mayForward: () => false,
       facts,
       cookies,
-      gate,
+      admission,
       idleTimeoutMs: 1000,
       staleSinceMs: () => staleSinceMs,
       staleTtlSeconds: 3,
@@ -129,8 +129,13 @@ function world(random: () => number, required = false, staleSinceMs?: number) {
         throw error;
       },
     });
-  catalog.onChange((change) => ready.change(change));
-  return { catalog, ready, learning: exchange(ready), general: exchange({ mark: () => 0, offer: () => {} }) };
+  catalog.onChange((change) => cache.change(change));
+  return {
+    catalog,
+    cache,
+    learning: exchange(cache),
+    general: exchange({ mark: () => 0, offer: () => {} }),
+  };
 }
 
 type Place = typeof instances extends fc.Arbitrary<(infer T)[]> ? T : never;
@@ -154,16 +159,16 @@ function cookieOption({ client: own, ageSeconds }: { client: Uint8Array; ageSeco
 
 describe("a cached response", () => {
   test("answers the second query for a name", async () => {
-    const { catalog, ready, learning } = world(() => 0);
+    const { catalog, cache, learning } = setUp(() => 0);
     const nodeAddresses = [parseIp("192.0.2.7")];
     catalog.setService("web", [
       { node: "n1", nodeUp: true, nodeAddresses, port: 80, tags: [], status: "passing" },
     ]);
     const questions = [{ name: "web.service.consul", type: typeNumbers.A, class: 1 }];
     const query = encodeMessage({ ...emptyMessage, questions });
-    expect(ready.reply(query, new ClientView())).toBeUndefined();
+    expect(cache.reply(query, new ClientView())).toBeUndefined();
     await learning.handle(query, localhost);
-    const { answers } = decodeMessage(ready.reply(query, new ClientView()) as Uint8Array);
+    const { answers } = decodeMessage(cache.reply(query, new ClientView()) as Uint8Array);
     expect(answers).toMatchObject([{ data: { address: "192.0.2.7" } }]);
   });
 
@@ -188,7 +193,7 @@ describe("a cached response", () => {
         fc.boolean(),
         fc.option(fc.constant(1_600_000_000_000), { nil: undefined, freq: 3 }),
         async (services, [first, second], type, ednsOrNot, shown, bits, turn, required, stale) => {
-          const { catalog, ready, learning, general } = world(() => turn, required, stale);
+          const { catalog, cache, learning, general } = setUp(() => turn, required, stale);
           catalog.setService("web", services.map(instance));
           const question = (name: string): Message => ({
             ...emptyMessage,
@@ -201,7 +206,7 @@ describe("a cached response", () => {
             ...bits,
             ...(ednsOrNot ? { edns: { ...ednsOrNot, options } } : {}),
           });
-          const fast = ready.reply(query, clientView(localhost, nowSeconds * 1000));
+          const fast = cache.reply(query, clientView(localhost, nowSeconds * 1000));
           if (fast === undefined || fast === "none") return;
           const reference = await general.handle(query, localhost);
           const answer = decodeMessage(fast);
@@ -211,8 +216,8 @@ describe("a cached response", () => {
           const inOrder = { ...expected, answers: answer.answers };
           expect(Buffer.from(fast)).toEqual(Buffer.from(encodeMessage(inOrder)));
           if (answer.truncated) served.truncated++;
-          const whole = decodeMessage((await general.handle(query, overTcp)) ?? new Uint8Array());
-          if (!answer.truncated && answer.additionals.length < whole.additionals.length) served.fewer++;
+          const fullReply = decodeMessage((await general.handle(query, overTcp)) ?? new Uint8Array());
+          if (!answer.truncated && answer.additionals.length < fullReply.additionals.length) served.fewer++;
           if (answer.answers.length > 1) served[type as "A"]++;
           if (answer.edns?.options.some(({ code }) => code === 10)) served.cookies++;
           if (answer.edns?.options.some(({ code }) => code === 15)) served.stale++;
@@ -292,10 +297,10 @@ describe("a cached response", () => {
           const reply = said(table, bytes);
           if (!reply) return;
           const answer = decodeMessage(reply);
-          const asked = decodeMessage(bytes);
-          expect(answer.questions).toEqual(asked.questions);
-          expect(answer.id).toBe(asked.id);
-          expect(asked.edns === undefined).toBe(answer.edns === undefined);
+          const decoded = decodeMessage(bytes);
+          expect(answer.questions).toEqual(decoded.questions);
+          expect(answer.id).toBe(decoded.id);
+          expect(decoded.edns === undefined).toBe(answer.edns === undefined);
         },
       ),
       { numRuns: 5000 },

@@ -1,25 +1,25 @@
 /**
  * Builds replies from cached responses. Each reply replaces its query in the buffer and keeps the query's id and
  * question. This takes about 0.2 µs; the rest of a query's cost is in the kernel. A response that is too large for its
- * client is truncated as in the general path (answer-cut.ts).
+ * client is truncated as in the general path (truncation.ts).
  *
  * A property test compares the result with `encodeMessage` of the same reply (cached-replies.test.ts).
  */
 
 import { type ClientView, type CookieJar, cookieBytes, plainUdpBytesMax } from "../serve/index.ts";
 import { cookieOption, headerBytes, typeNumbers } from "../wire/index.ts";
-import { AnswerCut } from "./answer-cut.ts";
 import type { AnswerTable } from "./answer-table.ts";
 import { bodyHeaderBytes, optBytes, truncatedBit } from "./cached-response.ts";
 import { QueryView, viewQuery } from "./query-view.ts";
 import { copy, writeRotated } from "./rotation.ts";
+import { Truncation } from "./truncation.ts";
 
 export class CachedReplies {
   readonly #table: AnswerTable;
   readonly #cookies: CookieJar | undefined;
   readonly #view = new QueryView();
   readonly #shown = new Uint8Array(cookieBytes);
-  readonly #cut = new AnswerCut();
+  readonly #truncation = new Truncation();
   #foundSlot = 0;
   #cookieValid = false;
   /** An option at the end of every OPT record. */
@@ -54,7 +54,7 @@ export class CachedReplies {
       : plainUdpBytesMax;
     this.#foundSlot = slot;
     const recordBytesMax = Math.min(limit, room) - questionEnd - this.#optBytes();
-    if (!this.#cut.toFit(table, slot, recordBytesMax)) return false;
+    if (!this.#truncation.toFit(table, slot, recordBytesMax)) return false;
     table.noteUse(slot);
     this.#cookieValid = view.cookieBytes !== 0 && this.#takeCookie(message, client);
     return this.#cookieValid || view.cookieBytes === 0 || this.#cookies?.required !== true;
@@ -76,7 +76,7 @@ export class CachedReplies {
    */
   write(message: Uint8Array, start: number, random: number, client: ClientView): number {
     const table = this.#table;
-    const cut = this.#cut;
+    const truncation = this.#truncation;
     const { arena } = table;
     const { questionEnd } = this.#view;
     const slot = this.#foundSlot;
@@ -87,17 +87,17 @@ export class CachedReplies {
     const rotateCount = table.rotateCount(slot);
     const turnAt = body + table.bodyBytes(slot);
     const outAt = start + questionEnd;
-    if (cut.kind === "answers") {
+    if (truncation.kind === "answers") {
       message[start + 2] = (message[start + 2] as number) | truncatedBit;
-      setCount(message, start + 6, cut.count);
+      setCount(message, start + 6, truncation.count);
       for (let i = 8; i < headerBytes; i++) message[start + i] = 0;
-      cut.writeAnswers(arena, recordsAt, turnAt, rotateCount, random, message, outAt);
+      truncation.writeAnswers(arena, recordsAt, turnAt, rotateCount, random, message, outAt);
     } else if (rotateCount > 1) {
-      if (cut.kind === "additionals") setCount(message, start + 10, cut.count);
+      if (truncation.kind === "additionals") setCount(message, start + 10, truncation.count);
       writeRotated(
         arena,
         recordsAt,
-        cut.bytes,
+        truncation.bytes,
         turnAt,
         table.turnBytes(slot),
         rotateCount,
@@ -107,9 +107,9 @@ export class CachedReplies {
         questionEnd,
       );
     } else {
-      copy(arena, recordsAt, cut.bytes, message, outAt);
+      copy(arena, recordsAt, truncation.bytes, message, outAt);
     }
-    return questionEnd + cut.bytes + this.#writeOpt(message, start, outAt + cut.bytes, client);
+    return questionEnd + truncation.bytes + this.#writeOpt(message, start, outAt + truncation.bytes, client);
   }
 
   /** Replaces the last query found with an empty reply that tells the client to retry over TCP. Returns its length. */

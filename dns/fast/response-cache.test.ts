@@ -43,12 +43,12 @@ function reply(name: string, ip: string): { message: Message; resolution: Resolu
   };
 }
 
-function offer(ready: ResponseCache, name: string, ip: string, mark = ready.mark()): void {
+function offer(cache: ResponseCache, name: string, ip: string, mark = cache.mark()): void {
   const { message, resolution } = reply(name, ip);
-  ready.offer(message, resolution, mark);
+  cache.offer(message, resolution, mark);
 }
 
-const ask = (ready: ResponseCache, name: string) => ready.reply(encodeMessage(query(name)), new ClientView());
+const ask = (cache: ResponseCache, name: string) => cache.reply(encodeMessage(query(name)), new ClientView());
 const random = () => 0.5;
 
 /** Reads from a follower; without rotation, since each name has one answer. */
@@ -64,79 +64,79 @@ function said(replies: CachedReplies, name: string): Uint8Array | undefined {
 describe("cached responses", () => {
   const changes: readonly CatalogChange[] = [{ kind: "service", name: "WEB" }, { kind: "all" }];
   test.each(changes)("are dropped after the change %j", (change) => {
-    const ready = new ResponseCache(bounds, random);
-    offer(ready, "web", "10.0.0.1");
-    expect(ask(ready, "web")).toBeDefined();
-    ready.change({ kind: "service", name: "other" });
-    expect(ask(ready, "web")).toBeDefined();
-    ready.change(change);
-    expect(ask(ready, "web")).toBeUndefined();
+    const cache = new ResponseCache(bounds, random);
+    offer(cache, "web", "10.0.0.1");
+    expect(ask(cache, "web")).toBeDefined();
+    cache.change({ kind: "service", name: "other" });
+    expect(ask(cache, "web")).toBeDefined();
+    cache.change(change);
+    expect(ask(cache, "web")).toBeUndefined();
   });
 
   test("are not created from a lookup during which the catalog changed", () => {
-    const ready = new ResponseCache(bounds, random);
-    const mark = ready.mark();
-    ready.change({ kind: "service", name: "web" });
-    offer(ready, "web", "10.0.0.1", mark);
-    expect(ready.size).toBe(0);
+    const cache = new ResponseCache(bounds, random);
+    const mark = cache.mark();
+    cache.change({ kind: "service", name: "web" });
+    offer(cache, "web", "10.0.0.1", mark);
+    expect(cache.size).toBe(0);
   });
 
   test("are not created for missing names, for answers without dependencies, or for rare types", () => {
-    const ready = new ResponseCache(bounds, random);
+    const cache = new ResponseCache(bounds, random);
     const { message, resolution } = reply("web", "10.0.0.1");
     const soa = message.answers[0] as DnsRecord;
-    ready.offer({ ...message, answers: [] }, negative(rcodes.NXDOMAIN, soa, ["service/web"]), ready.mark());
-    ready.offer(message, { ...resolution, dependsOn: [] }, ready.mark());
-    ready.offer({ ...message, questions: query("web", typeNumbers.MX).questions }, resolution, ready.mark());
-    expect(ready.size).toBe(0);
+    cache.offer({ ...message, answers: [] }, negative(rcodes.NXDOMAIN, soa, ["service/web"]), cache.mark());
+    cache.offer(message, { ...resolution, dependsOn: [] }, cache.mark());
+    cache.offer({ ...message, questions: query("web", typeNumbers.MX).questions }, resolution, cache.mark());
+    expect(cache.size).toBe(0);
   });
 
   test("are evicted one by one when the table is full, and followers stay identical", () => {
-    const ready = new ResponseCache(bounds, () => 0);
-    const follower = new AnswerTable(bounds, ready.uses);
+    const cache = new ResponseCache(bounds, () => 0);
+    const follower = new AnswerTable(bounds, cache.uses);
     const replies = new CachedReplies(follower);
-    offer(ready, "s0", "10.0.0.1");
-    const stop = ready.follow((step) => applyStep(follower, replies, step));
+    offer(cache, "s0", "10.0.0.1");
+    const stop = cache.follow((step) => applyStep(follower, replies, step));
     for (let i = 1; i < 40; i++) {
-      offer(ready, `s${i}`, `10.0.0.${i}`);
-      if (i % 3 === 0) ready.change({ kind: "service", name: `s${i - 1}` });
-      if (i > 3) expect(ready.size).toBeGreaterThanOrEqual(3);
-      expect(ready.size).toBeLessThanOrEqual(4);
-      expect(follower.size).toBe(ready.size);
+      offer(cache, `s${i}`, `10.0.0.${i}`);
+      if (i % 3 === 0) cache.change({ kind: "service", name: `s${i - 1}` });
+      if (i > 3) expect(cache.size).toBeGreaterThanOrEqual(3);
+      expect(cache.size).toBeLessThanOrEqual(4);
+      expect(follower.size).toBe(cache.size);
       for (const [n, name] of Array.from({ length: i + 1 }, (_, k) => [k, `s${k}`] as const))
-        expect(said(replies, name), `${n} after ${i}`).toEqual(ask(ready, name));
+        expect(said(replies, name), `${n} after ${i}`).toEqual(ask(cache, name));
     }
     stop();
-    ready.change({ kind: "all" });
+    cache.change({ kind: "all" });
     expect(follower.size).toBeGreaterThan(0);
-    const late = new AnswerTable(bounds, ready.uses);
-    offer(ready, "late", "10.0.0.1");
-    ready.follow((step) => applyStep(late, new CachedReplies(late), step));
+    const late = new AnswerTable(bounds, cache.uses);
+    offer(cache, "late", "10.0.0.1");
+    cache.follow((step) => applyStep(late, new CachedReplies(late), step));
     expect(late.size).toBe(1);
   });
 
   test("stay when a follower uses them, while others are evicted", () => {
-    const ready = new ResponseCache(bounds, () => 0);
-    const follower = new AnswerTable(bounds, ready.uses);
+    const cache = new ResponseCache(bounds, () => 0);
+    const follower = new AnswerTable(bounds, cache.uses);
     const replies = new CachedReplies(follower);
-    ready.follow((step) => applyStep(follower, replies, step));
-    offer(ready, "hot", "10.0.0.1");
+    cache.follow((step) => applyStep(follower, replies, step));
+    offer(cache, "hot", "10.0.0.1");
     for (let i = 0; i < 40; i++) {
       expect(said(replies, "hot")).toBeDefined();
-      offer(ready, `s${i}`, "10.0.0.2");
+      offer(cache, `s${i}`, "10.0.0.2");
     }
-    expect(ready.size).toBe(4);
+    expect(cache.size).toBe(4);
   });
 
   test("are created for one answer in eight once the table is full", () => {
     let turn = 0;
-    const ready = new ResponseCache(bounds, () => (turn++ % 64) / 64);
-    for (let i = 0; i < 4; i++) offer(ready, `s${i}`, "10.0.0.1");
+    const cache = new ResponseCache(bounds, () => (turn++ % 64) / 64);
+    for (let i = 0; i < 4; i++) offer(cache, `s${i}`, "10.0.0.1");
     turn = 0;
     let kept = 0;
     for (let i = 0; i < 64; i++) {
-      offer(ready, `t${i}`, "10.0.0.1");
-      if (ready.has(query(`t${i}`))) kept++;
+      offer(cache, `t${i}`, "10.0.0.1");
+      if (cache.has(query(`t${i}`))) kept++;
     }
     expect(kept).toBeGreaterThan(4);
     expect(kept).toBeLessThan(12);

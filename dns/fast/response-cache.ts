@@ -33,13 +33,13 @@ import type { TableStep } from "./table-step.ts";
 
 export interface CacheRules {
   readonly cookies: CookieJar;
-  readonly gate: RateAdmission;
+  readonly admission: RateAdmission;
 }
 
 /** Fraction of the answers that are cached while there is no free space. */
 const admittedPart = 1 / 8;
 
-const keptTypes: ReadonlySet<number> = new Set([
+const cachedTypes: ReadonlySet<number> = new Set([
   typeNumbers.A,
   typeNumbers.AAAA,
   typeNumbers.SRV,
@@ -56,7 +56,7 @@ export class ResponseCache {
   readonly #random: () => number;
   readonly #followers = new Listeners<[TableStep]>();
   #changes = 0;
-  readonly #gate: RateAdmission | undefined;
+  readonly #admission: RateAdmission | undefined;
   #notice: Uint8Array = new Uint8Array(0);
   readonly #out: Uint8Array;
 
@@ -65,7 +65,7 @@ export class ResponseCache {
     this.#table = new AnswerTable(bounds, this.uses);
     this.#ring = new AnswerRing(bounds, this.uses);
     this.#replies = new CachedReplies(this.#table, rules?.cookies);
-    this.#gate = rules?.gate;
+    this.#admission = rules?.admission;
     this.#random = random;
     this.#out = new Uint8Array(Math.max(queryBytesMax, bounds.udpBytesMax));
   }
@@ -84,7 +84,7 @@ export class ResponseCache {
     if (query.length > out.length) return undefined;
     out.set(query);
     if (!replies.find(out, 0, query.length, out.length, client)) return undefined;
-    const verdict = this.#gate?.judge(client, replies.foundHash, replies.foundCookieValid) ?? "send";
+    const verdict = this.#admission?.judge(client, replies.foundHash, replies.foundCookieValid) ?? "send";
     if (verdict === "drop") return "none";
     if (verdict === "slip") return out.subarray(0, replies.writeTruncated(out, 0, client));
     return out.subarray(0, replies.write(out, 0, Math.floor(this.#random() * 0x100000000), client));
@@ -104,7 +104,7 @@ export class ResponseCache {
     const [question] = reply.questions;
     if (mark !== this.#changes || resolution.rcode !== rcodes.NOERROR || resolution.dependsOn.length === 0)
       return;
-    if (!question || !keptTypes.has(question.type)) return;
+    if (!question || !cachedTypes.has(question.type)) return;
     const key = questionKey(reply);
     if (this.#table.has(key)) return;
     if (this.#ring.isFull && this.#random() >= admittedPart) return;

@@ -23,8 +23,11 @@ export function findRotation(reply: Message, bytes: Uint8Array, questionEnd: num
   const kinds = new Set(reply.answers.map(({ data }) => data.kind));
   const [kind] = kinds;
   const rotates = kinds.size === 1 && (kind === "A" || kind === "AAAA" || kind === "SRV");
-  const plainRest = reply.additionals.every(({ data }) => data.kind === "A" || data.kind === "AAAA");
-  if (!rotates || !plainRest || reply.authorities.length > 0 || bytes.length > pointerMax) return undefined;
+  const hasPlainAdditionals = reply.additionals.every(
+    ({ data }) => data.kind === "A" || data.kind === "AAAA",
+  );
+  if (!rotates || !hasPlainAdditionals || reply.authorities.length > 0 || bytes.length > pointerMax)
+    return undefined;
 
   const numbers: number[] = [];
   const namesAt = new Map<string, number[]>();

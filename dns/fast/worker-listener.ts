@@ -55,7 +55,7 @@ export interface WorkerFacts {
 
 export class WorkerUdpListener {
   readonly #handlers: UdpHandlers;
-  readonly #ready: ResponseCache;
+  readonly #cache: ResponseCache;
   readonly #facts: WorkerFacts;
   readonly #shared = sharedBytes();
   readonly #words = sharedWords(this.#shared);
@@ -68,9 +68,9 @@ export class WorkerUdpListener {
   #restart: Timer | undefined;
   #exempt: readonly ExemptRange[] = [];
 
-  constructor(handlers: UdpHandlers, ready: ResponseCache, facts: WorkerFacts) {
+  constructor(handlers: UdpHandlers, cache: ResponseCache, facts: WorkerFacts) {
     this.#handlers = handlers;
-    this.#ready = ready;
+    this.#cache = cache;
     this.#facts = facts;
   }
 
@@ -125,7 +125,7 @@ export class WorkerUdpListener {
         fd: this.#fd,
         clientAddressBytes: this.#clientAddressBytes,
         bounds,
-        uses: this.#ready.uses,
+        uses: this.#cache.uses,
         passedMax: limits.inflightMax,
         shared: this.#shared,
         seed: randomInt(1, 0x7fffffff),
@@ -135,8 +135,8 @@ export class WorkerUdpListener {
     });
     this.#worker = worker;
     this.#exempt = [];
-    this.#tellExempt(worker);
-    this.#unfollow = this.#ready.follow((step) => this.#tell(worker, step));
+    this.#postExempt(worker);
+    this.#unfollow = this.#cache.follow((step) => this.#post(worker, step));
     worker.on("message", (queries: PassedQueries) => this.#take(queries));
     // The event `online` is too early: the thread has yet to load its modules.
     worker.once("message", () => this.#leaveSocket());
@@ -155,29 +155,29 @@ export class WorkerUdpListener {
     this.#stopReceiving = undefined;
   }
 
-  #tell(worker: Worker, step: WorkerStep): void {
+  #post(worker: Worker, step: WorkerStep): void {
     worker.postMessage(step);
     Atomics.add(this.#words, word.generation, 1);
   }
 
-  #tellExempt(worker: Worker): void {
+  #postExempt(worker: Worker): void {
     const ranges = this.#facts.exempt();
     if (ranges === this.#exempt) return;
     this.#exempt = ranges;
-    this.#tell(worker, { kind: "exempt", ranges });
+    this.#post(worker, { kind: "exempt", ranges });
   }
 
   #take(queries: PassedQueries): void {
     Atomics.sub(this.#words, word.passed, queries.length);
-    if (this.#worker) this.#tellExempt(this.#worker);
+    if (this.#worker) this.#postExempt(this.#worker);
     for (const [query, client] of queries) this.#answer(query, client);
   }
 
   #answer(query: Uint8Array, client: Uint8Array): void {
     const ip = readSocketAddress(client);
-    const ready = this.#handlers.ready(query, ip);
-    if (ready === undefined) void this.#general(query, client, ip);
-    else if (ready !== "none") sendDatagram(this.#fd, ready, client);
+    const cache = this.#handlers.cached(query, ip);
+    if (cache === undefined) void this.#general(query, client, ip);
+    else if (cache !== "none") sendDatagram(this.#fd, cache, client);
   }
 
   async #general(query: Uint8Array, client: Uint8Array, ip: Ip): Promise<void> {

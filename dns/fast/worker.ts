@@ -49,7 +49,7 @@ function run(options: WorkerOptions, port: MessagePort): void {
   client.bytes = batch.names;
   client.length = address.length;
   let exempt: readonly ExemptRange[] = [];
-  const gate = new RateAdmission(options.rate, options.seed, systemClock, () => exempt);
+  const admission = new RateAdmission(options.rate, options.seed, systemClock, () => exempt);
   let generation = 0;
   let random = options.seed | 1;
   let singles = 0;
@@ -81,8 +81,8 @@ function run(options: WorkerOptions, port: MessagePort): void {
 
   const answer = (count: number) => {
     const passed: [Uint8Array, Uint8Array][] = [];
-    const limitedBefore = gate.slipped + gate.dropped;
-    let ready = 0;
+    const limitedBefore = admission.slipped + admission.dropped;
+    let cached = 0;
     let dropped = 0;
     client.nowSeconds = Math.floor(systemClock.wallMs() / 1000);
     if (singles > 0) singles--;
@@ -96,8 +96,8 @@ function run(options: WorkerOptions, port: MessagePort): void {
         else passed.push([new Uint8Array(batch.messages.subarray(start, start + length)), batch.client(i)]);
         continue;
       }
-      ready++;
-      const verdict = gate.judge(client, replies.foundHash, replies.foundCookieValid);
+      cached++;
+      const verdict = admission.judge(client, replies.foundHash, replies.foundCookieValid);
       if (verdict === "drop") continue;
       random ^= random << 13;
       random ^= random >>> 17;
@@ -109,9 +109,9 @@ function run(options: WorkerOptions, port: MessagePort): void {
       batch.addReply(i, replyBytes, singles === 0);
     }
     send();
-    if (ready > 0) Atomics.add(counters, counter.ready, BigInt(ready));
+    if (cached > 0) Atomics.add(counters, counter.ready, BigInt(cached));
     if (dropped > 0) Atomics.add(counters, counter.dropped, BigInt(dropped));
-    const limited = gate.slipped + gate.dropped - limitedBefore;
+    const limited = admission.slipped + admission.dropped - limitedBefore;
     if (limited > 0) Atomics.add(counters, counter.limited, BigInt(limited));
     if (passed.length > 0) pass(passed);
   };

@@ -26,7 +26,7 @@ export interface AnswerCacheLimits {
   readonly staleTtlSeconds: number;
 }
 
-export interface Kept {
+export interface CachedAnswer {
   readonly message: Message;
   /** Seconds since expiry; negative while the answer is fresh. */
   readonly staleSeconds: number;
@@ -38,7 +38,7 @@ interface Entry {
   readonly message: Message;
   readonly storedAtMs: number;
   readonly ttlSeconds: number;
-  asked: number;
+  hits: number;
 }
 
 /** Approximate size of an object in memory, relative to its size on the wire. */
@@ -62,7 +62,7 @@ export class AnswerCache {
     });
   }
 
-  get(key: string): Kept | undefined {
+  get(key: string): CachedAnswer | undefined {
     const entry = this.#entries.get(key);
     if (!entry) return undefined;
     const ageSeconds = Math.floor((this.#clock.monotonicMs() - entry.storedAtMs) / 1000);
@@ -84,16 +84,16 @@ export class AnswerCache {
       authorities: authorities.map(aged),
       additionals: additionals.map(aged),
     };
-    entry.asked++;
+    entry.hits++;
     const endsSoon =
-      entry.asked > 1 && ttlSeconds >= renewedTtlSecondsMin && -staleSeconds <= ttlSeconds * littleLeft;
+      entry.hits > 1 && ttlSeconds >= renewedTtlSecondsMin && -staleSeconds <= ttlSeconds * littleLeft;
     return { message, staleSeconds, endsSoon };
   }
 
   put(key: string, message: Message): void {
     const ttlSeconds = this.#ttlOf(message);
     if (ttlSeconds > 0)
-      this.#entries.set(key, { message, storedAtMs: this.#clock.monotonicMs(), ttlSeconds, asked: 0 });
+      this.#entries.set(key, { message, storedAtMs: this.#clock.monotonicMs(), ttlSeconds, hits: 0 });
   }
 
   clear(): void {

@@ -25,11 +25,15 @@ const slowMs = 20;
 
 /** Keeps the given order, except that much slower servers come after the others, and suspended ones last. */
 export function inOrder(upstreams: readonly Upstream[]): Upstream[] {
-  const awake = upstreams.filter(({ rests }) => !rests);
-  const limitMs = Math.min(...awake.map(({ roundTripMs }) => roundTripMs)) * slowFactor + slowMs;
+  const available = upstreams.filter(({ isSuspended }) => !isSuspended);
+  const limitMs = Math.min(...available.map(({ roundTripMs }) => roundTripMs)) * slowFactor + slowMs;
   const isSlow = ({ roundTripMs }: Upstream) => roundTripMs > limitMs;
-  const slow = awake.filter(isSlow).toSorted((a, b) => a.roundTripMs - b.roundTripMs);
-  return [...awake.filter((each) => !isSlow(each)), ...slow, ...upstreams.filter(({ rests }) => rests)];
+  const slow = available.filter(isSlow).toSorted((a, b) => a.roundTripMs - b.roundTripMs);
+  return [
+    ...available.filter((each) => !isSlow(each)),
+    ...slow,
+    ...upstreams.filter(({ isSuspended }) => isSuspended),
+  ];
 }
 
 /** Returns the best reply, or throws the last failure. @param upstreams at least one, best first */

@@ -229,24 +229,24 @@ describe("the cache", () => {
     ["a truncated answer not at all", { ...positive(30), truncated: true }, 0],
   ] as const)("keeps %s", async (_what, message, seconds) => {
     const clock = new ManualClock();
-    const kept = new AnswerCache(cache, clock);
-    kept.put("x", message);
+    const cached = new AnswerCache(cache, clock);
+    cached.put("x", message);
     if (seconds > 0) {
       await clock.advance(seconds * 1000 - 1);
-      expect(kept.get("x")).toBeDefined();
+      expect(cached.get("x")).toBeDefined();
       await clock.advance(1);
     }
-    expect(kept.get("x")).toBeUndefined();
+    expect(cached.get("x")).toBeUndefined();
   });
 
   test("returns TTLs reduced by the elapsed time, and stays within its limits", async () => {
     const clock = new ManualClock();
-    const kept = new AnswerCache(cache, clock);
-    kept.put("x", positive(30));
+    const cached = new AnswerCache(cache, clock);
+    cached.put("x", positive(30));
     await clock.advance(12_000);
-    expect(kept.get("x")?.message.answers[0]?.ttlSeconds).toBe(18);
-    for (let i = 0; i < 500; i++) kept.put(`x${i}`, positive(30));
-    expect(kept.size).toBe(100);
+    expect(cached.get("x")?.message.answers[0]?.ttlSeconds).toBe(18);
+    for (let i = 0; i < 500; i++) cached.put(`x${i}`, positive(30));
+    expect(cached.size).toBe(100);
   });
 });
 

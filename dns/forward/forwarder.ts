@@ -30,7 +30,7 @@ import {
   type Question,
   rcodes,
 } from "../wire/index.ts";
-import { AnswerCache, type AnswerCacheLimits, cacheKey, type Kept } from "./answer-cache.ts";
+import { AnswerCache, type AnswerCacheLimits, type CachedAnswer, cacheKey } from "./answer-cache.ts";
 import { askSeveral, inOrder } from "./ask-several.ts";
 import { loopFound } from "./loop-check.ts";
 import { isAnswer, type QueryBits, type UpstreamOptions } from "./upstream.ts";
@@ -57,6 +57,7 @@ export interface ForwarderOptions extends UpstreamOptions {
 
 export interface UpstreamStats {
   readonly server: string;
+  /** True while the server is suspended. */
   readonly rests: boolean;
   /** True when the server forwards our questions back to us. */
   readonly loops: boolean;
@@ -73,14 +74,14 @@ export interface ForwarderStats {
   readonly upstreams: readonly UpstreamStats[];
 }
 
-interface Asked {
+interface ForwardRequest {
   readonly question: Question;
   readonly bits: QueryBits;
   /** True when one of our upstream resolvers may have sent the question. */
   readonly mayBeReturned: boolean;
 }
 
-interface UnderWay {
+interface PendingRequest {
   readonly work: Promise<Message>;
   /** Aborts when the only remaining servers forward the question back to us. */
   readonly returns: AbortSignal;
@@ -98,8 +99,8 @@ export class UpstreamForwarder implements Forwarder {
   #version = 0;
   readonly #cache: AnswerCache;
   readonly #failures: LRUCache<string, Failure>;
-  readonly #underWay = new Map<string, UnderWay>();
-  #asked = 0;
+  readonly #pending = new Map<string, PendingRequest>();
+  #requests = 0;
   #cacheHits = 0;
   #stale = 0;
   #failed = 0;
@@ -117,23 +118,23 @@ export class UpstreamForwarder implements Forwarder {
     this.#noteServers();
     const key = cacheKey(question, bits);
     const mayBeReturned = client !== undefined && this.#isResolver(client);
-    const asked = { question, bits, mayBeReturned };
-    const kept = this.#cache.get(key);
-    if (kept && kept.staleSeconds < 0) {
+    const request = { question, bits, mayBeReturned };
+    const cached = this.#cache.get(key);
+    if (cached && cached.staleSeconds < 0) {
       this.#cacheHits++;
-      if (kept.endsSoon) this.#renew(key, asked);
-      return given(kept.message, question.name);
+      if (cached.endsSoon) this.#renew(key, request);
+      return replyFor(cached.message, question.name);
     }
-    const failure = this.#recentFailure(key, kept !== undefined);
-    if (failure && kept) return this.#giveStale(kept, question.name);
-    if (failure?.message) return given(failure.message, question.name);
+    const failure = this.#recentFailure(key, cached !== undefined);
+    if (failure && cached) return this.#staleReply(cached, question.name);
+    if (failure?.message) return replyFor(failure.message, question.name);
     if (failure) throw failure.error;
-    const underWay = this.#underWay.get(key);
-    if (underWay && mayBeReturned) {
-      return given(await unlessReturned(underWay, question), question.name);
+    const pending = this.#pending.get(key);
+    if (pending && mayBeReturned) {
+      return replyFor(await unlessReturned(pending, question), question.name);
     }
-    if (kept) return this.#freshOrStale(kept, key, asked);
-    return given(await this.#start(key, asked), question.name);
+    if (cached) return this.#freshOrStale(cached, key, request);
+    return replyFor(await this.#start(key, request), question.name);
   }
 
   returned(query: Message): "question" | "check" | undefined {
@@ -150,18 +151,18 @@ export class UpstreamForwarder implements Forwarder {
   }
 
   hasServerFor(name: string): boolean {
-    return this.#upstreams.for(name).some(({ rests, loops }) => !rests && !loops);
+    return this.#upstreams.for(name).some(({ isSuspended, loops }) => !isSuspended && !loops);
   }
 
   stats(): ForwarderStats {
     return {
-      asked: this.#asked,
+      asked: this.#requests,
       cacheHits: this.#cacheHits,
       stale: this.#stale,
       failed: this.#failed,
-      inflight: this.#underWay.size,
+      inflight: this.#pending.size,
       cached: this.#cache.size,
-      upstreams: [...this.#upstreams.all()].map(([server, { rests, loops, roundTripMs }]) => ({
+      upstreams: [...this.#upstreams.all()].map(([server, { isSuspended: rests, loops, roundTripMs }]) => ({
         server,
         rests,
         loops,
@@ -182,50 +183,50 @@ export class UpstreamForwarder implements Forwarder {
   }
 
   /** Runs in the background, if the limits allow it. */
-  #renew(key: string, asked: Asked): void {
-    if (this.#underWay.has(key) || this.#underWay.size * 2 >= this.#options.inflightMax) return;
-    this.#start(key, asked).catch(() => undefined);
+  #renew(key: string, request: ForwardRequest): void {
+    if (this.#pending.has(key) || this.#pending.size * 2 >= this.#options.inflightMax) return;
+    this.#start(key, request).catch(() => undefined);
   }
 
-  async #freshOrStale(kept: Kept, key: string, asked: Asked): Promise<Forwarded> {
+  async #freshOrStale(cached: CachedAnswer, key: string, request: ForwardRequest): Promise<Forwarded> {
     const { clock, staleAfterMs } = this.#options;
-    const { name } = asked.question;
-    const fresh = this.#start(key, asked).catch(() => undefined);
+    const { name } = request.question;
+    const fresh = this.#start(key, request).catch(() => undefined);
     const message = await waitAtMost(clock, staleAfterMs, fresh);
-    return message && isAnswer(message) ? given(message, name) : this.#giveStale(kept, name);
+    return message && isAnswer(message) ? replyFor(message, name) : this.#staleReply(cached, name);
   }
 
-  #giveStale({ message, staleSeconds }: Kept, name: string): Forwarded {
+  #staleReply({ message, staleSeconds }: CachedAnswer, name: string): Forwarded {
     this.#stale++;
     const nxdomain = message.rcode === rcodes.NXDOMAIN;
     const code = nxdomain ? extendedErrors.StaleNxdomain : extendedErrors.StaleAnswer;
-    return { ...given(message, name), errors: [{ code, text: `expired ${staleSeconds} s ago` }] };
+    return { ...replyFor(message, name), errors: [{ code, text: `expired ${staleSeconds} s ago` }] };
   }
 
-  async #start(key: string, asked: Asked): Promise<Message> {
-    const underWay = this.#underWay.get(key);
-    if (underWay) return underWay.work;
+  async #start(key: string, request: ForwardRequest): Promise<Message> {
+    const pending = this.#pending.get(key);
+    if (pending) return pending.work;
     const { inflightMax } = this.#options;
-    if (this.#underWay.size >= inflightMax) {
+    if (this.#pending.size >= inflightMax) {
       throw new FabricError(
         "DNS_FORWARD_OVERLOADED",
-        `forward ${asked.question.name}: ${inflightMax} queries are in progress; check why the upstream servers are slow`,
+        `forward ${request.question.name}: ${inflightMax} queries are in progress; check why the upstream servers are slow`,
       );
     }
     const asOf = this.#version;
     const returns = new AbortController();
-    const work = this.#ask(asked, returns)
+    const work = this.#ask(request, returns)
       .then(
         (message) => (asOf === this.#upstreams.version() ? this.#learn(key, message) : message),
         (error: unknown) => {
           // A loop that affects a resolver's question does not affect those of containers.
-          const isOfResolver = asked.mayBeReturned && isFabricError(error, "DNS_FORWARD_LOOP");
+          const isOfResolver = request.mayBeReturned && isFabricError(error, "DNS_FORWARD_LOOP");
           if (!isOfResolver) this.#noteFailure(key, { error });
           throw error;
         },
       )
-      .finally(() => this.#underWay.delete(key));
-    this.#underWay.set(key, { work, returns: returns.signal });
+      .finally(() => this.#pending.delete(key));
+    this.#pending.set(key, { work, returns: returns.signal });
     return work;
   }
 
@@ -241,7 +242,7 @@ export class UpstreamForwarder implements Forwarder {
     this.#failures.set(key, { atMs: this.#options.clock.monotonicMs(), ...what });
   }
 
-  async #ask({ question, bits, mayBeReturned }: Asked, returns: AbortController): Promise<Message> {
+  async #ask({ question, bits, mayBeReturned }: ForwardRequest, returns: AbortController): Promise<Message> {
     const { clock, triesMax, hedgeMinMs, hedgesMax } = this.#options;
     const failed = (what: string, cause?: unknown) =>
       new FabricError(
@@ -249,12 +250,12 @@ export class UpstreamForwarder implements Forwarder {
         `forward ${question.name || "."}: ${what}; check the upstream servers`,
         { cause },
       );
-    this.#asked++;
+    this.#requests++;
     for (;;) {
       const all = this.#upstreams.for(question.name);
       if (all.length === 0) throw failed("no upstream server is configured");
       const others = all.filter(({ loops }) => !loops);
-      for (const each of all) if (each.loops) each.lookForLoop();
+      for (const each of all) if (each.loops) each.checkForLoop();
       const evenIfTheyLoop = others.length === 0;
       const servers = all.map(({ server }) => server);
       if (evenIfTheyLoop) returns.abort();
@@ -303,7 +304,7 @@ export class UpstreamForwarder implements Forwarder {
 }
 
 /** Returns the answer, unless the question is our own and came back: it would wait for itself. */
-function unlessReturned({ work, returns }: UnderWay, question: Question): Promise<Message> {
+function unlessReturned({ work, returns }: PendingRequest, question: Question): Promise<Message> {
   return new Promise((resolve, reject) => {
     const giveUp = () => reject(loopFound(question, []));
     work.then(resolve, reject).finally(() => returns.removeEventListener("abort", giveUp));
@@ -313,7 +314,7 @@ function unlessReturned({ work, returns }: UnderWay, question: Question): Promis
 }
 
 /** Returns the answer with the name in the case of this client's question, and with the server's extended errors. */
-function given(message: Message, name: string): Forwarded {
+function replyFor(message: Message, name: string): Forwarded {
   const lower = lowerName(name);
   const answers = message.answers.map((record) =>
     lowerName(record.name) === lower ? { ...record, name } : record,

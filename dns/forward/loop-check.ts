@@ -67,7 +67,9 @@ export function isOnHost({ address }: NameServer): boolean {
   const [ip = ""] = address.split("%");
   if (isIP(ip) === 0) return false;
   if (isLoopback(parseIp(ip))) return true;
-  return Object.values(networkInterfaces()).some((held) => held?.some((each) => each.address === ip));
+  return Object.values(networkInterfaces()).some((addresses) =>
+    addresses?.some((each) => each.address === ip),
+  );
 }
 
 export interface LoopCheckOptions {
@@ -97,7 +99,7 @@ export class LoopCheck {
   readonly #waiting = new Set<() => void>();
   readonly #unwatch: () => void;
   #found = false;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(server: NameServer, options: LoopCheckOptions, ask: (question: Question) => Promise<unknown>) {
     this.#server = server;
@@ -116,18 +118,18 @@ export class LoopCheck {
 
   /** Must be called for each question. */
   begin(): void {
-    if (this.#found || this.#lookedAtMs < 0) this.look();
+    if (this.#found || this.#checkedAtMs < 0) this.check();
   }
 
   /**
    * Tests the server. A reply to a name that did not come back clears it; silence proves nothing.
    * @param isUrgent the server did not reply in time
    */
-  look(isUrgent = this.#found): void {
+  check(isUrgent = this.#found): void {
     const { clock, watch, mayAskUs, loopCheckMs, randomId } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#lookedAtMs + (isUrgent ? loopCheckMs / urgentFactor : loopCheckMs)) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs < this.#checkedAtMs + (isUrgent ? loopCheckMs / urgentFactor : loopCheckMs)) return;
+    this.#checkedAtMs = nowMs;
     if (!mayAskUs(this.#server)) return;
     let cameBack = false;
     // A top-level domain must not consist of digits only.

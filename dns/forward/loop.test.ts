@@ -66,7 +66,7 @@ async function serve(answer: (query: Message) => Promise<Message>, address = "12
 
 /** Forwards every name to our server. Concurrent equal questions share one answer. */
 function resolver(host: Host, { second, passesOn = false }: Manner = {}, address?: string, port?: number) {
-  const underWay = new Map<string, Promise<Message>>();
+  const pending = new Map<string, Promise<Message>>();
   const options = { clock: systemClock, timeoutMs: serverTimeoutMs };
   const resolve = async ({ edns, ...plain }: Message): Promise<Message> => {
     const query = passesOn && edns ? { ...plain, edns } : plain;
@@ -77,8 +77,8 @@ function resolver(host: Host, { second, passesOn = false }: Manner = {}, address
   return serve(
     (query) => {
       const key = `${query.questions[0]?.name.toLowerCase()} ${query.questions[0]?.type}`;
-      const work = underWay.get(key) ?? resolve(query).finally(() => underWay.delete(key));
-      underWay.set(key, work);
+      const work = pending.get(key) ?? resolve(query).finally(() => pending.delete(key));
+      pending.set(key, work);
       return work;
     },
     address,

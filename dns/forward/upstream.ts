@@ -88,7 +88,7 @@ export class Upstream {
   }
 
   /** True while the server is suspended: it did not reply recently, nor to a probe since. */
-  get rests(): boolean {
+  get isSuspended(): boolean {
     return this.#isPaused;
   }
 
@@ -98,8 +98,8 @@ export class Upstream {
   }
 
   /** Checks whether it still does. */
-  lookForLoop(): void {
-    this.#loop.look();
+  checkForLoop(): void {
+    this.#loop.check();
   }
 
   /** 0 before the first measurement. */
@@ -116,7 +116,7 @@ export class Upstream {
   async ask(question: Question, bits: QueryBits, evenIfItLoops: boolean): Promise<Message> {
     const { clock, hedgeMinMs } = this.#options;
     this.#loop.begin();
-    const doubt = clock.setTimer(hedgeMinMs, () => this.#loop.look());
+    const doubt = clock.setTimer(hedgeMinMs, () => this.#loop.check());
     try {
       const work = this.#exchange(question, bits);
       const reply = await (evenIfItLoops ? work : this.#loop.guard(work, question));
@@ -124,7 +124,7 @@ export class Upstream {
       else if (!this.loops) this.#pause(1);
       return reply;
     } catch (error) {
-      this.#loop.look(true);
+      this.#loop.check(true);
       if (!this.loops) this.#pause(this.#failures + 1);
       throw error;
     } finally {

@@ -52,12 +52,12 @@ export class Certificate {
 
   #arm(apply: (pair: Pair) => void): void {
     this.#timer = this.#clock.setTimer(this.#refreshMs, () => {
-      this.#look(apply);
+      this.#poll(apply);
       this.#arm(apply);
     });
   }
 
-  #look(apply: (pair: Pair) => void): void {
+  #poll(apply: (pair: Pair) => void): void {
     let pair: Pair | undefined;
     try {
       pair = this.#read();

@@ -4,7 +4,7 @@
  */
 export class FrameReader {
   readonly #messageBytesMax: number;
-  #rest: Buffer = Buffer.alloc(0);
+  #partial: Buffer = Buffer.alloc(0);
 
   constructor(messageBytesMax: number) {
     this.#messageBytesMax = messageBytesMax;
@@ -12,12 +12,12 @@ export class FrameReader {
 
   /** True between two messages. */
   get idle(): boolean {
-    return this.#rest.length === 0;
+    return this.#partial.length === 0;
   }
 
   /** Returns the messages that are complete; undefined when the peer announces one that is empty or too large. */
   push(chunk: Buffer): Buffer[] | undefined {
-    let rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    let rest = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk]);
     const messages: Buffer[] = [];
     while (rest.length >= 2) {
       const length = rest.readUInt16BE(0);
@@ -26,7 +26,7 @@ export class FrameReader {
       messages.push(rest.subarray(2, 2 + length));
       rest = rest.subarray(2 + length);
     }
-    this.#rest = rest;
+    this.#partial = rest;
     return messages;
   }
 }

@@ -126,13 +126,13 @@ export class TcpListener {
       return undefined;
     }
     const client = parseZonedIp(socket.remoteAddress).ip;
-    const held = this.#connectionsOf.get(client) ?? 0;
-    if (held >= this.#limits.connectionsPerClientMax) {
+    const open = this.#connectionsOf.get(client) ?? 0;
+    if (open >= this.#limits.connectionsPerClientMax) {
       this.#handlers.onDropped();
       socket.destroy();
       return undefined;
     }
-    this.#connectionsOf.set(client, held + 1);
+    this.#connectionsOf.set(client, open + 1);
     socket.once("close", () => {
       const left = (this.#connectionsOf.get(client) ?? 1) - 1;
       if (left > 0) this.#connectionsOf.set(client, left);

@@ -11,7 +11,7 @@ export interface UdpHandlers {
   /**
    * Returns a cached reply, valid until the next call; "none" if no reply may be sent; undefined for the general path.
    */
-  readonly ready: (query: Uint8Array, client: Ip) => Uint8Array | "none" | undefined;
+  readonly cached: (query: Uint8Array, client: Ip) => Uint8Array | "none" | undefined;
   readonly handle: (query: Uint8Array, client: Ip) => Promise<Uint8Array | undefined>;
   readonly onDropped: () => void;
 }
@@ -51,9 +51,9 @@ export class UdpListener {
     socket.on("error", () => this.#handlers.onDropped());
     socket.on("message", (query, from) => {
       const client = parseZonedIp(from.address).ip;
-      const ready = this.#handlers.ready(query, client);
-      if (ready === undefined) void this.#general(socket, query, client, from);
-      else if (ready !== "none") socket.send(Buffer.from(ready), from.port, from.address);
+      const cached = this.#handlers.cached(query, client);
+      if (cached === undefined) void this.#general(socket, query, client, from);
+      else if (cached !== "none") socket.send(Buffer.from(cached), from.port, from.address);
     });
     return { address: endpoint.address, port: socket.address().port };
   }

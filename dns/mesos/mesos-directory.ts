@@ -142,7 +142,7 @@ export class MesosDirectory {
     const labels = nameLabels(name).slice(0, -domain.split(".").length);
     // Only the answers are used, so the authority section does not matter.
     const none = record(domain, 0, { kind: "TXT", texts: [] });
-    const asked: NamingQuestion = {
+    const request: NamingQuestion = {
       question: { name, type, class: classIn },
       labels,
       domain,
@@ -158,7 +158,7 @@ export class MesosDirectory {
       follow: async (_alias, answers, dependsOn): Promise<Resolution> => found(answers, dependsOn),
       lookup: async () => undefined,
     };
-    return (await this.#scheme.resolve(asked)).answers.map(({ data }) => data);
+    return (await this.#scheme.resolve(request)).answers.map(({ data }) => data);
   }
 }
 

@@ -48,26 +48,26 @@ export class MesosNaming implements NamingScheme {
     return { kind, parts, ttlReason: isService ? "that of the service" : "that of nodes" };
   }
 
-  async resolve(asked: NamingQuestion): Promise<Resolution> {
-    const { question, soa, labels, ttl, nameservers } = asked;
+  async resolve(request: NamingQuestion): Promise<Resolution> {
+    const { question, soa, labels, ttl, nameservers } = request;
     const name = parseMesosName(labels);
     switch (name.kind) {
       case "apex":
-        return this.#resolveApex(asked);
+        return this.#resolveApex(request);
       case "nameserver":
         return answer(addressAnswers(question, ttl.nodeSeconds, nameservers), soa, []);
       case "servers":
-        return this.#resolveServers(asked, name);
+        return this.#resolveServers(request, name);
       case "nodes":
-        return this.#resolveNodes(asked);
+        return this.#resolveNodes(request);
       case "node":
-        return this.#resolveNode(asked, name.name);
+        return this.#resolveNode(request, name.name);
       case "scheduler":
-        return this.#resolveScheduler(asked, name);
+        return this.#resolveScheduler(request, name);
       case "task":
-        return this.#resolveTask(asked, name);
+        return this.#resolveTask(request, name);
       case "service":
-        return this.#resolveService(asked, name);
+        return this.#resolveService(request, name);
       case "empty":
         return negative(rcodes.NOERROR, soa, []);
       default:
@@ -85,10 +85,10 @@ export class MesosNaming implements NamingScheme {
 
   /** The servers change without a catalog event, so answers with them are never cached. */
   #resolveServers(
-    asked: NamingQuestion,
+    request: NamingQuestion,
     { which, isService }: Of<"servers">,
   ): Resolution | Promise<Resolution> {
-    const { question, soa, ttl } = asked;
+    const { question, soa, ttl } = request;
     const all = this.#servers();
     const chosen = which === "leader" ? all.slice(0, 1) : which === "all" ? all : all.slice(which, which + 1);
     if (typeof which === "number" && chosen.length === 0) return negative(rcodes.NXDOMAIN, soa, []);
@@ -108,7 +108,7 @@ export class MesosNaming implements NamingScheme {
     const [named] = chosen.filter(({ host }) => !isIp(host) && isPlainName(host));
     if (ips.length > 0 || !named) return answer(addressAnswers(question, ttl.nodeSeconds, ips), soa, []);
     const alias = record(question.name, ttl.nodeSeconds, { kind: "CNAME", target: named.host });
-    return asked.follow(named.host, [alias], []);
+    return request.follow(named.host, [alias], []);
   }
 
   async #resolveNodes({ question, soa, ttl, catalog, datacenter }: NamingQuestion): Promise<Resolution> {
@@ -129,36 +129,36 @@ export class MesosNaming implements NamingScheme {
 
   /** The scheduler is the service named like the framework. Names may exist below it even if it has no instances. */
   async #resolveScheduler(
-    asked: NamingQuestion,
+    request: NamingQuestion,
     { framework, isService }: Of<"scheduler">,
   ): Promise<Resolution> {
-    const { instances, dependsOn } = await readTasks(asked, framework, () => true);
-    if (instances.length === 0) return negative(rcodes.NOERROR, asked.soa, dependsOn);
+    const { instances, dependsOn } = await readTasks(request, framework, () => true);
+    if (instances.length === 0) return negative(rcodes.NOERROR, request.soa, dependsOn);
     return isService
-      ? this.#ports(asked, framework, { instances, dependsOn }, framework, false)
-      : addresses(asked, framework, { instances, dependsOn }, false);
+      ? this.#ports(request, framework, { instances, dependsOn }, framework, false)
+      : addresses(request, framework, { instances, dependsOn }, false);
   }
 
-  async #resolveTask(asked: NamingQuestion, { task, framework, onNode }: Of<"task">): Promise<Resolution> {
+  async #resolveTask(request: NamingQuestion, { task, framework, onNode }: Of<"task">): Promise<Resolution> {
     const inFramework = (instance: ServiceInstance) => frameworkOf(instance) === framework;
-    const tasks = await readTasks(asked, task, inFramework);
-    if (tasks.instances.length > 0) return addresses(asked, task, tasks, onNode);
+    const tasks = await readTasks(request, task, inFramework);
+    if (tasks.instances.length > 0) return addresses(request, task, tasks, onNode);
     const canonical = taskOfCanonical(task);
-    if (canonical === undefined) return negative(rcodes.NXDOMAIN, asked.soa, tasks.dependsOn);
+    if (canonical === undefined) return negative(rcodes.NXDOMAIN, request.soa, tasks.dependsOn);
     const one = await readTasks(
-      asked,
+      request,
       canonical,
       (instance) => inFramework(instance) && canonicalLabel(canonical, instance) === task,
     );
     const dependsOn = [...tasks.dependsOn, ...one.dependsOn];
-    if (one.instances.length === 0) return negative(rcodes.NXDOMAIN, asked.soa, dependsOn);
-    return addresses(asked, canonical, { instances: one.instances, dependsOn }, onNode);
+    if (one.instances.length === 0) return negative(rcodes.NXDOMAIN, request.soa, dependsOn);
+    return addresses(request, canonical, { instances: one.instances, dependsOn }, onNode);
   }
 
-  async #resolveService(asked: NamingQuestion, name: Of<"service">): Promise<Resolution> {
+  async #resolveService(request: NamingQuestion, name: Of<"service">): Promise<Resolution> {
     const { task, framework, protocol, portName, onNode } = name;
     const tasks = await readTasks(
-      asked,
+      request,
       task,
       (instance) =>
         frameworkOf(instance) === framework &&
@@ -166,8 +166,8 @@ export class MesosNaming implements NamingScheme {
         portsOf(instance, portName).length > 0 &&
         (!onNode || placeOf(instance).kind === "node"),
     );
-    if (tasks.instances.length === 0) return negative(rcodes.NXDOMAIN, asked.soa, tasks.dependsOn);
-    return this.#ports(asked, task, tasks, framework, onNode, portName);
+    if (tasks.instances.length === 0) return negative(rcodes.NXDOMAIN, request.soa, tasks.dependsOn);
+    return this.#ports(request, task, tasks, framework, onNode, portName);
   }
 
   #ports(
@@ -212,12 +212,12 @@ async function readTasks(
 }
 
 function addresses(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   task: string,
   { instances, dependsOn }: Tasks,
   onNode: boolean,
 ): Resolution | Promise<Resolution> {
-  const { question, soa, ttl, random, domain, datacenter } = asked;
+  const { question, soa, ttl, random, domain, datacenter } = request;
   const ttlSeconds = serviceTtl(ttl, task);
   if (onNode) {
     const ips = new Set<Ip>(instances.flatMap(({ nodeAddresses }) => nodeAddresses));
@@ -231,7 +231,7 @@ function addresses(
   );
   return alias === undefined || question.type === typeNumbers.CNAME
     ? answer(answers, soa, dependsOn)
-    : asked.follow(alias, answers, dependsOn);
+    : request.follow(alias, answers, dependsOn);
 }
 
 function weightOf({ weights, status }: ServiceInstance): number {

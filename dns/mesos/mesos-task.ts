@@ -29,9 +29,9 @@ export function portsOf(
   { port, ports, tags }: ServiceInstance,
   name?: string,
 ): readonly { readonly name?: string; readonly port: number }[] {
-  const isAsked = (own: string) => name === undefined || own.toLowerCase() === name;
-  if (ports) return ports.filter((each) => isAsked(each.name));
-  return name === undefined || tags.some(isAsked) ? [{ port }] : [];
+  const isRequested = (own: string) => name === undefined || own.toLowerCase() === name;
+  if (ports) return ports.filter((each) => isRequested(each.name));
+  return name === undefined || tags.some(isRequested) ? [{ port }] : [];
 }
 
 export function canonicalLabel(task: string, instance: ServiceInstance): string {

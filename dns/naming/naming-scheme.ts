@@ -66,7 +66,7 @@ export interface NamingScheme {
   readonly domain: string;
   /** @param labels in lower case, from left to right, without the domain */
   explain(labels: readonly string[]): NameMeaning;
-  resolve(asked: NamingQuestion): Promise<Resolution>;
+  resolve(request: NamingQuestion): Promise<Resolution>;
   /** @param labels the whole name below `in-addr.arpa` or `ip6.arpa`, in lower case */
   pointers?(labels: readonly string[], catalog: NamingCatalog): Promise<Pointers>;
 }

@@ -12,7 +12,7 @@ const inShop = parseIp("10.1.0.9");
 const inBack = parseIp("10.2.0.9");
 const inBoth = parseIp("10.1.0.10");
 
-function world() {
+function setUp() {
   const catalog = new MemoryCatalog();
   catalog.setContainer("web", "shop", [web, web6]);
   catalog.setContainer("db", "back", [parseIp("10.2.0.5")]);
@@ -55,7 +55,7 @@ describe("a container's full name", () => {
   test.each(["web.shop.docker.heddle", "web.shop.docker.consul", "WEB.Shop.docker.dc1.consul"])(
     "%s is answered for every client",
     async (name) => {
-      const ask = world();
+      const ask = setUp();
       expect((await ask(name))?.shown).toEqual([web]);
       expect((await ask(name, inBack, "AAAA"))?.shown).toEqual([web6]);
     },
@@ -64,12 +64,12 @@ describe("a container's full name", () => {
   test.each(["api.shop.docker.heddle", "web.back.docker.heddle", "web.shop.docker.dc9.heddle"])(
     "%s does not exist",
     async (name) => {
-      expect((await world()(name))?.rcode).toBe(rcodes.NXDOMAIN);
+      expect((await setUp()(name))?.rcode).toBe(rcodes.NXDOMAIN);
     },
   );
 
   test("is the result of a reverse lookup of its address", async () => {
-    expect((await world()("5.0.1.10.in-addr.arpa", undefined, "PTR"))?.shown).toEqual([
+    expect((await setUp()("5.0.1.10.in-addr.arpa", undefined, "PTR"))?.shown).toEqual([
       "web.shop.docker.dc1.consul",
     ]);
   });
@@ -77,13 +77,13 @@ describe("a container's full name", () => {
 
 describe("a container's short name", () => {
   test.each(["web", "WEB", "web.shop"])("%s is answered for containers in the same network", async (name) => {
-    const ask = world();
+    const ask = setUp();
     expect((await ask(name, inShop))?.shown).toEqual([web]);
     expect((await ask(name, inBoth))?.shown).toEqual([web]);
   });
 
   test("is treated as foreign for clients outside the network", async () => {
-    const ask = world();
+    const ask = setUp();
     expect(await ask("web", inBack)).toBeUndefined();
     expect(await ask("web.shop", inBack)).toBeUndefined();
     expect(await ask("web.back", inBoth)).toBeUndefined();
@@ -92,17 +92,17 @@ describe("a container's short name", () => {
   });
 
   test("is treated as foreign when the container does not exist, since another server may know it", async () => {
-    expect(await world()("api", inShop)).toBeUndefined();
+    expect(await setUp()("api", inShop)).toBeUndefined();
   });
 
   test("without an address of the requested family gives NODATA and is not treated as foreign", async () => {
-    const answer = await world()("db", inBack, "AAAA");
+    const answer = await setUp()("db", inBack, "AAAA");
     expect(answer?.rcode).toBe(rcodes.NOERROR);
     expect(answer?.shown).toEqual([]);
     expect(answer?.authorities).toHaveLength(1);
   });
 
   test("is never cached, as the answer depends on the client", async () => {
-    expect((await world()("web", inShop))?.dependsOn).toEqual([]);
+    expect((await setUp()("web", inShop))?.dependsOn).toEqual([]);
   });
 });

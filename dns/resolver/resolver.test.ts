@@ -18,7 +18,7 @@ const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   ...more,
 });
 
-function world(more: Partial<ResolverOptions> = {}) {
+function setUp(more: Partial<ResolverOptions> = {}) {
   const catalog = new MemoryCatalog();
   const resolver = new Resolver({
     catalog,
@@ -52,7 +52,7 @@ const said = (records: readonly DnsRecord[]) =>
   });
 
 test("the name of a service returns the addresses of its instances", async () => {
-  const { catalog, ask } = world();
+  const { catalog, ask } = setUp();
   catalog.setService("web", [instance(1), instance(2)]);
   expect(said((await ask("web.service.consul", "A")).answers)).toEqual(["10.0.0.1", "10.0.0.2"]);
 });
@@ -76,7 +76,7 @@ describe("health", () => {
         fc.constantFrom("A", "SRV", "ANY"),
         fc.constantFrom("web.service.consul", "v1.web.service.heddle", "_web._v2.consul"),
         async (states, health, type, name) => {
-          const { catalog, ask } = world({ health });
+          const { catalog, ask } = setUp({ health });
           catalog.setService(
             "web",
             states.map((state, i) => instance(i, state)),
@@ -99,13 +99,13 @@ describe("health", () => {
   });
 
   test("the name of a node that is down does not exist", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setNode("n1", { name: "n1", up: false, addresses: [address(1)], meta: {} });
     expect(await ask("n1.node.consul", "A")).toMatchObject({ rcode: rcodes.NXDOMAIN, answers: [] });
   });
 
   test("below the panic threshold, the answer names all instances that are not in maintenance", async () => {
-    const { catalog, ask } = world({ health: { onlyPassing: false, panicThreshold: 0.5 } });
+    const { catalog, ask } = setUp({ health: { onlyPassing: false, panicThreshold: 0.5 } });
     const critical = { status: "critical" as const };
     catalog.setService("web", [
       instance(1, critical),
@@ -137,7 +137,7 @@ describe("the panic threshold", () => {
   test("the answer names either the healthy instances or, if too few, all except those in maintenance", async () => {
     await fc.assert(
       fc.asyncProperty(states, fc.constantFrom(0, 0.25, 0.5, 1), async (all, panicThreshold) => {
-        const { catalog, ask } = world({ health: { onlyPassing: false, panicThreshold } });
+        const { catalog, ask } = setUp({ health: { onlyPassing: false, panicThreshold } });
         catalog.setService(
           "web",
           all.map((state, i) => instance(i, state)),
@@ -155,7 +155,7 @@ describe("the panic threshold", () => {
   });
 
   test("a service can set its own threshold; invalid values are ignored", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     const named = async (text: string) => {
       const meta = { "heddle-panic-threshold": text };
       catalog.setService("web", [instance(1, { meta }), instance(2, { meta, status: "critical" })]);
@@ -171,7 +171,7 @@ describe("a stable subset", () => {
     Array.from({ length: count }, (_, i) => instance(i, more));
 
   test("a client gets the same instances for every type, another client gets different ones, and neither answer is cached", async () => {
-    const { catalog, resolver } = world({ subset: { instancesMax: 4, node: "n0" } });
+    const { catalog, resolver } = setUp({ subset: { instancesMax: 4, node: "n0" } });
     catalog.setService("web", many(40));
     const of = async (client: string, type: string) => {
       const question = { name: "web.service.consul", type: typeNumber(type) ?? 0, class: 1 };
@@ -187,7 +187,7 @@ describe("a stable subset", () => {
   });
 
   test("a set below the limit is returned whole and cached; a service can set its own limit", async () => {
-    const { catalog, ask } = world({ subset: { instancesMax: 4, node: "n0" } });
+    const { catalog, ask } = setUp({ subset: { instancesMax: 4, node: "n0" } });
     catalog.setService("web", many(4));
     expect(await ask("web.service.consul", "A")).toMatchObject({ dependsOn: ["service/web"] });
     catalog.setService("web", many(9, { meta: { "heddle-subset": "7" } }));
@@ -199,7 +199,7 @@ describe("a stable subset", () => {
 
 describe("targets", () => {
   test("SRV names the node, the instance's own address or its host, and never a name that DNS cannot represent", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setService("web", [
       instance(1, { weights: { passing: 7, warning: 3 } }),
       instance(2, { status: "warning", weights: { passing: 7, warning: 3 } }),
@@ -231,7 +231,7 @@ describe("targets", () => {
     ],
     ["for the other family only", { address: "10.9.0.1", lanAddresses: [parseIp("fd00::9")] }],
   ])("an instance has one address per family, with tagged addresses %s", async (_what, more) => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setService("web", [instance(1, more)]);
     expect(said((await ask("web.service.consul", "A")).answers)).toEqual(["10.9.0.1"]);
     expect(said((await ask("web.service.consul", "AAAA")).answers)).toEqual(["fd00::9"]);
@@ -241,13 +241,13 @@ describe("targets", () => {
   });
 
   test("tagged addresses equal to the node's are answered with the node's name", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setService("web", [instance(1, { lanAddresses: [address(1)] })]);
     expect(said((await ask("web.service.consul", "SRV")).answers)).toEqual(["n1.node.dc1.consul 80 1"]);
   });
 
   test("one address with many ports gives one A and many SRV records", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setService(
       "web",
       [1, 2, 3].map((port) => instance(1, { port })),
@@ -258,7 +258,7 @@ describe("targets", () => {
   });
 
   test("a host name gives a CNAME, followed within our domains and without loops", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setNode("n1", { name: "n1", up: true, addresses: [address(1)], meta: {} });
     catalog.setService("inner", [instance(1, { address: "n1.node.heddle" })]);
     catalog.setService("outer", [instance(1, { address: "db.example.com" })]);
@@ -271,7 +271,7 @@ describe("targets", () => {
 
 describe("negative answers and TTLs", () => {
   test("an existing name without the requested type gives NODATA, with SOA and the negative TTL", async () => {
-    const { catalog, ask } = world({ ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 9 } });
+    const { catalog, ask } = setUp({ ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 9 } });
     catalog.setService("web", [instance(1)]);
     for (const type of ["AAAA", "MX", "TYPE65"]) {
       const { rcode, answers, authorities } = await ask("web.service.consul", type);
@@ -286,7 +286,7 @@ describe("negative answers and TTLs", () => {
 
   test("service TTL: exact name, then the longest prefix, then 0", async () => {
     const serviceSeconds = { web: 1, "we*": 2, "web-*": 3 };
-    const { catalog, ask } = world({ ttl: { nodeSeconds: 0, serviceSeconds, negativeSeconds: 0 } });
+    const { catalog, ask } = setUp({ ttl: { nodeSeconds: 0, serviceSeconds, negativeSeconds: 0 } });
     const seen: Record<string, number | undefined> = {};
     for (const name of ["web", "weather", "web-a", "db"]) {
       catalog.setService(name, [instance(1)]);
@@ -296,7 +296,7 @@ describe("negative answers and TTLs", () => {
   });
 
   test("ANY returns a subset of the records", async () => {
-    const { catalog, ask } = world();
+    const { catalog, ask } = setUp();
     catalog.setNode("n1", {
       name: "n1",
       up: true,
@@ -308,7 +308,7 @@ describe("negative answers and TTLs", () => {
 
   test("the SOA serial rises with changes, not with time", async () => {
     const clock = new ManualClock();
-    const { resolver, ask } = world({ clock });
+    const { resolver, ask } = setUp({ clock });
     const serial = async () => {
       const data = (await ask("consul", "SOA")).answers[0]?.data;
       return data?.kind === "SOA" ? data.serial : 0;
@@ -321,7 +321,7 @@ describe("negative answers and TTLs", () => {
   });
 
   test("names outside our domains and pools are treated as foreign", async () => {
-    const { resolver } = world();
+    const { resolver } = setUp();
     for (const name of ["example.com", "consul.example.com", "", "1.0.0.10.in-addr.arpa"]) {
       expect(await resolver.resolve({ name, type: typeNumbers.A, class: 1 })).toBeUndefined();
     }

@@ -42,14 +42,14 @@ describe("clientSubnetOf()", () => {
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
     );
     fc.assert(
-      fc.property(ip, fc.nat(128), fc.boolean(), (bytes, wanted, tailored) => {
-        const prefix = 1 + (wanted % (bytes.length * 8));
+      fc.property(ip, fc.nat(128), fc.boolean(), (bytes, bits, tailored) => {
+        const prefix = 1 + (bits % (bytes.length * 8));
         const cidr = cidrFromIp(ipFromBytes(bytes), prefix);
         const address = ipToBytes(cidrFirst(cidr)).subarray(0, Math.ceil(prefix / 8));
-        const asked = clientSubnetOf(edns(0, bytes.length === 4 ? 1 : 2, prefix, 0, ...address));
-        expect(asked).toMatchObject({ subnet: cidr });
-        if (!asked || asked === "malformed") return;
-        const { data } = replySubnet(asked, tailored);
+        const parsed = clientSubnetOf(edns(0, bytes.length === 4 ? 1 : 2, prefix, 0, ...address));
+        expect(parsed).toMatchObject({ subnet: cidr });
+        if (!parsed || parsed === "malformed") return;
+        const { data } = replySubnet(parsed, tailored);
         expect([...data]).toEqual([0, bytes.length === 4 ? 1 : 2, prefix, tailored ? prefix : 0, ...address]);
       }),
     );

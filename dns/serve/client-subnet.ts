@@ -28,9 +28,9 @@ export function clientSubnetOf(edns: Edns | undefined): ClientSubnet | "malforme
   if (size === undefined || source > size * 8) return "malformed";
   const unused = bytes.length * 8 - source;
   if (((bytes.at(-1) ?? 0) & ((1 << unused) - 1)) !== 0) return "malformed";
-  const whole = new Uint8Array(size);
-  whole.set(bytes);
-  return { subnet: cidrFromIp(ipFromBytes(whole), source), option };
+  const addressBytes = new Uint8Array(size);
+  addressBytes.set(bytes);
+  return { subnet: cidrFromIp(ipFromBytes(addressBytes), source), option };
 }
 
 /** Builds the option for the reply. */

@@ -82,7 +82,7 @@ export interface ExchangeOptions {
   readonly mayForward: (client: Ip) => boolean;
   readonly facts: ReplyFacts;
   readonly cookies: CookieJar;
-  readonly gate: RateAdmission;
+  readonly admission: RateAdmission;
   /** Sent to clients over TCP and TLS that ask for it. */
   readonly idleTimeoutMs: number;
   /** Time since which names in our domains may be out of date; undefined while they are current. */
@@ -97,7 +97,7 @@ export interface ExchangeOptions {
 }
 
 /** A parsed query, and the parts that every reply to it has. */
-interface Asked {
+interface ParsedQuery {
   readonly query: Message;
   readonly client: ClientFacts;
   readonly view: ClientView;
@@ -135,37 +135,37 @@ export class Exchange {
       const unread = headerOnly(bytes);
       const rcode =
         unread.opcode === 0 && isFabricError(error, "DNS_MALFORMED") ? rcodes.FORMERR : rcodes.NOTIMP;
-      const asked = { query: unread, client, view, known: false, options: [], limit: bytes.length };
-      return this.#finish(asked, { message: replyTo(unread, facts, rcode) });
+      const request = { query: unread, client, view, known: false, options: [], limit: bytes.length };
+      return this.#finish(request, { message: replyTo(unread, facts, rcode) });
     }
     const { cookies, idleTimeoutMs } = this.#options;
     const cookie = viewCookie(query, cookies, view);
     const options = [...cookie.options, ...keepalive(query, client.transport, idleTimeoutMs)];
     const limit = replyBytesMax(query, client.transport, facts);
-    const asked: Asked = { query, client, view, known: cookie.known, options, limit };
+    const request: ParsedQuery = { query, client, view, known: cookie.known, options, limit };
     const question = soleQuestion(query);
     const refused = refusal(query, client.transport);
     if (refused !== undefined || !question)
-      return this.#finish(asked, this.#bare(asked, refused ?? rcodes.FORMERR));
+      return this.#finish(request, this.#bare(request, refused ?? rcodes.FORMERR));
     if (client.transport === "udp" && cookies.required && cookie.shown && !cookie.known) {
-      return this.#finish(asked, this.#bare(asked, rcodes.BADCOOKIE));
+      return this.#finish(request, this.#bare(request, rcodes.BADCOOKIE));
     }
-    const work = this.#answer(asked, question).catch((error: unknown) =>
-      this.#failed(asked, question, error),
+    const work = this.#answer(request, question).catch((error: unknown) =>
+      this.#failed(request, question, error),
     );
-    return this.#finish(asked, await this.#within(work, asked));
+    return this.#finish(request, await this.#within(work, request));
   }
 
   /** Encodes the reply, unless the client is above the rate limit. */
-  #finish(asked: Asked, { message, anyOrder = false }: Reply): Uint8Array | undefined {
-    const { query, client, limit, view, known } = asked;
-    const { gate, random, onReply, facts } = this.#options;
+  #finish(request: ParsedQuery, { message, anyOrder = false }: Reply): Uint8Array | undefined {
+    const { query, client, limit, view, known } = request;
+    const { admission, random, onReply, facts } = this.#options;
     onReply(message.rcode);
     if (client.transport === "udp") {
-      const verdict = gate.judge(view, replyKind(message), known);
+      const verdict = admission.judge(view, replyKind(message), known);
       if (verdict === "drop") return undefined;
       if (verdict === "slip") {
-        return encodeMessage({ ...replyTo(query, facts, message.rcode, asked.options), truncated: true });
+        return encodeMessage({ ...replyTo(query, facts, message.rcode, request.options), truncated: true });
       }
     }
     const bytes = anyOrder ? encodeShuffled(message, limit, random) : encodeMessage(message, limit);
@@ -177,19 +177,19 @@ export class Exchange {
     );
   }
 
-  #bare({ query, options }: Asked, rcode: number, errors: readonly ExtendedError[] = []): Reply {
+  #bare({ query, options }: ParsedQuery, rcode: number, errors: readonly ExtendedError[] = []): Reply {
     return { message: withExtendedErrors(replyTo(query, this.#options.facts, rcode, options), errors) };
   }
 
-  async #answer(asked: Asked, question: Question): Promise<Reply> {
-    const { query, client, options } = asked;
+  async #answer(request: ParsedQuery, question: Question): Promise<Reply> {
+    const { query, client, options } = request;
     const { resolver, facts, cache, forwarder } = this.#options;
     const mark = cache.mark();
     const subnet = clientSubnetOf(query.edns);
-    if (subnet === "malformed") return this.#bare(asked, rcodes.FORMERR);
-    if (await forwarder?.claims(question.name)) return this.#forward(asked, question);
+    if (subnet === "malformed") return this.#bare(request, rcodes.FORMERR);
+    if (await forwarder?.claims(question.name)) return this.#forward(request, question);
     const resolution = await resolver.resolve(question, client.ip, subnet?.subnet);
-    if (!resolution) return this.#forward(asked, question);
+    if (!resolution) return this.#forward(request, question);
     const { rcode, answers, authorities, additionals, tailored = false, staleSinceMs } = resolution;
     const found = { ...replyTo(query, facts, rcode), authoritative: true, answers, authorities, additionals };
     const message = this.#stated(
@@ -197,7 +197,7 @@ export class Exchange {
       subnet ? [...options, replySubnet(subnet, tailored)] : options,
       staleSinceMs,
     );
-    if (resolution.chase !== undefined) return this.#chase(asked, question, message, resolution.chase);
+    if (resolution.chase !== undefined) return this.#chase(request, question, message, resolution.chase);
     if (!resolution.anyOrder) return { message };
     if (!subnet && staleSinceMs === undefined) cache.offer(message, resolution, mark);
     return { message, anyOrder: true };
@@ -213,7 +213,12 @@ export class Exchange {
   }
 
   /** Adds the records of a foreign CNAME target if the client may use forwarding; otherwise the client resolves it. */
-  async #chase({ query, client }: Asked, question: Question, message: Message, name: string): Promise<Reply> {
+  async #chase(
+    { query, client }: ParsedQuery,
+    question: Question,
+    message: Message,
+    name: string,
+  ): Promise<Reply> {
     const { forwarder, mayForward } = this.#options;
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) return { message };
     const foreign = await forwarder.forward({ ...question, name }, bitsOf(query)).catch(() => undefined);
@@ -222,30 +227,30 @@ export class Exchange {
     return { message: withExtendedErrors({ ...message, answers }, foreign.errors) };
   }
 
-  async #forward(asked: Asked, question: Question): Promise<Reply> {
-    const { query, client } = asked;
+  async #forward(request: ParsedQuery, question: Question): Promise<Reply> {
+    const { query, client } = request;
     const { forwarder, mayForward } = this.#options;
     const returned = forwarder?.returned(query);
     // Only this server asks for such a name, and the name does not exist.
-    if (returned === "check") return this.#bare(asked, rcodes.NXDOMAIN);
+    if (returned === "check") return this.#bare(request, rcodes.NXDOMAIN);
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) {
       const text = "no recursion for this client: this server answers for its own domains";
-      return this.#bare(asked, rcodes.REFUSED, [{ code: extendedErrors.Prohibited, text }]);
+      return this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Prohibited, text }]);
     }
     if (returned) {
       const text = "a forwarding loop: this question was forwarded to this server";
-      return this.#bare(asked, rcodes.REFUSED, [{ code: extendedErrors.Other, text }]);
+      return this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Other, text }]);
     }
     if (!forwarder.hasServerFor(question.name)) {
-      const denial = await this.#denySearched(asked, question);
+      const denial = await this.#denySearched(request, question);
       if (denial) return denial;
     }
     try {
       const forwarded = await forwarder.forward(question, bitsOf(query), client.ip);
-      const denial = isFailure(forwarded.message) && (await this.#denySearched(asked, question));
-      return denial || this.#passOn(asked, forwarded);
+      const denial = isFailure(forwarded.message) && (await this.#denySearched(request, question));
+      return denial || this.#passOn(request, forwarded);
     } catch (error) {
-      const denial = await this.#denySearched(asked, question);
+      const denial = await this.#denySearched(request, question);
       if (denial) return denial;
       throw error;
     }
@@ -255,13 +260,13 @@ export class Exchange {
    * Returns NXDOMAIN for one of our names with a search domain appended when no upstream can answer. musl stops its
    * search at any other failure, so it would not find our names while an upstream is unreachable.
    */
-  async #denySearched(asked: Asked, question: Question): Promise<Reply | undefined> {
-    if (!(await this.#options.resolver.hasSearchDomain(question, asked.client.ip))) return undefined;
+  async #denySearched(request: ParsedQuery, question: Question): Promise<Reply | undefined> {
+    if (!(await this.#options.resolver.hasSearchDomain(question, request.client.ip))) return undefined;
     const text = "no upstream answered; the name begins with one of this server";
-    return this.#bare(asked, rcodes.NXDOMAIN, [{ code: extendedErrors.NoReachableAuthority, text }]);
+    return this.#bare(request, rcodes.NXDOMAIN, [{ code: extendedErrors.NoReachableAuthority, text }]);
   }
 
-  #passOn({ query, options }: Asked, { message: answer, errors }: Forwarded): Reply {
+  #passOn({ query, options }: ParsedQuery, { message: answer, errors }: Forwarded): Reply {
     const reply = replyTo(query, this.#options.facts, answer.rcode, options);
     const { answers, authorities, additionals } = answer;
     const wantsAd = query.authenticData || query.edns?.dnssecOk === true;
@@ -275,21 +280,21 @@ export class Exchange {
     return { message: withExtendedErrors(message, errors) };
   }
 
-  #failed(asked: Asked, question: Question, error: unknown): Reply {
+  #failed(request: ParsedQuery, question: Question, error: unknown): Reply {
     this.#options.onFailure(question, error);
     // The client may be a resolver on this host that is part of the loop: dnsmasq then uses the reply of its next
     // server.
-    const refuses = isFabricError(error, "DNS_FORWARD_LOOP") && isLoopback(asked.client.ip);
-    return this.#bare(asked, refuses ? rcodes.REFUSED : rcodes.SERVFAIL, [
+    const refuses = isFabricError(error, "DNS_FORWARD_LOOP") && isLoopback(request.client.ip);
+    return this.#bare(request, refuses ? rcodes.REFUSED : rcodes.SERVFAIL, [
       { code: failureCode(error), text: isFabricError(error) ? error.code : "internal error" },
     ]);
   }
 
-  #within(work: Promise<Reply>, asked: Asked): Promise<Reply> {
+  #within(work: Promise<Reply>, request: ParsedQuery): Promise<Reply> {
     const { clock, replyTimeoutMs } = this.#options;
     return new Promise((resolve) => {
       const late = [{ code: extendedErrors.NetworkError, text: "timed out" }];
-      const timer = clock.setTimer(replyTimeoutMs, () => resolve(this.#bare(asked, rcodes.SERVFAIL, late)));
+      const timer = clock.setTimer(replyTimeoutMs, () => resolve(this.#bare(request, rcodes.SERVFAIL, late)));
       void work.then((reply) => {
         timer.cancel();
         resolve(reply);

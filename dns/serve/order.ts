@@ -18,8 +18,8 @@ function isTruncated(bytes: Uint8Array): boolean {
  * equivalent.
  */
 export function encodeShuffled(message: Message, maxBytes: number, random: () => number): Uint8Array {
-  const whole = encodeMessage({ ...message, answers: shuffled(message.answers, random) }, maxBytes);
-  if (!isTruncated(whole)) return whole;
+  const fullReply = encodeMessage({ ...message, answers: shuffled(message.answers, random) }, maxBytes);
+  if (!isTruncated(fullReply)) return fullReply;
   const ordered = fixedOrder(message.answers).map((i) => message.answers[i] as DnsRecord);
   const fitting = answerCount(encodeMessage({ ...message, answers: ordered }, maxBytes));
   const part = { ...message, answers: shuffled(ordered.slice(0, fitting), random) };

@@ -59,7 +59,7 @@ function readRecord(key: string, value: string): SkyRecord | string {
     fault ??= `${name} must be a string`;
     return "";
   };
-  const whole = (name: string, max = numberMax) => {
+  const integer = (name: string, max = numberMax) => {
     const field = fields.get(name) ?? 0;
     const number = typeof field === "string" && /^\d+$/.test(field) ? Number(field) : field;
     if (typeof number === "number" && Number.isInteger(number) && number >= 0 && number <= max) return number;
@@ -77,13 +77,13 @@ function readRecord(key: string, value: string): SkyRecord | string {
     key,
     host: host.endsWith(".") ? host.slice(0, -1) : host,
     ip: isIp(host) ? parseIp(host) : undefined,
-    port: whole("port"),
-    priority: whole("priority") || defaultPriority,
-    weight: whole("weight"),
+    port: integer("port"),
+    priority: integer("priority") || defaultPriority,
+    weight: integer("weight"),
     text: text("text"),
-    ttlSeconds: whole("ttl", ttlSecondsMax) || defaultTtlSeconds,
+    ttlSeconds: integer("ttl", ttlSecondsMax) || defaultTtlSeconds,
     mail: truth("mail"),
-    targetStrip: whole("targetstrip"),
+    targetStrip: integer("targetstrip"),
     group: text("group"),
   };
   return fault ?? record;

@@ -67,14 +67,14 @@ export class SkyDnsNaming implements NamingScheme {
     };
   }
 
-  async resolve(asked: NamingQuestion): Promise<Resolution> {
-    const { labels, question, soa } = asked;
-    if (labels.length === 0) return this.#resolveApex(asked);
-    const read = await this.#read(asked, labels);
+  async resolve(request: NamingQuestion): Promise<Resolution> {
+    const { labels, question, soa } = request;
+    if (labels.length === 0) return this.#resolveApex(request);
+    const read = await this.#read(request, labels);
     if (!read.exists && labels.length === 1 && labels[0] === "ns") {
-      return answer(addressAnswers(question, 0, asked.nameservers), soa, []);
+      return answer(addressAnswers(question, 0, request.nameservers), soa, []);
     }
-    return this.#answer(asked, read);
+    return this.#answer(request, read);
   }
 
   async pointers(labels: readonly string[], catalog: NamingCatalog): Promise<Pointers> {
@@ -83,22 +83,22 @@ export class SkyDnsNaming implements NamingScheme {
     return { names, ttlSeconds: own.length === 0 ? 0 : smallestTtl(own), dependsOn };
   }
 
-  async #resolveApex(asked: NamingQuestion): Promise<Resolution> {
-    const { question, soa } = asked;
+  async #resolveApex(request: NamingQuestion): Promise<Resolution> {
+    const { question, soa } = request;
     if (question.type === typeNumbers.SOA) return found([{ ...soa, name: question.name }], []);
-    if (question.type === typeNumbers.NS) return this.#resolveNs(asked);
+    if (question.type === typeNumbers.NS) return this.#resolveNs(request);
     if (isAddressType(question.type)) {
-      const special = await this.#read(asked, ["apex", "dns"]);
-      if (special.records.length > 0) return this.#answer(asked, special);
-      const all = await this.#answer(asked, await this.#read(asked, []));
+      const special = await this.#read(request, ["apex", "dns"]);
+      if (special.records.length > 0) return this.#answer(request, special);
+      const all = await this.#answer(request, await this.#read(request, []));
       return { ...all, rcode: rcodes.NOERROR, dependsOn: [...special.dependsOn, ...all.dependsOn] };
     }
-    return { ...(await this.#answer(asked, await this.#read(asked, []))), rcode: rcodes.NOERROR };
+    return { ...(await this.#answer(request, await this.#read(request, []))), rcode: rcodes.NOERROR };
   }
 
-  async #resolveNs(asked: NamingQuestion): Promise<Resolution> {
-    const { question, nameservers } = asked;
-    const { records, dependsOn } = await this.#read(asked, ["ns", "dns"]);
+  async #resolveNs(request: NamingQuestion): Promise<Resolution> {
+    const { question, nameservers } = request;
+    const { records, dependsOn } = await this.#read(request, ["ns", "dns"]);
     const { answers, additionals } = nsTargets(question, records);
     if (answers.length > 0) return found(answers, dependsOn, additionals);
     const target = `ns.${this.domain}`;
@@ -106,8 +106,8 @@ export class SkyDnsNaming implements NamingScheme {
     return found([nsRecord(question.name, 0, target)], dependsOn, glue);
   }
 
-  async #answer(asked: NamingQuestion, read: Records): Promise<Resolution> {
-    const { question, soa } = asked;
+  async #answer(request: NamingQuestion, read: Records): Promise<Resolution> {
+    const { question, soa } = request;
     const { records, exists, dependsOn } = read;
     if (!exists) return negative(rcodes.NXDOMAIN, soa, dependsOn);
     if (records.length === 0) return negative(rcodes.NOERROR, soa, dependsOn);
@@ -115,30 +115,30 @@ export class SkyDnsNaming implements NamingScheme {
       case typeNumbers.A:
       case typeNumbers.AAAA:
       case typeNumbers.ANY:
-        return this.#addresses(asked, records, dependsOn);
+        return this.#addresses(request, records, dependsOn);
       case typeNumbers.SRV:
-        return withTargets(asked, srvTargets(question, records), dependsOn);
+        return withTargets(request, srvTargets(question, records), dependsOn);
       case typeNumbers.MX:
-        return withTargets(asked, mxTargets(question, records), dependsOn);
+        return withTargets(request, mxTargets(question, records), dependsOn);
       case typeNumbers.TXT:
         return answer(textRecords(question, records), soa, dependsOn);
       case typeNumbers.CNAME:
-        return answer(aliasOf(asked, records), soa, dependsOn);
+        return answer(aliasOf(request, records), soa, dependsOn);
       default:
         return negative(rcodes.NOERROR, soa, dependsOn);
     }
   }
 
   #addresses(
-    asked: NamingQuestion,
+    request: NamingQuestion,
     records: readonly SkyRecord[],
     dependsOn: readonly string[],
   ): Resolution | Promise<Resolution> {
-    const { question, soa } = asked;
+    const { question, soa } = request;
     const ips = records.flatMap(({ ip }) => (ip === undefined ? [] : [ip]));
-    const alias = aliasOf(asked, records);
+    const alias = aliasOf(request, records);
     const target = alias[0]?.data;
-    if (target?.kind === "CNAME") return asked.follow(target.target, alias, dependsOn);
+    if (target?.kind === "CNAME") return request.follow(target.target, alias, dependsOn);
     return answer(addressAnswers(question, smallestTtl(records), ips), soa, dependsOn);
   }
 
@@ -153,30 +153,30 @@ async function readRecords(
   labels: readonly string[],
   onIgnored?: NamingQuestion["onIgnored"],
 ): Promise<Records> {
-  const asked = skyDnsPath(labels);
-  const { values, complete } = await catalog.keys(asked.path);
+  const request = skyDnsPath(labels);
+  const { values, complete } = await catalog.keys(request.path);
   if (!complete) {
     throw new FabricError(
       "DNS_SUBTREE_TOO_LARGE",
-      `answer ${nameFromLabels(labels)}: too many keys below ${asked.path}; query a longer name, or raise viewKeysMax on the servers`,
-      { details: { path: asked.path } },
+      `answer ${nameFromLabels(labels)}: too many keys below ${request.path}; query a longer name, or raise viewKeysMax on the servers`,
+      { details: { path: request.path } },
     );
   }
-  const matching = [...values].filter(([key]) => keyMatches(key, asked));
+  const matching = [...values].filter(([key]) => keyMatches(key, request));
   const records = matching.flatMap(([key, value]) => parseSkyRecord(key, value) ?? []);
   if (onIgnored)
     for (const [key, value] of matching) {
       const fault = skyRecordFault(key, value);
       if (fault) onIgnored(`key ${printable(key)} is ignored: ${fault}`);
     }
-  const depth = asked.parts.length;
+  const depth = request.parts.length;
   const own = records.filter(({ key }) => key.split("/").length === depth);
   const below = records.filter(({ key }) => key.split("/").length > depth);
   return {
-    records: oneGroup(below.length > 0 && !asked.isWild ? below : records),
+    records: oneGroup(below.length > 0 && !request.isWild ? below : records),
     own,
     exists: matching.length > 0,
-    dependsOn: [changeKey({ kind: "keys", path: asked.path })],
+    dependsOn: [changeKey({ kind: "keys", path: request.path })],
   };
 }
 
@@ -191,7 +191,7 @@ function aliasOf({ question, random }: NamingQuestion, records: readonly SkyReco
 
 /** Adds the addresses of targets in our own domains. */
 async function withTargets(
-  asked: NamingQuestion,
+  request: NamingQuestion,
   { answers, additionals, named }: Targets,
   dependsOn: readonly string[],
 ): Promise<Resolution> {
@@ -201,12 +201,12 @@ async function withTargets(
   let mayKeep = true;
   for (const name of named.slice(0, targetsFollowedMax)) {
     for (const type of [typeNumbers.A, typeNumbers.AAAA]) {
-      const addresses = await asked.lookup(name, type);
+      const addresses = await request.lookup(name, type);
       for (const each of addresses?.answers ?? []) extra.set(JSON.stringify([each.name, each.data]), each);
       sources.push(...(addresses?.dependsOn ?? []));
       // An answer without dependencies was made for this client only.
       if (addresses && addresses.dependsOn.length === 0) mayKeep = false;
     }
   }
-  return answer(answers, asked.soa, mayKeep ? sources : [], [...additionals, ...extra.values()]);
+  return answer(answers, request.soa, mayKeep ? sources : [], [...additionals, ...extra.values()]);
 }

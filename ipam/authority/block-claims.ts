@@ -69,16 +69,16 @@ export class BlockClaims {
 
   async #attempt(node: string, epoch: number, request: ClaimBlockRequest): Promise<Decision<BlockClaim>> {
     const index = await this.#indexOf(request.network);
-    const wanted = index.network.pools.find((pool) => pool.cidr === request.pool);
-    if (!wanted) {
+    const requestedPool = index.network.pools.find((pool) => pool.cidr === request.pool);
+    if (!requestedPool) {
       if (this.#refresh(index)) return { kind: "again" };
       throw noSuchPool(index.network, request.pool);
     }
-    const forgotten = request.held && index.forgottenBy(node, epoch, wanted.cidr, request.held);
-    const block = forgotten ?? index.nextFree(wanted, node, request.within);
+    const forgotten = request.held && index.forgottenBy(node, epoch, requestedPool.cidr, request.held);
+    const block = forgotten ?? index.nextFree(requestedPool, node, request.within);
     if (block === undefined) {
       if (this.#refresh(index)) return { kind: "again" };
-      throw exhausted(request, wanted, index);
+      throw exhausted(request, requestedPool, index);
     }
     const keys = {
       nodeLease: ipamKeys.node(node),
@@ -90,7 +90,7 @@ export class BlockClaims {
     const snapshot = await readTogether(this.#store, Object.values(keys));
     const offset = offsetOf(snapshot, `claim block of pool ${request.pool} for node "${node}"`);
     checkNodeLease(snapshot.get<NodeLease>(keys.nodeLease), node, epoch);
-    const network = standing(snapshot, request.network);
+    const network = liveNetwork(snapshot, request.network);
     if (network.createdAtMs !== index.network.createdAtMs) {
       this.#indexes.delete(request.network);
       return { kind: "again" };
@@ -113,15 +113,15 @@ export class BlockClaims {
     const claim: BlockClaim = {
       network: network.name,
       networkCreatedAtMs: network.createdAtMs,
-      pool: wanted.cidr,
+      pool: requestedPool.cidr,
       cidr: block,
       node,
       epoch,
       serial: snapshot.revision + 1 + offset,
-      reserved: [...new Set([...unusableIn(wanted, block), ...holds])],
+      reserved: [...new Set([...unusableIn(requestedPool, block), ...holds])],
     };
     if (BigInt(claim.reserved.length) === addressCount(block)) {
-      index.take(block, { pool: wanted.cidr });
+      index.take(block, { pool: requestedPool.cidr });
       return { kind: "again" };
     }
     return {
@@ -179,7 +179,7 @@ export class BlockClaims {
 
   async #load(name: string): Promise<BlockIndex> {
     const loadedAtMs = this.#clock.monotonicMs();
-    const network = standing(await readTogether(this.#store, [ipamKeys.network(name)]), name);
+    const network = liveNetwork(await readTogether(this.#store, [ipamKeys.network(name)]), name);
     const claims: BlockClaim[] = [];
     for await (const item of readAll(this.#store, ipamKeys.blocksOf(name))) claims.push(decodeRecord(item));
     return new BlockIndex(network, claims, loadedAtMs);
@@ -194,7 +194,7 @@ export function isSameClaim(
 }
 
 /** Returns the network, unless it is deleted or being deleted. @throws IPAM_NETWORK_NOT_FOUND */
-export function standing(snapshot: Snapshot, name: string): NetworkRecord {
+export function liveNetwork(snapshot: Snapshot, name: string): NetworkRecord {
   const network = snapshot.get<NetworkRecord>(ipamKeys.network(name));
   if (!network || network.deleting) throw networkNotFound("use", name);
   return network;

@@ -34,7 +34,7 @@ interface PlanMark {
 /** Creates the networks in one transaction. Returns for each its record, or the reason why it was refused. */
 export function createNetworks(
   store: Store,
-  wanted: readonly NetworkRecord[],
+  requested: readonly NetworkRecord[],
 ): Promise<readonly (NetworkRecord | FabricError)[]> {
   return decide(store, "create network", async () => {
     const plan = await readTogether(store, [ipamKeys.plan]);
@@ -42,7 +42,7 @@ export function createNetworks(
     const others = [...(await listNetworks(store))];
     const compare = [plan.unchanged(ipamKeys.plan)];
     const writes: Write[] = [];
-    const outcomes = wanted.map((each) => {
+    const outcomes = requested.map((each) => {
       try {
         assertFits(each, others);
       } catch (error) {

@@ -38,28 +38,28 @@ export interface KnownEpoch {
 }
 
 /**
- * Starts a node lease, or continues it if the node still knows its epoch (`held`, from its journal); both count
+ * Starts a node lease, or continues it if the node still knows its epoch (`known`, from its journal); both count
  * as a renewal. A lease that the node no longer knows is retired: its addresses may still be in use there, so
  * they remain claimed for reclaimAfter, like those of a lost node. @throws IPAM_LIMIT, IPAM_CONTENDED
  */
 export async function joinNode(
   store: Store,
   node: string,
-  held: KnownEpoch | undefined,
+  known: KnownEpoch | undefined,
   reclaimAfterMs: number,
 ): Promise<NodeLease> {
   const key = ipamKeys.node(node);
   const action = `join node "${node}"`;
   // Epochs of two stores are comparable only for a lease that a recovery copied from one to the other.
-  const isOurs = held !== undefined && (held.storeId === undefined || held.storeId === store.id);
+  const isOurs = known !== undefined && (known.storeId === undefined || known.storeId === store.id);
   return decide(store, action, async () => {
     const snapshot = await readTogether(store, [key, ipamKeys.recovery]);
     const offset = offsetOf(snapshot, action);
     const current = snapshot.get<NodeLease>(key);
     const retired = await retiredNodeLeases(store, node);
-    const isOfIt = isOurs || (held !== undefined && current?.madeIn === held.storeId);
-    const goesOn = current !== undefined && isOfIt && current.epoch === held.epoch;
-    const heldEpoch = isOfIt ? held.epoch : 0;
+    const isComparable = isOurs || (known !== undefined && current?.madeIn === known.storeId);
+    const goesOn = current !== undefined && isComparable && current.epoch === known.epoch;
+    const knownEpoch = isComparable ? known.epoch : 0;
     if (current && !goesOn && retired.length >= retiredNodeLeasesMax) {
       if (await endEmptyNodeLeases(store, node, snapshot.unchanged(ipamKeys.recovery)))
         return { kind: "again" };
@@ -71,7 +71,7 @@ export async function joinNode(
     }
     const lastEpoch = Math.max(
       current?.epoch ?? 0,
-      heldEpoch,
+      knownEpoch,
       ...retired.map((nodeLease) => nodeLease.epoch),
     );
     const nodeLease: NodeLease = goesOn

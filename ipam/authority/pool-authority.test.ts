@@ -63,19 +63,19 @@ test("servers that claim at the same time never return the same block", async ()
 test("a network is deleted after its nodes have released their empty blocks, and stays when they cannot", async () => {
   let givesBack = false;
   const asked: unknown[] = [];
-  const asking = new PoolAuthority(store, clock, {
+  const requesting = new PoolAuthority(store, clock, {
     askForEmptyBlocks: async (request) => {
       asked.push(request);
-      if (givesBack) await asking.releaseBlock(block);
+      if (givesBack) await requesting.releaseBlock(block);
     },
   });
-  const { epoch } = await asking.joinNode("n1");
-  const block = await asking.claimBlock("n1", epoch, { network: "web", pool });
-  await expect(asking.deleteNetwork("web")).rejects.toEqual(code("IPAM_NETWORK_IN_USE"));
+  const { epoch } = await requesting.joinNode("n1");
+  const block = await requesting.claimBlock("n1", epoch, { network: "web", pool });
+  await expect(requesting.deleteNetwork("web")).rejects.toEqual(code("IPAM_NETWORK_IN_USE"));
   givesBack = true;
-  await asking.deleteNetwork("web");
+  await requesting.deleteNetwork("web");
   expect(asked).toEqual(Array(2).fill({ network: "web", deleting: true }));
-  expect(await asking.networks()).toEqual([]);
+  expect(await requesting.networks()).toEqual([]);
 });
 
 test("a block in an IPv6 /64 or an IPv4 /8 is found at once", async () => {

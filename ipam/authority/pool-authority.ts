@@ -115,15 +115,15 @@ export class PoolAuthority {
   }
 
   /**
-   * `heldEpoch` is the epoch in the node's journal, if any, from the store `storeId` (default: this one). If
+   * `knownEpoch` is the epoch in the node's journal, if any, from the store `storeId` (default: this one). If
    * the result has another epoch, the node must drop everything of the old one before it uses the new one.
    * The same applies to another store, unless the lease is `madeIn` that store. @throws IPAM_RECOVERING,
    * IPAM_LIMIT, IPAM_CONTENDED
    */
-  joinNode(node: string, heldEpoch?: number, storeId?: string): Promise<NodeLease> {
-    const held =
-      heldEpoch === undefined ? undefined : { epoch: heldEpoch, ...(storeId !== undefined && { storeId }) };
-    return joinNode(this.#store, node, held, this.#reclaimAfterMs);
+  joinNode(node: string, knownEpoch?: number, storeId?: string): Promise<NodeLease> {
+    const known =
+      knownEpoch === undefined ? undefined : { epoch: knownEpoch, ...(storeId !== undefined && { storeId }) };
+    return joinNode(this.#store, node, known, this.#reclaimAfterMs);
   }
 
   /** @throws IPAM_STALE_EPOCH */
@@ -158,7 +158,7 @@ export class PoolAuthority {
   }
 
   /** @throws IPAM_STALE_EPOCH unless this is the node's current lease */
-  confirmTerm(node: string, epoch: number): Promise<void> {
+  confirmNodeLease(node: string, epoch: number): Promise<void> {
     return confirmNodeLease(this.#store, node, epoch);
   }
 
@@ -187,8 +187,8 @@ export class PoolAuthority {
    * Records a node's own report of its addresses during a recovery. @throws IPAM_RECOVERY_STATE,
    * IPAM_REQUEST_INVALID, IPAM_LIMIT
    */
-  restate(node: string, statement: string, record: unknown): Promise<void> {
-    return new Recovery(this.#store, this.#clock).restate(node, statement, record);
+  restate(node: string, inventory: string, record: unknown): Promise<void> {
+    return new Recovery(this.#store, this.#clock).restate(node, inventory, record);
   }
 
   /** Called by a node that has rejoined with a new lease, to confirm that no address of the old one is in use. */

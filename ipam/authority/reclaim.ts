@@ -85,13 +85,13 @@ export async function endNodeLease(
 export async function sweepOrphans(store: Store): Promise<readonly BlockClaim[]> {
   const blocks = await readStored<BlockClaim>(store, ipamKeys.blocks);
   const statics = await readStored<StaticClaim>(store, ipamKeys.statics);
-  const standing = new Set((await readNodeLeases(store)).map(({ record }) => nodeLeaseKey(record)));
-  const orphans = blocks.filter(({ record }) => !standing.has(nodeLeaseKey(record)));
+  const liveLeases = new Set((await readNodeLeases(store)).map(({ record }) => nodeLeaseKey(record)));
+  const orphans = blocks.filter(({ record }) => !liveLeases.has(nodeLeaseKey(record)));
   for (let i = 0; i < orphans.length; i += claimsPerTxnMax) {
     await store.txn(deletion(orphans.slice(i, i + claimsPerTxnMax)));
   }
   for (const { record } of statics)
-    if (!standing.has(nodeLeaseKey(record))) await releaseStatic(store, record);
+    if (!liveLeases.has(nodeLeaseKey(record))) await releaseStatic(store, record);
   return orphans.map(({ record }) => record);
 }
 

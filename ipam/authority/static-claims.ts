@@ -27,7 +27,7 @@ import {
   transaction,
 } from "../plan/index.ts";
 import { offsetOf } from "../recovery/index.ts";
-import { type BlockHold, isSameClaim, standing } from "./block-claims.ts";
+import { type BlockHold, isSameClaim, liveNetwork } from "./block-claims.ts";
 import { checkNodeLease } from "./node-leases.ts";
 
 export interface ClaimStaticRequest {
@@ -49,7 +49,7 @@ export async function claimStatic(
   const { network: name, ip, owner } = request;
   return decide(store, `claim address ${ip} for node "${node}"`, async () => {
     const networkKey = ipamKeys.network(name);
-    const network = standing(await readTogether(store, [networkKey]), name);
+    const network = liveNetwork(await readTogether(store, [networkKey]), name);
     const pool = poolOf(network, ip);
     if (!isUsable(pool, ip)) throw reservedAddress(name, ip);
     const block = blockOfIp(pool, ip);
@@ -64,14 +64,19 @@ export async function claimStatic(
     const snapshot = await readTogether(store, Object.values(keys));
     const offset = offsetOf(snapshot, `claim address ${ip} for node "${node}"`);
     checkNodeLease(snapshot.get<NodeLease>(keys.nodeLease), node, epoch);
-    const again = standing(snapshot, name);
+    const again = liveNetwork(snapshot, name);
     if (again.createdAtMs !== network.createdAtMs) return { kind: "again" };
-    const held = snapshot.get<StaticClaim>(keys.static);
-    if (held) {
-      if (held.node === node && held.epoch === epoch && isSameOwner(held.owner, owner)) {
-        return { kind: "answer", answer: held };
+    const existing = snapshot.get<StaticClaim>(keys.static);
+    if (existing) {
+      if (existing.node === node && existing.epoch === epoch && isSameOwner(existing.owner, owner)) {
+        return { kind: "answer", answer: existing };
       }
-      throw inUse(ip, name, `container ${showOwner(held.owner)} of node "${held.node}" holds it`, held.node);
+      throw inUse(
+        ip,
+        name,
+        `container ${showOwner(existing.owner)} of node "${existing.node}" holds it`,
+        existing.node,
+      );
     }
     const holder = snapshot.get<BlockClaim>(keys.block);
     if (holder && (holder.node !== node || holder.epoch !== epoch)) {

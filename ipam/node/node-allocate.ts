@@ -51,7 +51,7 @@ export function allocate(
     const fence = fenceStatus(draft.state.nodeLease, context.nowMs, context.marginMs);
     if (fence.kind === "fenced") throw fencedError(action, fence.why);
     if (!network || network.deleting) throw networkNotFound("use", request.network);
-    const picks = wantedFamilies(network, request).map((family) =>
+    const picks = requestedFamilies(network, request).map((family) =>
       pick(draft.state, network, request, family),
     );
     const needs = picks.flatMap((one) => (one.kind === "need" ? [one.effect] : []));
@@ -79,7 +79,7 @@ export function allocate(
 }
 
 /** @throws IPAM_REQUEST_INVALID */
-function wantedFamilies(network: NetworkRecord, request: AllocateRequest): readonly Family[] {
+function requestedFamilies(network: NetworkRecord, request: AllocateRequest): readonly Family[] {
   const invalid = (why: string) =>
     new FabricError(
       "IPAM_REQUEST_INVALID",
@@ -175,16 +175,16 @@ function pickNamed(state: NodeState, network: NetworkRecord, owner: LeaseOwner, 
   const holder = state.leases.get(ip);
   if (holder) throw inUse(ip, network.name, `container ${showOwner(holder.owner)} of this node holds it`);
   // A requested address may leave its quarantine early: on its own node no stale route or neighbour entry can lead elsewhere.
-  const rest = state.quarantined.get(ip);
+  const quarantine = state.quarantined.get(ip);
   const take: Choice = { kind: "take", ip, isStatic: true };
-  const held = state.statics.get(ip);
-  if (held?.releasing) throw inUse(ip, network.name, "this node is releasing it; try again shortly");
-  if (held) {
-    if (rest || isSameOwner(held.claim.owner, owner)) return take;
+  const staticLease = state.statics.get(ip);
+  if (staticLease?.releasing) throw inUse(ip, network.name, "this node is releasing it; try again shortly");
+  if (staticLease) {
+    if (quarantine || isSameOwner(staticLease.claim.owner, owner)) return take;
     throw inUse(
       ip,
       network.name,
-      `container ${showOwner(held.claim.owner)} of this node is being assigned it`,
+      `container ${showOwner(staticLease.claim.owner)} of this node is being assigned it`,
     );
   }
   const found = blockHolding(state, ip);

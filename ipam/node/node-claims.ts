@@ -84,8 +84,8 @@ export class NodeClaims {
 
   /** Joins the claim in progress, or starts one. A caller that needs another block calls again. */
   #claimOnce(network: string, pool: Cidr, within: Cidr | undefined): Promise<void> {
-    const underWay = this.#claiming.get(pool);
-    if (underWay) return underWay;
+    const pending = this.#claiming.get(pool);
+    if (pending) return pending;
     const claiming = this.#claimNow(network, pool, within).finally(() => this.#claiming.delete(pool));
     this.#claiming.set(pool, claiming);
     return claiming;

@@ -19,7 +19,7 @@ let authority: PoolAuthority;
 let disk: MemoryStore;
 let views: Map<string, NetworkRecord>;
 let ipam: NodeIpam;
-let isCutOff: boolean;
+let isPartitioned: boolean;
 let calls: string[];
 let journalFails: boolean;
 let fencedLeases: (readonly AddressLease[])[];
@@ -30,7 +30,7 @@ beforeEach(async () => {
   authority = new PoolAuthority(new MemoryStore({ clock }), clock);
   disk = new MemoryStore({ clock });
   views = new Map();
-  isCutOff = false;
+  isPartitioned = false;
   journalFails = false;
   calls = [];
   fencedLeases = [];
@@ -53,7 +53,7 @@ function open(): Promise<NodeIpam> {
   const source = () => authority.asBlockSource("n1", () => ipam.epoch() ?? 0, views);
   const call = async <T>(name: string, ask: () => Promise<T>): Promise<T> => {
     calls.push(name);
-    if (isCutOff) throw new FabricError("STORE_UNAVAILABLE" as never, "no server");
+    if (isPartitioned) throw new FabricError("STORE_UNAVAILABLE" as never, "no server");
     return ask();
   };
   const checked: BlockSource = {
@@ -108,7 +108,7 @@ test("allocate() within a part of a pool uses only blocks in it, and needs no se
   const ips = await Promise.all(
     Array.from({ length: 10 }, async (_, i) => only(await within(`c${i}`, "10.9.0.128/27"))),
   );
-  isCutOff = true;
+  isPartitioned = true;
   for (let i = 10; i < 14; i++) ips.push(only(await within(`c${i}`, "10.9.0.128/27")));
   expect(new Set(ips).size).toBe(14);
   expect(ips.every((ip) => cidrContains(parseCidr("10.9.0.128/27"), ip))).toBe(true);
@@ -239,7 +239,7 @@ describe("requested addresses", () => {
 describe("without servers", () => {
   test("allocation continues inside the node's blocks, also after a restart, and reports why it stops", async () => {
     await ask("c0");
-    isCutOff = true;
+    isPartitioned = true;
     await restart();
     const free = ipam.status("web")[0]?.free ?? 0;
     for (let i = 1; i <= free; i++) await ask(`c${i}`);
@@ -278,9 +278,9 @@ describe("without servers", () => {
     await ask("c1");
     await ipam.release("web", ownerOf("c1"));
     await clock.advance(31_000);
-    isCutOff = true;
+    isPartitioned = true;
     await ipam.surrenderEmptyBlocks("web");
-    isCutOff = false;
+    isPartitioned = false;
     await restart();
     await ipam.tick();
     expect((await authority.poolUse("web"))[0]?.blocksClaimed).toBe(0);
@@ -316,16 +316,16 @@ test("empty blocks are released except one; a block with an address in quarantin
 });
 
 test("an exhausted pool reclaims empty blocks from other nodes before allocation fails", async () => {
-  const asking = new PoolAuthority(new MemoryStore({ clock }), clock, {
-    askForEmptyBlocks: async () => asking.releaseBlock(block),
+  const requesting = new PoolAuthority(new MemoryStore({ clock }), clock, {
+    askForEmptyBlocks: async () => requesting.releaseBlock(block),
   });
   const { cidr } = (
-    await asking.createNetwork({ name: "one", pools: [{ cidr: "10.6.0.0/28", blockPrefix: 28 }] })
+    await requesting.createNetwork({ name: "one", pools: [{ cidr: "10.6.0.0/28", blockPrefix: 28 }] })
   ).pools[0] ?? { cidr: "" as never };
-  const first = await asking.joinNode("n1");
-  const second = await asking.joinNode("n2");
-  const block = await asking.claimBlock("n1", first.epoch, { network: "one", pool: cidr });
-  expect((await asking.claimBlock("n2", second.epoch, { network: "one", pool: cidr })).node).toBe("n2");
+  const first = await requesting.joinNode("n1");
+  const second = await requesting.joinNode("n2");
+  const block = await requesting.claimBlock("n1", first.epoch, { network: "one", pool: cidr });
+  expect((await requesting.claimBlock("n2", second.epoch, { network: "one", pool: cidr })).node).toBe("n2");
 });
 
 test("when the journal fails, nothing is allocated and the state is read again from it", async () => {

@@ -186,7 +186,7 @@ export class NodeIpam {
     reclaimAfterMs: number = reclaimAfterDefaultMs,
   ): Promise<void> {
     answerOf(await this.#submit({ kind: "renewed", atMs: atMonotonicMs, epoch, reclaimAfterMs }));
-    this.#lookAtFence();
+    this.#checkFence();
   }
 
   /**
@@ -225,7 +225,7 @@ export class NodeIpam {
 
   /** Ends quarantines, retries releases and reports an expired node lease. Also called by its own timer. */
   async tick(): Promise<void> {
-    this.#lookAtFence();
+    this.#checkFence();
     await this.#submit({ kind: "tick" });
   }
 
@@ -241,7 +241,7 @@ export class NodeIpam {
     });
   }
 
-  #lookAtFence(): void {
+  #checkFence(): void {
     const isOpen = this.fenceStatus().kind === "open";
     if (this.#wasOpen && !isOpen) this.#options.onFenced?.(this.leases());
     this.#wasOpen = isOpen;

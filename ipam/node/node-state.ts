@@ -60,9 +60,12 @@ export function restoreState(records: readonly JournalRecord[], context: StepCon
   const rank = (record: JournalRecord) => replayOrder.indexOf(record.kind);
   for (const record of records.toSorted((a, b) => rank(a) - rank(b))) draft.apply({ op: "put", record });
   const { state } = draft;
-  const statics = [...state.statics].map(([ip, held]): [Ip, StaticLease] => [
+  const statics = [...state.statics].map(([ip, staticLease]): [Ip, StaticLease] => [
     ip,
-    { ...held, releasing: held.releasing || !(state.leases.has(ip) || state.quarantined.has(ip)) },
+    {
+      ...staticLease,
+      releasing: staticLease.releasing || !(state.leases.has(ip) || state.quarantined.has(ip)),
+    },
   ]);
   return { ...state, statics: new Map(statics) };
 }

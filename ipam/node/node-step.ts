@@ -80,11 +80,11 @@ function isNewClaim(state: NodeState, claim: AnyClaim, known: AnyClaim | undefin
 }
 
 function endQuarantines(draft: StateDraft, nowMs: number): void {
-  const over = draft.state.quarantined.values().filter((rest) => rest.untilMs <= nowMs);
-  for (const rest of [...over.take(endingsPerStepMax)]) {
-    draft.drop("rest", rest.ip);
-    const held = draft.state.statics.get(rest.ip);
-    if (held) draft.put({ kind: "static", claim: held.claim, releasing: true });
+  const over = draft.state.quarantined.values().filter((quarantine) => quarantine.untilMs <= nowMs);
+  for (const quarantine of [...over.take(endingsPerStepMax)]) {
+    draft.drop("rest", quarantine.ip);
+    const staticLease = draft.state.statics.get(quarantine.ip);
+    if (staticLease) draft.put({ kind: "static", claim: staticLease.claim, releasing: true });
   }
 }
 
@@ -175,7 +175,7 @@ function fence(draft: StateDraft, epoch: number, reclaimAfterMs: number): readon
 
 function pendingReleases(state: NodeState): readonly NodeEffect[] {
   const blocks = [...state.blocks.values()].filter((block) => block.releasing);
-  const statics = [...state.statics.values()].filter((held) => held.releasing);
+  const statics = [...state.statics.values()].filter((staticLease) => staticLease.releasing);
   return [
     ...blocks.map(({ claim }) => ({ kind: "release block", claim }) as const),
     ...statics.map(({ claim }) => ({ kind: "release static", claim }) as const),

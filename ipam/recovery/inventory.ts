@@ -35,15 +35,15 @@ export function peersAfter(node: string, names: Iterable<string>): readonly stri
  * Encodes an inventory within its maximum size; if necessary it omits networks in which the node holds nothing,
  * and leaves them to other nodes.
  */
-export function encodeInventory(statement: NodeInventory): string {
-  const mine = new Set([...statement.blocks, ...statement.statics].map(({ network }) => network));
-  const networks = statement.networks.toSorted((a, b) => Number(mine.has(b.name)) - Number(mine.has(a.name)));
-  let bytes = JSON.stringify({ ...statement, networks: [] }).length;
+export function encodeInventory(inventory: NodeInventory): string {
+  const mine = new Set([...inventory.blocks, ...inventory.statics].map(({ network }) => network));
+  const networks = inventory.networks.toSorted((a, b) => Number(mine.has(b.name)) - Number(mine.has(a.name)));
+  let bytes = JSON.stringify({ ...inventory, networks: [] }).length;
   const taken = networks.filter((network) => {
     bytes += JSON.stringify(network).length + 1;
     return bytes <= inventoryBytesMax || mine.has(network.name);
   });
-  return JSON.stringify({ ...statement, networks: taken });
+  return JSON.stringify({ ...inventory, networks: taken });
 }
 
 /**
@@ -70,7 +70,7 @@ export function readInventory(node: string, text: string): NodeInventory {
     claim.epoch === epoch &&
     typeof claim.network === "string" &&
     isCount(claim.serial);
-  const isWhole =
+  const isValid =
     read?.node === node &&
     isCount(epoch) &&
     isCount(reclaimAfterMs) &&
@@ -88,7 +88,7 @@ export function readInventory(node: string, text: string): NodeInventory {
     networks.every((network) => typeof network?.name === "string" && Array.isArray(network.pools)) &&
     Array.isArray(peers) &&
     peers.every((peer) => typeof peer === "string");
-  if (isWhole) return read as NodeInventory;
+  if (isValid) return read as NodeInventory;
   throw new FabricError(
     "IPAM_REQUEST_INVALID",
     `record the addresses of node "${node}": the report is damaged or includes addresses of another node; install the same release on agent and servers`,

@@ -54,17 +54,20 @@ export interface Rebuilt {
 }
 
 export function rebuild(
-  standing: Plan,
-  statements: readonly NodeInventory[],
+  storedPlan: Plan,
+  inventories: readonly NodeInventory[],
   gone: ReadonlySet<string>,
 ): Rebuilt {
-  const heard = new Set(statements.map(({ node }) => node));
-  const counted = statements.filter(({ node, hasLeft }) => !hasLeft && !gone.has(node));
-  const known = [...standing.nodeLeases.map(({ node }) => node), ...statements.flatMap(({ peers }) => peers)];
-  const missing = [...new Set(known)].filter((node) => !heard.has(node) && !gone.has(node)).toSorted();
+  const reporting = new Set(inventories.map(({ node }) => node));
+  const counted = inventories.filter(({ node, hasLeft }) => !hasLeft && !gone.has(node));
+  const known = [
+    ...storedPlan.nodeLeases.map(({ node }) => node),
+    ...inventories.flatMap(({ peers }) => peers),
+  ];
+  const missing = [...new Set(known)].filter((node) => !reporting.has(node) && !gone.has(node)).toSorted();
 
-  const networks = chooseNetworks([standing.networks, ...counted.map((each) => each.networks)]);
-  const nodeLeases = counted.map((statement) => nodeLeaseOf(statement, standing.nodeLeases));
+  const networks = chooseNetworks([storedPlan.networks, ...counted.map((each) => each.networks)]);
+  const nodeLeases = counted.map((inventory) => nodeLeaseOf(inventory, storedPlan.nodeLeases));
   const claimed = {
     blocks: counted.flatMap(({ blocks }) => blocks),
     statics: counted.flatMap(({ statics }) => statics),
@@ -75,20 +78,20 @@ export function rebuild(
     claimed.blocks.length + claimed.statics.length - stated.blocks.length - stated.statics.length;
   const conflicts = [...networks.conflicts, ...doubles(stated.blocks, stated.statics)];
   // A retired lease may have been reclaimed after the copy was made; its blocks then belong to other nodes.
-  const waiting = new Set(standing.retired.map(nodeLeaseName));
+  const waiting = new Set(storedPlan.retired.map(nodeLeaseName));
   const isLeft = (claim: BlockClaim | StaticClaim) =>
     waiting.has(nodeLeaseName(claim)) && !isStated(claim, stated);
-  const serials = [...standing.blocks, ...standing.statics, ...claimed.blocks, ...claimed.statics].map(
+  const serials = [...storedPlan.blocks, ...storedPlan.statics, ...claimed.blocks, ...claimed.statics].map(
     ({ serial }) => serial,
   );
-  const epochs = [...standing.nodeLeases, ...standing.retired, ...statements].map(({ epoch }) => epoch);
+  const epochs = [...storedPlan.nodeLeases, ...storedPlan.retired, ...inventories].map(({ epoch }) => epoch);
   return {
     plan: {
       networks: [...networks.chosen.values()],
       nodeLeases,
-      retired: standing.retired,
-      blocks: [...standing.blocks.filter(isLeft), ...stated.blocks],
-      statics: [...standing.statics.filter(isLeft), ...stated.statics],
+      retired: storedPlan.retired,
+      blocks: [...storedPlan.blocks.filter(isLeft), ...stated.blocks],
+      statics: [...storedPlan.statics.filter(isLeft), ...stated.statics],
     },
     conflicts,
     missing,
@@ -102,10 +105,10 @@ function nodeLeaseName({ node, epoch }: Pick<NodeLease, "node" | "epoch">): stri
 }
 
 /** Counts as renewed, so that every server restarts its timer. */
-function nodeLeaseOf(statement: NodeInventory, standing: readonly NodeLease[]): NodeLease {
-  const { node, epoch, storeId } = statement;
-  const before = standing.find((nodeLease) => nodeLease.node === node && nodeLease.epoch === epoch);
-  const reclaimAfterMs = Math.max(statement.reclaimAfterMs, before?.reclaimAfterMs ?? 0);
+function nodeLeaseOf(inventory: NodeInventory, storedPlan: readonly NodeLease[]): NodeLease {
+  const { node, epoch, storeId } = inventory;
+  const before = storedPlan.find((nodeLease) => nodeLease.node === node && nodeLease.epoch === epoch);
+  const reclaimAfterMs = Math.max(inventory.reclaimAfterMs, before?.reclaimAfterMs ?? 0);
   return { node, epoch, renewal: (before?.renewal ?? 0) + 1, reclaimAfterMs, madeIn: storeId };
 }
 

@@ -59,10 +59,11 @@ class Node {
   async join(fabric: Fabric): Promise<boolean> {
     this.#servers = fabric.servers;
     this.#views = fabric.views;
-    const held = this.ipam.epoch();
-    const nodeLease = await fabric.servers.joinNode(this.name, held, this.storeId || undefined);
+    const knownEpoch = this.ipam.epoch();
+    const nodeLease = await fabric.servers.joinNode(this.name, knownEpoch, this.storeId || undefined);
     const goesOn =
-      nodeLease.epoch === held && (this.storeId === fabric.store.id || nodeLease.madeIn === this.storeId);
+      nodeLease.epoch === knownEpoch &&
+      (this.storeId === fabric.store.id || nodeLease.madeIn === this.storeId);
     if (!goesOn) {
       await this.ipam.fence(0);
       this.containers.clear();
@@ -93,7 +94,7 @@ class Node {
     await this.ipam.release(undefined, { containerId, ifname: "eth0" });
   }
 
-  statement(names: readonly string[], networks: readonly NetworkRecord[]): NodeInventory {
+  inventory(names: readonly string[], networks: readonly NetworkRecord[]): NodeInventory {
     const epoch = this.ipam.epoch() ?? 0;
     const { storeId, name: node } = this;
     return {
@@ -201,7 +202,7 @@ async function recover(
   for (const one of nodes) {
     await expect(one.join(after)).rejects.toMatchObject({ code: "IPAM_RECOVERING" });
     if (!gone.includes(one.name))
-      await recovery.restate(one.name, encodeInventory(one.statement(names, networks)), {});
+      await recovery.restate(one.name, encodeInventory(one.inventory(names, networks)), {});
   }
   return { after, recovery };
 }
@@ -250,7 +251,7 @@ describe("a recovery", () => {
           const dead = lost === undefined ? undefined : nodes[lost];
           dead?.containers.clear();
           const gone = dead ? [dead.name] : [];
-          const held = nodes.flatMap(({ containers }) => [...containers.values()].flat());
+          const knownEpoch = nodes.flatMap(({ containers }) => [...containers.values()].flat());
           const { after, recovery } = await recover(nodes, backup, [...fabric.views.values()], gone);
           if (dead) {
             await expect(recovery.finish([], async () => undefined)).rejects.toMatchObject({
@@ -266,12 +267,12 @@ describe("a recovery", () => {
             nodes.map(({ name }) => name).filter((name) => name !== dead?.name),
           );
           for (const one of nodes) expect(await one.join(after)).toBe(one !== dead);
-          expect(nodes.flatMap(({ containers }) => [...containers.values()].flat())).toEqual(held);
+          expect(nodes.flatMap(({ containers }) => [...containers.values()].flat())).toEqual(knownEpoch);
           for (const action of later) {
             await perform(nodes, after, action);
             assertUnique(nodes);
           }
-          kept += held.length;
+          kept += knownEpoch.length;
         },
       ),
       { numRuns: 150 },
@@ -320,7 +321,7 @@ describe("a recovery", () => {
     await after.servers.reclaimTick();
     await clock.advance(25 * 3600_000);
     expect(await after.servers.reclaimTick()).toEqual([]);
-    expect((await recovery.status()).restated).toHaveLength(3);
+    expect((await recovery.status()).reported).toHaveLength(3);
   });
 
   test("refuses two nodes with one address, changes nothing, and continues when one is confirmed as gone", async () => {
@@ -330,8 +331,8 @@ describe("a recovery", () => {
     const networks = [...fabric.views.values()];
     const { recovery, after } = await recover(nodes, [], networks);
     const [block] = one.ipam.holdings().blocks;
-    const twin = { ...block, node: other.name, epoch: other.ipam.epoch() } as never;
-    const forged = { ...other.statement([], networks), blocks: [twin] };
+    const duplicate = { ...block, node: other.name, epoch: other.ipam.epoch() } as never;
+    const forged = { ...other.inventory([], networks), blocks: [duplicate] };
     await recovery.restate(other.name, encodeInventory(forged), {});
     const before = await copyOf(after.store);
     await expect(recovery.finish([], async () => undefined)).rejects.toMatchObject({
@@ -363,8 +364,8 @@ describe("a recovery", () => {
     const [one, other] = nodes as [Node, Node];
     await one.allocate();
     const { recovery } = await recover(nodes, [], []);
-    const forged = encodeInventory({ ...other.statement([], []), blocks: one.ipam.holdings().blocks });
-    for (const text of [forged, "{}", "x", encodeInventory(one.statement([], []))])
+    const forged = encodeInventory({ ...other.inventory([], []), blocks: one.ipam.holdings().blocks });
+    for (const text of [forged, "{}", "x", encodeInventory(one.inventory([], []))])
       await expect(recovery.restate(other.name, text, {})).rejects.toMatchObject({
         code: "IPAM_REQUEST_INVALID",
       });

@@ -30,7 +30,7 @@ export interface ReportedInventory extends NodeInventory {
 
 export interface RecoveryStatus {
   readonly phase: "none" | RecoveryMark["phase"];
-  readonly restated: readonly ReportedInventory[];
+  readonly reported: readonly ReportedInventory[];
   readonly rebuilt: Rebuilt | undefined;
 }
 
@@ -51,15 +51,15 @@ export class Recovery {
 
   /** Starts a recovery. Does nothing while one is in progress. */
   async begin(): Promise<void> {
-    const held = await this.#mark();
-    if (held.mark?.phase === "gathering") return;
+    const stored = await this.#mark();
+    if (stored.mark?.phase === "gathering") return;
     const mark: RecoveryMark = {
       phase: "gathering",
       sinceMs: this.#clock.wallMs(),
-      offset: held.mark?.offset ?? 0,
+      offset: stored.mark?.offset ?? 0,
     };
     await this.#store.txn(
-      transaction([held.unchanged], [{ op: "put", key: ipamKeys.recovery, value: encodeRecord(mark) }]),
+      transaction([stored.unchanged], [{ op: "put", key: ipamKeys.recovery, value: encodeRecord(mark) }]),
     );
   }
 
@@ -68,22 +68,22 @@ export class Recovery {
    * IPAM_LIMIT
    */
   async restate(node: string, text: string, record: unknown): Promise<void> {
-    const statement = readInventory(node, text);
+    const inventory = readInventory(node, text);
     const { unchanged } = await this.#gathering(`record the addresses of node "${node}"`);
-    const restated: ReportedInventory = { ...statement, atMs: this.#clock.wallMs(), record };
+    const reported: ReportedInventory = { ...inventory, atMs: this.#clock.wallMs(), record };
     await this.#store.txn(
       transaction(
         [unchanged],
-        [{ op: "put", key: ipamKeys.restatedBy(node), value: encodeRecord(restated) }],
+        [{ op: "put", key: ipamKeys.restatedBy(node), value: encodeRecord(reported) }],
       ),
     );
   }
 
   async status(gone: readonly string[] = []): Promise<RecoveryStatus> {
     const phase = (await this.#mark()).mark?.phase ?? "none";
-    if (phase !== "gathering") return { phase, restated: [], rebuilt: undefined };
-    const restated = await this.#read<ReportedInventory>(ipamKeys.restated);
-    return { phase, restated, rebuilt: rebuild(await this.#standing(), restated, new Set(gone)) };
+    if (phase !== "gathering") return { phase, reported: [], rebuilt: undefined };
+    const reported = await this.#read<ReportedInventory>(ipamKeys.restated);
+    return { phase, reported, rebuilt: rebuild(await this.#storedPlan(), reported, new Set(gone)) };
   }
 
   /**
@@ -98,18 +98,18 @@ export class Recovery {
     const action = "finish the recovery";
     const { unchanged, offset } = await this.#gathering(action);
     const before = await this.status(gone);
-    const { rebuilt, restated } = before;
+    const { rebuilt, reported } = before;
     if (!rebuilt) throw notGathering(action);
-    refuseUnlessWhole(rebuilt);
-    const wanted = keysOf(rebuilt.plan);
-    const held = await this.#planItems();
+    assertComplete(rebuilt);
+    const desired = keysOf(rebuilt.plan);
+    const stored = await this.#planItems();
     const writes: Write[] = [];
-    for (const { key } of held) if (!wanted.has(key)) writes.push({ op: "delete", key });
-    for (const [key, record] of wanted) writes.push({ op: "put", key, value: encodeRecord(record) });
+    for (const { key } of stored) if (!desired.has(key)) writes.push({ op: "delete", key });
+    for (const [key, record] of desired) writes.push({ op: "put", key, value: encodeRecord(record) });
     for (let at = 0; at < writes.length; at += writesPerTxn)
       await this.#guarded(unchanged, writes.slice(at, at + writesPerTxn), action);
-    const vouched = new Set(gone);
-    await enroll(restated.filter(({ node, hasLeft }) => !hasLeft && !vouched.has(node)));
+    const confirmedGone = new Set(gone);
+    await enroll(reported.filter(({ node, hasLeft }) => !hasLeft && !confirmedGone.has(node)));
     const done: RecoveryMark = { phase: "done", offset: Math.max(offset, rebuilt.offset) };
     const lastCreatedAtMs = Math.max(0, ...rebuilt.plan.networks.map(({ createdAtMs }) => createdAtMs));
     await this.#guarded(
@@ -164,7 +164,7 @@ export class Recovery {
     if (!succeeded) throw notGathering(action);
   }
 
-  async #standing(): Promise<Plan> {
+  async #storedPlan(): Promise<Plan> {
     return {
       networks: await this.#read<NetworkRecord>(ipamKeys.networks),
       nodeLeases: await this.#read<NodeLease>(ipamKeys.nodes),
@@ -204,7 +204,7 @@ function keysOf({ networks, nodeLeases, retired, blocks, statics }: Plan): Reado
   ]);
 }
 
-function refuseUnlessWhole({ conflicts, missing }: Rebuilt): void {
+function assertComplete({ conflicts, missing }: Rebuilt): void {
   const [first] = conflicts;
   if (first) {
     throw new FabricError(

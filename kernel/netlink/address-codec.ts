@@ -11,10 +11,10 @@ export function familyNumber(family: Family): number {
   return family === 4 ? addressFamily.ipv4 : addressFamily.ipv6;
 }
 
-export function writeAddress(writer: MessageWriter, row: Omit<Address, "scope">, scope = 0): void {
-  const family = familyOf(row.ip);
-  const bytes = ipToBytes(row.ip);
-  writer.u8(familyNumber(family)).u8(row.prefix).u8(0).u8(scope).u32(row.linkIndex);
+export function writeAddress(writer: MessageWriter, entry: Omit<Address, "scope">, scope = 0): void {
+  const family = familyOf(entry.ip);
+  const bytes = ipToBytes(entry.ip);
+  writer.u8(familyNumber(family)).u8(entry.prefix).u8(0).u8(scope).u32(entry.linkIndex);
   writer.attribute(ifa.local, bytes).attribute(ifa.address, bytes);
   if (family === 6) writer.attributeU32(ifa.flags, noDuplicateDetection);
 }

@@ -93,7 +93,7 @@ class Run {
         return;
       case "link.delete":
         this.#settleLinks();
-        this.#row(at, operation);
+        this.#addEntry(at, operation);
         return;
       case "address.put":
       case "address.delete":
@@ -105,7 +105,7 @@ class Run {
       case "neighbour.delete":
       case "fdb.put":
       case "fdb.delete":
-        this.#row(at, operation);
+        this.#addEntry(at, operation);
         return;
       default:
         operation satisfies never;
@@ -118,7 +118,7 @@ class Run {
     this.#indexes.clear();
   }
 
-  #row(at: number, operation: Parameters<typeof requestOf>[0]): void {
+  #addEntry(at: number, operation: Parameters<typeof requestOf>[0]): void {
     let request: ReturnType<typeof requestOf>;
     try {
       request = requestOf(operation, (ref) => this.#indexOf(ref, operation));

@@ -43,13 +43,13 @@ export function freeGroup(used: ReadonlySet<number>, next: () => number): number
 
 /** The group of each link, by index. */
 function groupsOf(socket: NetlinkSocket): ReadonlyMap<number, number> {
-  const rows = socket.dump(
+  const entries = socket.dump(
     "list link groups",
     messageType.getLink,
     (writer) => writeLinkQuery(writer),
     (body) => [body.readInt32LE(4), readU32(readAttributes(body, headerLength), ifla.group) ?? 0] as const,
   );
-  return new Map(rows);
+  return new Map(entries);
 }
 
 /** Returns false when an existing link could not be moved. */

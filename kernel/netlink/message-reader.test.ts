@@ -79,11 +79,11 @@ describe.each(Object.entries(readers))("%s()", (_name, read) => {
         family,
         fc.uint8Array({ minLength: 15, maxLength: 15 }),
         fc.array(attribute),
-        (first, head, rows) => {
+        (first, head, entries) => {
           const writer = new MessageWriter();
           writer.u8(first);
           for (const byte of head) writer.u8(byte);
-          for (const [type, value] of rows) writer.attribute(type, value);
+          for (const [type, value] of entries) writer.attribute(type, value);
           survives(() => read(Buffer.from(writer.bytes)));
         },
       ),

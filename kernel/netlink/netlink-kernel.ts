@@ -104,7 +104,7 @@ export class NetlinkKernel implements Kernel {
   /** A table without any entry so far does not exist. */
   #routesOf(family: Family, query: RouteQuery): readonly Route[] {
     const { protocol, table } = query;
-    const rows = orNone("ENOENT", () =>
+    const entries = orNone("ENOENT", () =>
       this.#socket.dump(
         "list routes",
         messageType.getRoute,
@@ -113,11 +113,11 @@ export class NetlinkKernel implements Kernel {
       ),
     );
     // A kernel without IPv6 returns IPv4 routes to a request for IPv6 routes.
-    return rows.filter(
-      (row) =>
-        cidrFamily(row.to) === family &&
-        (protocol === undefined || row.protocol === protocol) &&
-        (table === undefined || row.table === table),
+    return entries.filter(
+      (entry) =>
+        cidrFamily(entry.to) === family &&
+        (protocol === undefined || entry.protocol === protocol) &&
+        (table === undefined || entry.table === table),
     );
   }
 
@@ -146,7 +146,7 @@ export class NetlinkKernel implements Kernel {
   }
 
   async fdb(linkIndex: number): Promise<readonly FdbEntry[]> {
-    const rows = orNone("ENODEV", () =>
+    const entries = orNone("ENODEV", () =>
       this.#socket.dump(
         "list forwarding rows",
         messageType.getNeighbour,
@@ -154,7 +154,7 @@ export class NetlinkKernel implements Kernel {
         readFdbEntry,
       ),
     );
-    return rows.filter((entry) => entry.linkIndex === linkIndex);
+    return entries.filter((entry) => entry.linkIndex === linkIndex);
   }
 
   async routeTo(destination: Ip): Promise<RoutePath> {

@@ -35,7 +35,7 @@ function message(type: number, sequence: number, flags: number, body: Uint8Array
   return Buffer.from(writer.bytes);
 }
 
-const row = (sequence: number, value: number, flags = 0) =>
+const entry = (sequence: number, value: number, flags = 0) =>
   message(16, sequence, flags, Buffer.from([value, 0, 0, 0]));
 const done = (sequence: number, flags = 0) => message(messageType.done, sequence, flags, Buffer.alloc(4));
 const first = (body: Buffer) => body[0];
@@ -45,15 +45,15 @@ describe("dump()", () => {
   test("reads a table again when it changed meanwhile, and returns only a consistent one", () => {
     const answers = channel((sequence, nth) =>
       nth < 2
-        ? [row(sequence, 1, interrupted), done(sequence)]
-        : [row(sequence, 2), row(sequence, 3), done(sequence)],
+        ? [entry(sequence, 1, interrupted), done(sequence)]
+        : [entry(sequence, 2), entry(sequence, 3), done(sequence)],
     );
     expect(new NetlinkSocket(answers).dump("list", 18, nothing, first)).toEqual([2, 3]);
     expect(answers.asked).toBe(3);
   });
 
   test("gives up on a table that changes endlessly", () => {
-    const answers = channel((sequence) => [row(sequence, 1), done(sequence, interrupted)]);
+    const answers = channel((sequence) => [entry(sequence, 1), done(sequence, interrupted)]);
     expect(() => new NetlinkSocket(answers).dump("list", 18, nothing, first)).toThrow(
       expect.objectContaining({ code: "KERNEL_DUMP_INTERRUPTED" }),
     );
@@ -61,7 +61,7 @@ describe("dump()", () => {
   });
 
   test("skips replies to an earlier request", () => {
-    const answers = channel((sequence) => [row(sequence - 1, 9), row(sequence, 1), done(sequence)]);
+    const answers = channel((sequence) => [entry(sequence - 1, 9), entry(sequence, 1), done(sequence)]);
     expect(new NetlinkSocket(answers).dump("list", 18, nothing, first)).toEqual([1]);
   });
 
@@ -70,7 +70,7 @@ describe("dump()", () => {
     expect(() => silent.dump("list", 18, nothing, first)).toThrow(
       expect.objectContaining({ code: "KERNEL_NO_ANSWER" }),
     );
-    const long = new NetlinkSocket(channel((sequence) => [row(sequence, 1), Buffer.alloc(100_000)]));
+    const long = new NetlinkSocket(channel((sequence) => [entry(sequence, 1), Buffer.alloc(100_000)]));
     expect(() => long.dump("list", 18, nothing, first)).toThrow(
       expect.objectContaining({ code: "KERNEL_NO_ANSWER" }),
     );

@@ -135,8 +135,8 @@ export class NetlinkSocket {
     read: (body: Buffer) => T | undefined,
   ): T[] {
     for (let attempt = 0; attempt < dumpAttemptsMax; attempt++) {
-      const rows = this.#dumpOnce(what, type, write, read);
-      if (rows) return rows;
+      const entries = this.#dumpOnce(what, type, write, read);
+      if (entries) return entries;
     }
     throw new FabricError(
       "KERNEL_DUMP_INTERRUPTED",
@@ -170,18 +170,18 @@ export class NetlinkSocket {
     read: (body: Buffer) => T | undefined,
   ): T[] | undefined {
     const sequence = this.#start(type, flag.request | flag.dump, write);
-    const rows: T[] = [];
-    let isWhole = true;
+    const entries: T[] = [];
+    let isConsistent = true;
     for (;;) {
       for (const message of this.#read(what)) {
         if (message.sequence !== sequence) continue;
-        if (message.flags & flag.dumpInterrupted && message.type !== messageType.error) isWhole = false;
+        if (message.flags & flag.dumpInterrupted && message.type !== messageType.error) isConsistent = false;
         if (message.type === messageType.done || message.type === messageType.error) {
           throwIfRefused(what, readVerdict(message));
-          return isWhole ? rows : undefined;
+          return isConsistent ? entries : undefined;
         }
-        const row = read(message.body);
-        if (row !== undefined) rows.push(row);
+        const entry = read(message.body);
+        if (entry !== undefined) entries.push(entry);
       }
     }
   }

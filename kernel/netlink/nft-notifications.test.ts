@@ -57,7 +57,7 @@ test("lost notifications wake a reader only if a transaction of another program 
     readGeneration(() => socket),
   );
   commit("received");
-  source?.told({ type: newGeneration, flags: 0, sequence: 0, port: 1, body: Buffer.alloc(4) });
+  source?.onMessage({ type: newGeneration, flags: 0, sequence: 0, port: 1, body: Buffer.alloc(4) });
   source?.lost();
   expect(change).not.toHaveBeenCalled();
   commit("missed");

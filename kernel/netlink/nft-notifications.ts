@@ -34,7 +34,7 @@ export function nftSource(
     protocol: netlinkNetfilter,
     groups: 1 << (nftables.group - 1),
     restartDelayMs: nftRestartDelayMs,
-    told: (message) => {
+    onMessage: (message) => {
       if (ownRuns.has(message.port)) return;
       if ((message.type & 0xff) === nftables.newGeneration) received++;
       const topic = topicOf(message);

@@ -39,8 +39,8 @@ export function requestOf(operation: EntryOperation, indexOf: (ref: LinkRef) => 
     }
     case "address.put":
     case "address.delete": {
-      const row = { linkIndex: indexOf(operation.link), ip: operation.ip, prefix: operation.prefix };
-      const write = (writer: MessageWriter) => writeAddress(writer, row, operation.scope);
+      const entry = { linkIndex: indexOf(operation.link), ip: operation.ip, prefix: operation.prefix };
+      const write = (writer: MessageWriter) => writeAddress(writer, entry, operation.scope);
       return operation.op === "address.put"
         ? { type: messageType.newAddress, flags: put, write, settled: [] }
         : remove(messageType.deleteAddress, write, ["EADDRNOTAVAIL", "ENODEV"]);

@@ -48,7 +48,7 @@ export function routeSource(topics: readonly KernelTopic[], feed: EventFeed): No
     protocol: netlinkRoute,
     groups,
     restartDelayMs: routeRestartDelayMs,
-    told: (message) => {
+    onMessage: (message) => {
       const topic = topicOfType.get(message.type);
       if (topic !== undefined) feed.change(topic, () => entryOf(message));
     },

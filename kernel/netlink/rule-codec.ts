@@ -15,7 +15,7 @@ import { type Attributes, readAttributes, readU8, readU32 } from "./message-read
 import type { MessageWriter } from "./message-writer.ts";
 
 const headerLength = 12;
-const wholeMark = 0xffffffff;
+const fullMask = 0xffffffff;
 /** Linux's value for a rule that suppresses nothing. */
 const noSuppression = 0xffffffff;
 
@@ -34,7 +34,7 @@ export function writeRule(writer: MessageWriter, rule: Rule): void {
   if (rule.from !== undefined) writer.attribute(fra.source, ipToBytes(cidrFirst(rule.from)));
   if (rule.suppressPrefix !== undefined) writer.attributeU32(fra.suppressPrefix, rule.suppressPrefix);
   if (rule.fwmark === undefined) return;
-  writer.attributeU32(fra.mark, rule.fwmark).attributeU32(fra.mask, rule.fwmask ?? wholeMark);
+  writer.attributeU32(fra.mark, rule.fwmark).attributeU32(fra.mask, rule.fwmask ?? fullMask);
 }
 
 export function writeRuleQuery(writer: MessageWriter, family: Family): void {
@@ -48,7 +48,7 @@ export function readRule(body: Buffer): Rule | undefined {
   const from = readBlock(attributes, fra.source, body.readUInt8(2));
   const to = readBlock(attributes, fra.destination, body.readUInt8(1));
   const fwmark = readU32(attributes, fra.mark);
-  const fwmask = readU32(attributes, fra.mask) ?? wholeMark;
+  const fwmask = readU32(attributes, fra.mask) ?? fullMask;
   const suppressPrefix = readU32(attributes, fra.suppressPrefix) ?? noSuppression;
   const isMarked = fwmark !== undefined && (fwmark !== 0 || attributes.get(fra.mask) !== undefined);
   return {
@@ -57,7 +57,7 @@ export function readRule(body: Buffer): Rule | undefined {
     ...(from ? { from } : {}),
     ...(to ? { to } : {}),
     ...(isMarked ? { fwmark } : {}),
-    ...(isMarked && fwmask !== wholeMark ? { fwmask } : {}),
+    ...(isMarked && fwmask !== fullMask ? { fwmask } : {}),
     table: readU32(attributes, fra.table) ?? body.readUInt8(4),
     protocol: readU8(attributes, fra.protocol) ?? 0,
     ...(suppressPrefix === noSuppression ? {} : { suppressPrefix }),

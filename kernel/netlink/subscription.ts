@@ -23,7 +23,7 @@ export interface NotificationSource {
   readonly groups: number;
   /** Delay before a broken subscription restarts, so that a permanent error does not cause a busy loop. */
   readonly restartDelayMs: number;
-  told(message: NetlinkMessage): void;
+  onMessage(message: NetlinkMessage): void;
   /** Notifications were lost, and the subscription is active again. */
   lost(): void;
 }
@@ -85,7 +85,7 @@ function openStream(netlinkFd: number): Socket {
 
 function report(bytes: Buffer, source: NotificationSource): void {
   try {
-    for (const message of readMessages(bytes)) source.told(message);
+    for (const message of readMessages(bytes)) source.onMessage(message);
   } catch (error) {
     if (!isFabricError(error)) throw error;
     source.lost();

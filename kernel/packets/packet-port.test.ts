@@ -37,11 +37,11 @@ describe("a packet port", () => {
     async (_, from, to, via) => {
       const [, a, b] = kernels;
       if (!a || !b) throw new Error("no kernels");
-      const heard: { source: Ip; text: string }[] = [];
+      const received: { source: Ip; text: string }[] = [];
       const listen = { link: "eth0", port: 7272 };
       const here = a.openPacketPort({ ...listen, ip: parseIp(from) }, () => {});
       const there = b.openPacketPort({ ...listen, ip: parseIp(to) }, (source, payload) => {
-        heard.push({ source, text: Buffer.from(payload).toString() });
+        received.push({ source, text: Buffer.from(payload).toString() });
       });
       const packet: OutgoingPacket = {
         source: parseIp(from),
@@ -52,7 +52,7 @@ describe("a packet port", () => {
         payload: Buffer.from("odd"),
       };
       here.send(packet);
-      await expect.poll(() => heard).toEqual([{ source: from, text: "odd" }]);
+      await expect.poll(() => received).toEqual([{ source: from, text: "odd" }]);
       here.close();
       there.close();
       here.send(packet);

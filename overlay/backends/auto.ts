@@ -30,7 +30,7 @@ function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): Carry
   const candidate = candidateOf(remote, plain.entries, context);
   if (!candidate) return remote.lacksProbes ? plain : tunnel;
   const isProven = candidate.lacksProbes || context.proven.has(pathKey(candidate));
-  const entries = isProven ? bothWays(tunnel.entries, plain.entries, context) : tunnel.entries;
+  const entries = isProven ? withDirectRoute(tunnel.entries, plain.entries, context) : tunnel.entries;
   return { kind: "entries", entries, candidate };
 }
 
@@ -68,7 +68,7 @@ function sourceIn({ self, network }: Pick<BackendContext, "self" | "network">, t
 }
 
 /** The direct route, and the tunnel's entries except its route. */
-function bothWays(
+function withDirectRoute(
   tunnel: readonly TableEntry[],
   plain: readonly TableEntry[],
   { self }: BackendContext,

@@ -60,7 +60,7 @@ export type CarryResult =
       /** A path without a tunnel that is to be probed. */
       readonly candidate?: DirectCandidate;
     }
-  | { readonly kind: "unable"; readonly why: string; readonly cure?: string };
+  | { readonly kind: "unable"; readonly why: string; readonly fix?: string };
 
 /** A link of a backend. Networks may share one by returning the same. */
 export interface Device {
@@ -112,6 +112,6 @@ export function segmentOn(
   return { bridge: { kind: "bridge", name, mac, mtu, alias }, pools: network.pools };
 }
 
-export function unable(why: string, cure?: string): CarryResult {
-  return { kind: "unable", why, ...(cure !== undefined && { cure }) };
+export function unable(why: string, fix?: string): CarryResult {
+  return { kind: "unable", why, ...(fix !== undefined && { fix }) };
 }

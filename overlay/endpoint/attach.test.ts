@@ -25,7 +25,7 @@ const spec: EndpointSpec = {
   addresses: [parseIp("10.1.0.5"), parseIp("fd00::5")],
 };
 
-function world(): { host: MemoryKernel; container: MemoryKernel } {
+function setUp(): { host: MemoryKernel; container: MemoryKernel } {
   const host = new MemoryKernel();
   return { host, container: host.addNetns(netns) };
 }
@@ -44,7 +44,7 @@ async function stateOf(kernel: Kernel): Promise<string[]> {
 
 describe("attachEndpoint", () => {
   test("programs the host and the container", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attachEndpoint(host, spec);
     expect((await stateOf(host)).filter((text) => text.includes(hostIfname))).toEqual([
       `address fe80::1/64 dev ${hostIfname}`,
@@ -68,7 +68,7 @@ describe("attachEndpoint", () => {
   });
 
   test("repeats the host's side if another program has turned IPv6 off meanwhile", async () => {
-    const { host } = world();
+    const { host } = setUp();
     const apply = host.apply.bind(host);
     const spy = vi.spyOn(host, "apply").mockImplementation(async (operations) => {
       if (!operations.some(({ op }) => op === "address.put")) return apply(operations);
@@ -82,13 +82,13 @@ describe("attachEndpoint", () => {
   });
 
   test("gives one gateway per family of the addresses", async () => {
-    const attached = await attachEndpoint(world().host, spec);
+    const attached = await attachEndpoint(setUp().host, spec);
     expect(attached.gateways).toEqual(["169.254.1.1", "fe80::1"]);
     expect(JSON.parse(JSON.stringify(attached))).toEqual(attached);
   });
 
   test("returns the same result and changes nothing when repeated", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     const first = await attachEndpoint(host, spec);
     const before = [await host.links(), await stateOf(host), await stateOf(container)];
     expect(await attachEndpoint(host, spec)).toEqual(first);
@@ -96,7 +96,7 @@ describe("attachEndpoint", () => {
   });
 
   test("recreates the pair when the other end moved to another namespace", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await attachEndpoint(host, spec);
     const other = host.addNetns("/run/netns/c2");
     await attachEndpoint(host, { ...spec, netns: "/run/netns/c2" });
@@ -106,13 +106,13 @@ describe("attachEndpoint", () => {
 
   test("leaves nothing behind whichever step fails, unless the step is optional", async () => {
     const steps = await (async () => {
-      const { host } = world();
+      const { host } = setUp();
       await attachEndpoint(host, spec);
       return host.applied;
     })();
     let optional = 0;
     for (let nth = 1; nth <= steps; nth++) {
-      const { host, container } = world();
+      const { host, container } = setUp();
       const before = [await stateOf(host), await stateOf(container)];
       host.failAt(nth, "ENOMEM");
       const error = await attachEndpoint(host, spec).then(
@@ -132,8 +132,8 @@ describe("attachEndpoint", () => {
   });
 
   describe("after a process that was killed before it could mark the link it had made", () => {
-    async function halfMade(): Promise<ReturnType<typeof world>> {
-      const hosts = world();
+    async function incomplete(): Promise<ReturnType<typeof setUp>> {
+      const hosts = setUp();
       const { hostIfname: name, hostMac: mac, mtu } = spec;
       const peer = { name: spec.ifname, mac: spec.mac, mtu, netns };
       await hosts.host.apply([{ op: "link.create", link: { kind: "veth", name, mac, mtu, peer } }]);
@@ -141,19 +141,19 @@ describe("attachEndpoint", () => {
     }
 
     test("recreates it", async () => {
-      const { host } = await halfMade();
+      const { host } = await incomplete();
       await checkEndpoint(host, await attachEndpoint(host, spec));
     });
 
     test("detaches it", async () => {
-      const { host, container } = await halfMade();
+      const { host, container } = await incomplete();
       await detachEndpoint(host, { hostIfname, addresses: [], netns });
       expect([await host.link(hostIfname), await container.link("eth0")]).toEqual([undefined, undefined]);
     });
   });
 
   test("refuses a host link that is not Heddle's and leaves it", async () => {
-    const { host } = world();
+    const { host } = setUp();
     host.addDevice(hostIfname);
     const before = await stateOf(host);
     await expect(attachEndpoint(host, spec)).rejects.toMatchObject({ code: "OVERLAY_NAME_TAKEN" });
@@ -161,7 +161,7 @@ describe("attachEndpoint", () => {
   });
 
   test("disables IPv6 on the host end of an IPv4 endpoint", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await attachEndpoint(host, { ...spec, addresses: [parseIp("10.1.0.5")] });
     expect(await host.sysctl(["ipv6", "conf", hostIfname, "disable_ipv6"])).toBe("1");
   });
@@ -169,7 +169,7 @@ describe("attachEndpoint", () => {
 
 describe("withdrawEndpoint, followed by the deletion of the link", () => {
   test("leaves both namespaces as before attach, and succeeds again", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     const before = [await stateOf(host), await stateOf(container)];
     await attachEndpoint(host, spec);
     await detachEndpoint(host, spec);
@@ -178,7 +178,7 @@ describe("withdrawEndpoint, followed by the deletion of the link", () => {
   });
 
   test("succeeds when the namespace is gone", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await attachEndpoint(host, spec);
     host.removeNetns(netns);
     await detachEndpoint(host, spec);
@@ -186,7 +186,7 @@ describe("withdrawEndpoint, followed by the deletion of the link", () => {
   });
 
   test("withdraws the routes first and keeps those of another link", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await attachEndpoint(host, spec);
     const other = { ...spec, containerId: "c2", hostIfname: hostInterfaceName("c2", "eth0") };
     host.addNetns("/run/netns/c2");
@@ -198,7 +198,7 @@ describe("withdrawEndpoint, followed by the deletion of the link", () => {
   });
 
   test("never touches a link that is not Heddle's", async () => {
-    const { host } = world();
+    const { host } = setUp();
     host.addDevice(hostIfname);
     await detachEndpoint(host, spec);
     expect(await host.link(hostIfname)).toBeDefined();
@@ -207,13 +207,13 @@ describe("withdrawEndpoint, followed by the deletion of the link", () => {
 
 describe("checkEndpoint", () => {
   test("succeeds after attach", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await attachEndpoint(host, spec);
     await expect(checkEndpoint(host, spec)).resolves.toBeUndefined();
   });
 
   test("names each missing entry", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attachEndpoint(host, spec);
     await host.apply([{ op: "link.change", link: hostIfname, change: { mtu: 1400 } }]);
     await container.apply([{ op: "address.delete", link: "eth0", ip: parseIp("10.1.0.5"), prefix: 32 }]);
@@ -226,7 +226,7 @@ describe("checkEndpoint", () => {
   });
 
   test("allows what later plugins of a chain change: MAC, MTU, and the table of the routes", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attachEndpoint(host, spec);
     const routes = (await container.routes({ table: 254 })).filter(({ protocol }) => protocol === 3);
     await container.apply([
@@ -245,7 +245,7 @@ describe("checkEndpoint", () => {
   });
 
   test("names the link when it is gone", async () => {
-    const { host } = world();
+    const { host } = setUp();
     await expect(checkEndpoint(host, spec)).rejects.toMatchObject({
       details: { missing: [`host: link ${hostIfname}`, "container: link eth0"] },
     });
@@ -275,7 +275,7 @@ describe("an endpoint that is handed over", () => {
   const handed: EndpointSpec = { ...spec, netns: "/not/visible/here", handover: { peerIfname, gateways } };
 
   test("has its gateways on the host end and a peer without addresses", async () => {
-    const { host } = world();
+    const { host } = setUp();
     const attached = await attachEndpoint(host, handed);
     expect(attached.gateways).toEqual(gateways);
     const texts = await stateOf(host);
@@ -288,7 +288,7 @@ describe("an endpoint that is handed over", () => {
   });
 
   test("keeps its pair when attached again, wherever the peer is", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attachEndpoint(host, handed);
     const index = (await host.link(hostIfname))?.index;
     await host.apply([{ op: "link.change", link: peerIfname, change: { netns } }]);
@@ -298,7 +298,7 @@ describe("an endpoint that is handed over", () => {
   });
 
   test("is removed with its peer, also after the runtime returned the peer", async () => {
-    const { host } = world();
+    const { host } = setUp();
     const before = await stateOf(host);
     await attachEndpoint(host, handed);
     await detachEndpoint(host, handed);

@@ -30,8 +30,8 @@ export async function withdrawEndpoint(
   const link = await kernel.link(target.hostIfname);
   if (!link || !isHostEnd(link)) return undefined;
   const withdrawn = target.addresses.map((ip): KernelOperation => {
-    const row = { to: hostCidr(ip), type: "unicast", protocol: routeProtocol, table: mainTable } as const;
-    return { op: "route.delete", route: { ...row, link: link.index } };
+    const route = { to: hostCidr(ip), type: "unicast", protocol: routeProtocol, table: mainTable } as const;
+    return { op: "route.delete", route: { ...route, link: link.index } };
   });
   // The addresses of a port of a bridge have no route of their own.
   if (link.masterIndex !== undefined)

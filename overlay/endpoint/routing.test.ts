@@ -12,7 +12,7 @@ import type { AttachedEndpoint } from "./spec.ts";
 
 const netns = "/run/netns/c1";
 
-function world(): { host: MemoryKernel; container: MemoryKernel } {
+function setUp(): { host: MemoryKernel; container: MemoryKernel } {
   const host = new MemoryKernel();
   return { host, container: host.addNetns(netns) };
 }
@@ -34,7 +34,7 @@ function attach(host: Kernel, n: number, defaultRoute?: DefaultRoute): Promise<A
 }
 
 /** Which interface a packet leaves by: the most specific route of the main table, then the lowest metric. */
-async function wayTo(container: Kernel, destination: string): Promise<string> {
+async function routeTo(container: Kernel, destination: string): Promise<string> {
   const links = new Map((await container.links()).map(({ index, name }) => [index, name]));
   const { linkIndex = 0 } = await container.routeTo(parseIp(destination));
   return links.get(linkIndex) ?? "none";
@@ -42,27 +42,27 @@ async function wayTo(container: Kernel, destination: string): Promise<string> {
 
 describe("a further interface", () => {
   test("leaves the default route and has routes to its own pools", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attach(host, 0);
     await attach(host, 1);
-    expect(await wayTo(container, "192.0.2.1")).toBe("eth0");
-    expect(await wayTo(container, "2001:db8::1")).toBe("eth0");
-    expect(await wayTo(container, "10.1.200.1")).toBe("eth1");
-    expect(await wayTo(container, "fd00:1::99")).toBe("eth1");
+    expect(await routeTo(container, "192.0.2.1")).toBe("eth0");
+    expect(await routeTo(container, "2001:db8::1")).toBe("eth0");
+    expect(await routeTo(container, "10.1.200.1")).toBe("eth1");
+    expect(await routeTo(container, "fd00:1::99")).toBe("eth1");
   });
 
   test("takes over when the first one is gone; both pass their checks before that", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     const [first, second] = [await attach(host, 0), await attach(host, 1)];
     await checkEndpoint(host, first);
     await checkEndpoint(host, second);
     await detachEndpoint(host, first);
-    expect(await wayTo(container, "192.0.2.1")).toBe("eth1");
+    expect(await routeTo(container, "192.0.2.1")).toBe("eth1");
     await checkEndpoint(host, second);
   });
 
   test("leaves the default route of another plugin", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await container.apply([
       { op: "link.create", link: { kind: "bridge", name: "cni0", up: true } },
       { op: "address.put", link: "cni0", ip: parseIp("192.0.2.5"), prefix: 24 },
@@ -79,12 +79,12 @@ describe("a further interface", () => {
       },
     ]);
     await attach(host, 0);
-    expect(await wayTo(container, "198.51.100.1")).toBe("cni0");
-    expect(await wayTo(container, "10.0.7.7")).toBe("eth0");
+    expect(await routeTo(container, "198.51.100.1")).toBe("cni0");
+    expect(await routeTo(container, "10.0.7.7")).toBe("eth0");
   });
 
   test("sends replies from its own addresses", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     await attach(host, 0);
     expect(await container.rules(4)).toEqual(await new MemoryKernel().rules(4));
     const { routing } = await attach(host, 1);
@@ -97,36 +97,36 @@ describe("a further interface", () => {
 
 describe("an interface that must have the default route", () => {
   test("has it until it is removed, and the first one stays reachable", async () => {
-    const { host, container } = world();
+    const { host, container } = setUp();
     const before = await container.rules(4);
     const first = await attach(host, 0);
     const second = await attach(host, 1, "always");
-    expect(await wayTo(container, "192.0.2.1")).toBe("eth1");
+    expect(await routeTo(container, "192.0.2.1")).toBe("eth1");
     expect((await container.rules(4)).map(({ from }) => from)).toEqual(
       expect.arrayContaining(["10.0.0.5/32", "10.1.0.5/32"]),
     );
     await checkEndpoint(host, first);
     const third = await attach(host, 2, "always");
-    expect(await wayTo(container, "192.0.2.1")).toBe("eth2");
+    expect(await routeTo(container, "192.0.2.1")).toBe("eth2");
     await detachEndpoint(host, third);
     await detachEndpoint(host, second);
-    expect(await wayTo(container, "192.0.2.1")).toBe("eth0");
+    expect(await routeTo(container, "192.0.2.1")).toBe("eth0");
     expect(await container.rules(4)).toEqual(before);
   });
 });
 
 test("an interface that must not have the default route has none, even if it is the only one", async () => {
-  const { host, container } = world();
+  const { host, container } = setUp();
   await attach(host, 0, "never");
   await expect(container.routeTo(parseIp("192.0.2.1"))).rejects.toThrow();
-  expect(await wayTo(container, "10.0.7.7")).toBe("eth0");
+  expect(await routeTo(container, "10.0.7.7")).toBe("eth0");
 });
 
 test("a repeated attachment keeps its routes", async () => {
-  const { host, container } = world();
+  const { host, container } = setUp();
   const first = await attach(host, 0);
   await attach(host, 1);
   const again = await attachEndpoint(host, first);
   expect(again).toEqual(first);
-  expect(await wayTo(container, "192.0.2.1")).toBe("eth0");
+  expect(await routeTo(container, "192.0.2.1")).toBe("eth0");
 });

@@ -91,7 +91,7 @@ function planRouting(request: RoutingRequest, state: ContainerState): ContainerR
       return { routes: defaultRoutes(request.ifname, family), rules: [] };
     const own = furtherInterface(request, family, routes, tables.next().value);
     if (request.defaultRoute !== "always") return own;
-    const kept = keepAnswering(family, { ...state, routes }, tables);
+    const kept = replyRoutes(family, { ...state, routes }, tables);
     return { routes: [...own.routes, ...kept.routes], rules: [...own.rules, ...kept.rules] };
   });
   return {
@@ -131,7 +131,7 @@ function furtherInterface(
 }
 
 /** Copies the other interfaces' default routes, for replies from their addresses. */
-function keepAnswering(
+function replyRoutes(
   family: Family,
   { links, addresses, routes, rules }: ContainerState,
   tables: Iterator<number, never>,

@@ -12,13 +12,13 @@ import type { KernelOperation, LinkSettingName } from "../../kernel/index.ts";
 import { hasIpv6 } from "./entries.ts";
 import type { EndpointSpec } from "./spec.ts";
 
-export type LinkWish = readonly [setting: LinkSettingName, value: number];
+export type DesiredSetting = readonly [setting: LinkSettingName, value: number];
 
 /** Values of rp_filter. */
 export const [strict, loose] = [1, 2];
 
 /** A port of a bridge has no addresses. */
-const portSettings: readonly LinkWish[] = [["ipv6/disable_ipv6", 1]];
+const portSettings: readonly DesiredSetting[] = [["ipv6/disable_ipv6", 1]];
 
 /** An entry stays valid for 0.5 to 1.5 times this long. */
 const reachableMs = 3_600_000;
@@ -35,7 +35,7 @@ export function hostSettings({
   handover,
   isPublished,
   segment,
-}: Pick<EndpointSpec, "addresses" | "handover" | "isPublished" | "segment">): readonly LinkWish[] {
+}: Pick<EndpointSpec, "addresses" | "handover" | "isPublished" | "segment">): readonly DesiredSetting[] {
   if (segment) return portSettings;
   const ipv6 = hasIpv6(addresses)
     ? ([
@@ -53,7 +53,7 @@ export function hostSettings({
 export function deviceSettings(device: {
   readonly kind: string;
   readonly learning?: boolean;
-}): readonly LinkWish[] {
+}): readonly DesiredSetting[] {
   if (device.learning) return portSettings;
   return [
     ["ipv6/disable_ipv6", 0],

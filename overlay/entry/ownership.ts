@@ -108,13 +108,13 @@ export function isDevice(link: Link): boolean {
 /** True for the host end of a container's interface. */
 export function isHostEnd(link: Link): boolean {
   if (link.detail.kind !== "veth" || !link.name.startsWith(hostPrefix)) return false;
-  return isOurs(link) || isHalfMade(link);
+  return isOurs(link) || isIncomplete(link);
 }
 
 /**
  * True for a link without alias that was left by a killed process. Linux sets the alias only after it has
  * created the link, so the name identifies such a link.
  */
-function isHalfMade({ name, alias, up }: Link): boolean {
+function isIncomplete({ name, alias, up }: Link): boolean {
   return !alias && !up && hostName.test(name);
 }

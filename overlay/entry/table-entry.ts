@@ -92,10 +92,10 @@ export function isSameEntry(a: TableEntry, b: TableEntry): boolean {
   return b.kind === "address" && a.link === b.link && a.ip === b.ip && a.prefix === b.prefix;
 }
 
-type NeighbourRow = Extract<TableEntry, { readonly kind: "neighbour" }>["neighbour"];
+type NeighbourEntry = Extract<TableEntry, { readonly kind: "neighbour" }>["neighbour"];
 type FdbTableEntry = Extract<TableEntry, { readonly kind: "fdb" }>["entry"];
 
-function sameNeighbour(a: NeighbourRow, b: NeighbourRow): boolean {
+function sameNeighbour(a: NeighbourEntry, b: NeighbourEntry): boolean {
   return a.link === b.link && a.ip === b.ip && a.mac === b.mac && a.permanent === b.permanent;
 }
 

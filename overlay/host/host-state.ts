@@ -42,8 +42,8 @@ export function remember(
   const added = [...new Map(changed)].filter(([key]) => !known.has(key));
   const hadGateway = state.hadGateway ?? observed.entries.has(entryKey(gatewayEntry));
   if (added.length === 0 && hadGateway === state.hadGateway) return state;
-  const standing = state.sysctls.filter(([path]) => hasSetting(path, observed.links));
-  return { sysctls: [...standing, ...added], hadGateway };
+  const remaining = state.sysctls.filter(([path]) => hasSetting(path, observed.links));
+  return { sysctls: [...remaining, ...added], hadGateway };
 }
 
 /**

@@ -19,9 +19,9 @@ import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation, Link, LinkSettingName } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {
+  type DesiredSetting,
   deviceSettings,
   hostSettings,
-  type LinkWish,
   loose,
   putSetting,
   strict,
@@ -53,7 +53,7 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
   const { sysctls } = observed;
   const at = (path: Path) => sysctls.get(sysctlKey(path));
   const usesIpv6 = desired.networks.some(({ pools }) => pools.some((pool) => cidrFamily(pool) === 6));
-  const forwarding: readonly LinkWish[] = [
+  const forwarding: readonly DesiredSetting[] = [
     // Switching the host's forwarding on does it for every link.
     ...(at(forward4) === "1" ? ([["ipv4/forwarding", 1]] as const) : []),
     ...(at(forward6) === "1" && usesIpv6 ? ([["ipv6/forwarding", 1]] as const) : []),
@@ -62,21 +62,21 @@ export function planSysctls(desired: NodeDesired, observed: NodeObserved): Kerne
     Math.max(Number(at(rpFilterOfAll) ?? 0), link.settings?.["ipv4/rp_filter"] ?? 0) === strict;
   const links = new Map(observed.links.map((link) => [link.name, link]));
   const operations: KernelOperation[] = [];
-  const wish = (link: Link | undefined, wishes: readonly LinkWish[]) => {
-    for (const [setting, value] of wishes) {
+  const desire = (link: Link | undefined, settings: readonly DesiredSetting[]) => {
+    for (const [setting, value] of settings) {
       const now = link?.settings?.[setting];
       if (link && now !== undefined && now !== value) operations.push(putSetting(link.name, setting, value));
     }
   };
 
   for (const link of carryingLinks(desired, observed))
-    wish(link, [...forwarding, ...(isStrict(link) ? ([["ipv4/rp_filter", loose]] as const) : [])]);
+    desire(link, [...forwarding, ...(isStrict(link) ? ([["ipv4/rp_filter", loose]] as const) : [])]);
   for (const device of observed.links.filter(isDevice))
-    wish(device, [...forwarding, ...deviceSettings(device.detail)]);
+    desire(device, [...forwarding, ...deviceSettings(device.detail)]);
   for (const endpoint of desired.endpoints)
-    wish(links.get(endpoint.hostIfname), [...forwarding, ...hostSettings(endpoint)]);
+    desire(links.get(endpoint.hostIfname), [...forwarding, ...hostSettings(endpoint)]);
   if (usesIpv6 && (at(forward6) !== "1" || observed.changed.has(sysctlKey(forward6))))
-    for (const link of advertisedLinks(observed)) wish(link, [["ipv6/accept_ra", 2]]);
+    for (const link of advertisedLinks(observed)) desire(link, [["ipv6/accept_ra", 2]]);
 
   const ofHost = usesIpv6 ? [forward4, forward6] : [forward4];
   const off = ofHost.filter((path) => at(path) !== undefined && at(path) !== "1");

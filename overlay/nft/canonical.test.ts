@@ -3,7 +3,7 @@ import { parseCidr } from "../../base/addr/index.ts";
 import { canonicalTable } from "./canonical.ts";
 import { nodeTable } from "./ruleset.ts";
 
-const wanted = nodeTable({
+const desired = nodeTable({
   self: { underlay: [], vxlanPort: 4789 },
   networks: [
     {
@@ -18,7 +18,7 @@ const wanted = nodeTable({
 
 /** Gives every member called `flags` another form, and each object a handle, as the kernel does. */
 function listed(flags: (flags: readonly unknown[]) => unknown): unknown[] {
-  const text = JSON.stringify(wanted, (key, value) =>
+  const text = JSON.stringify(desired, (key, value) =>
     key === "flags" ? flags(Array.isArray(value) ? value : [value]) : value,
   );
   const objects = JSON.parse(text) as Record<string, object>[];
@@ -52,6 +52,6 @@ describe("canonicalTable", () => {
     ],
     ["in another order", (flags: readonly unknown[]) => flags.toReversed()],
   ])("takes the whole table for the same when flags are %s", (_what, flags) => {
-    expect(canonicalTable(listed(flags))).toBe(canonicalTable(wanted));
+    expect(canonicalTable(listed(flags))).toBe(canonicalTable(desired));
   });
 });

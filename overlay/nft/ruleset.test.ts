@@ -80,9 +80,9 @@ describe("nodeTable", () => {
       .filter((parts) => areDisjoint(parts.flatMap(({ pools }) => pools)));
     fc.assert(
       fc.property(networks, (parts) => {
-        const wanted = desiredTable(parts.map((part, i) => ({ ...web, name: `n${i}`, ...part })));
-        nft(replaceTable(wanted));
-        expect(canonicalTable(listed())).toBe(canonicalTable(wanted));
+        const desired = desiredTable(parts.map((part, i) => ({ ...web, name: `n${i}`, ...part })));
+        nft(replaceTable(desired));
+        expect(canonicalTable(listed())).toBe(canonicalTable(desired));
       }),
       { numRuns: 40 },
     );
@@ -106,9 +106,9 @@ describe("nodeTable", () => {
     const sixth = { protocol: "tcp", hostPort: 80, ip: parseIp("fd00:1::1"), port: 8080 } as const;
     fc.assert(
       fc.property(published, (ports) => {
-        const wanted = desiredTable([web], [...ports, sixth]);
-        nft(replaceTable(wanted));
-        expect(canonicalTable(listed())).toBe(canonicalTable(wanted));
+        const desired = desiredTable([web], [...ports, sixth]);
+        nft(replaceTable(desired));
+        expect(canonicalTable(listed())).toBe(canonicalTable(desired));
       }),
       { numRuns: 20 },
     );
@@ -149,10 +149,10 @@ describe("nodeTable", () => {
   });
 
   test("differs from a table where somebody removed a rule or added one", () => {
-    const wanted = desiredTable([web]);
-    nft(replaceTable(wanted));
+    const desired = desiredTable([web]);
+    nft(replaceTable(desired));
     spawnSync("nft", ["add", "rule", "inet", "heddle", "antispoof", "accept"]);
-    expect(canonicalTable(listed())).not.toBe(canonicalTable(wanted));
+    expect(canonicalTable(listed())).not.toBe(canonicalTable(desired));
   });
 
   test("can be deleted as a whole, and repeatedly", () => {

@@ -49,14 +49,14 @@ export interface NodeObserved {
 /** The state of tables and links, without the host's own settings. */
 export type TablesObserved = Omit<NodeObserved, "sysctls" | "changed">;
 
-const noWays: ReadonlySet<string> = new Set();
+const noPaths: ReadonlySet<string> = new Set();
 
 /** Reads tables and links; `observeSysctls` reads the settings. */
 export async function observe(
   kernel: Kernel,
   desired: Pick<NodeDesired, "remotes">,
   cache: PathCache,
-  proven: ReadonlySet<string> = noWays,
+  proven: ReadonlySet<string> = noPaths,
 ): Promise<TablesObserved> {
   const [links, addresses, main, pools, announced, encrypted, local, neighbours, ...rules] =
     await Promise.all([

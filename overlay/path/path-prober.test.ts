@@ -17,7 +17,7 @@ interface Node {
 }
 
 /** Runs no timer while it is paused, like a process that is busy or stopped. */
-class HeldUpClock extends ManualClock {
+class StalledClock extends ManualClock {
   #skippedMs = 0;
 
   override monotonicMs(): number {
@@ -31,7 +31,7 @@ class HeldUpClock extends ManualClock {
 
 /** Nodes on one link. `passes` is the network's filter: it sees what is sent outside of the tunnel. */
 class Segment {
-  readonly clock = new HeldUpClock();
+  readonly clock = new StalledClock();
   passes: (packet: OutgoingPacket) => boolean = () => true;
   sent = 0;
   readonly #sockets = new Map<string, (source: Ip, payload: Uint8Array) => void>();

@@ -1,5 +1,5 @@
 /**
- * Finds out which nodes on a common link can be reached without the tunnel; way.ts decides when a path is
+ * Finds out which nodes on a common link can be reached without the tunnel; path-state.ts decides when a path is
  * proven.
  *
  * Probes are UDP packets from an address of a network to the other node's fabric address. They are sent to its
@@ -96,7 +96,7 @@ interface Target {
   readonly candidate: DirectCandidate;
   readonly nonce: string;
   readonly startedAtMs: number;
-  way: PathState;
+  state: PathState;
   /** In use without proof: while the node lacks probes, and after its upgrade until its VXLAN device works. */
   isAssumed: boolean;
   turns: number;
@@ -118,7 +118,7 @@ export class PathProber {
   #queue: string[] = [];
   #timer: Timer | undefined;
   #dueMs = 0;
-  #heldUpMs = 0;
+  #stalledMs = 0;
 
   constructor(options: PathProberOptions) {
     this.#options = options;
@@ -164,31 +164,31 @@ export class PathProber {
     });
   }
 
-  #reason({ candidate, way, failure, isAssumed }: Target): string {
+  #reason({ candidate, state, failure, isAssumed }: Target): string {
     if (isAssumed) return assumed.reason;
-    if (way.isProven) return "packets between fabric addresses pass in both directions";
+    if (state.isProven) return "packets between fabric addresses pass in both directions";
     if (firstOf(candidate.family, this.#self?.fabric ?? []) === undefined)
       return "this node has no fabric address for the check of the direct path";
     if (failure !== undefined) return `the direct path cannot be checked: ${failure}`;
-    if (way.heard !== undefined)
+    if (state.received !== undefined)
       return "it does not receive this node's direct packets between fabric addresses";
-    if (way.answeredAtMs !== undefined)
+    if (state.answeredAtMs !== undefined)
       return "direct packets between fabric addresses have stopped arriving";
     return "no direct packet between fabric addresses has arrived from it";
   }
 
   #retarget(): void {
     const nowMs = this.#nowMs();
-    const wanted = new Map(this.#candidates.map((candidate) => [pathKey(candidate), candidate]));
-    for (const key of this.#targets.keys()) if (!wanted.has(key)) this.#targets.delete(key);
-    for (const [key, candidate] of wanted) {
+    const desired = new Map(this.#candidates.map((candidate) => [pathKey(candidate), candidate]));
+    for (const key of this.#targets.keys()) if (!desired.has(key)) this.#targets.delete(key);
+    for (const [key, candidate] of desired) {
       const known = this.#targets.get(key)?.candidate;
       if (known && isDeepStrictEqual(known, candidate)) continue;
       const nonce = randomBytes(8).toString("hex");
-      const way = newPathState(this.#limits, nowMs);
+      const state = newPathState(this.#limits, nowMs);
       const isAssumed = candidate.lacksProbes ?? this.#targets.get(key)?.isAssumed ?? false;
       const recorded = recordPath(undefined, isAssumed ? assumed : unproven, this.#options.clock.wallMs());
-      this.#targets.set(key, { candidate, nonce, startedAtMs: nowMs, way, isAssumed, turns: 0, recorded });
+      this.#targets.set(key, { candidate, nonce, startedAtMs: nowMs, state, isAssumed, turns: 0, recorded });
     }
     const nodes = new Set(this.#candidates.map(addressKey));
     for (const key of this.#addresses.keys()) if (!nodes.has(key)) this.#addresses.delete(key);
@@ -206,7 +206,7 @@ export class PathProber {
     }
     const target = this.#targets.get(pathKey({ node, network: message.network, family }));
     if (!target) return;
-    this.#update(target, afterPacket(target.way, message, target.nonce, this.#limits, this.#nowMs()));
+    this.#update(target, afterPacket(target.state, message, target.nonce, this.#limits, this.#nowMs()));
   }
 
   /** A greeting comes through the tunnel, so the tunnel to that node works. */
@@ -221,7 +221,7 @@ export class PathProber {
 
   /** Pauses while this process is suspended or busy, because the silence is then its own. */
   #nowMs(): number {
-    return this.#options.clock.monotonicMs() - this.#heldUpMs;
+    return this.#options.clock.monotonicMs() - this.#stalledMs;
   }
 
   #schedule(delayMs: number): void {
@@ -232,7 +232,7 @@ export class PathProber {
   /** Probes the nodes whose turn it is, and detects those that have become silent. */
   #tick(): void {
     this.#timer = undefined;
-    this.#heldUpMs += Math.max(0, this.#nowMs() - this.#dueMs);
+    this.#stalledMs += Math.max(0, this.#nowMs() - this.#dueMs);
     const count = this.#targets.size;
     if (count === 0) return;
     const { probeEveryMs, probesPerSecondMax, quietTurns } = this.#limits;
@@ -243,26 +243,28 @@ export class PathProber {
       if (this.#queue.length === 0) this.#queue = [...this.#targets.keys()];
       const target = this.#targets.get(this.#queue.pop() ?? "");
       if (!target) continue;
-      this.#update(target, afterSilence(target.way, this.#limits, nowMs));
+      this.#update(target, afterSilence(target.state, this.#limits, nowMs));
       const turns = this.#isQuiet(target, nowMs) ? quietTurns : 1;
       if (target.turns++ % turns === 0) this.#probe(target, everyMs * turns);
     }
     this.#schedule(tickMs);
   }
 
-  #isQuiet({ way, startedAtMs }: Target, nowMs: number): boolean {
-    return way.heard === undefined && nowMs - Math.max(startedAtMs, way.sinceMs) > this.#limits.quietAfterMs;
+  #isQuiet({ state, startedAtMs }: Target, nowMs: number): boolean {
+    return (
+      state.received === undefined && nowMs - Math.max(startedAtMs, state.sinceMs) > this.#limits.quietAfterMs
+    );
   }
 
   #probe(target: Target, everyMs: number): void {
     const self = this.#self;
     if (!self) return;
-    const { way, nonce, candidate } = target;
+    const { state, nonce, candidate } = target;
     const { fabric = [], underlay } = self;
     const sender = { from: self.name, to: candidate.node, addresses: fabric };
     const greeter = firstOf(4, underlay);
     target.failure = undefined;
-    if (!way.isProven && greeter !== undefined) {
+    if (!state.isProven && greeter !== undefined) {
       // No route covers this path, so Linux treats the destination itself as the neighbour.
       const to = { source: greeter, destination: candidate.tunnelHop, nextHop: candidate.tunnelHop };
       const from = { link: vxlanDevice, ip: greeter };
@@ -272,17 +274,17 @@ export class PathProber {
     const destination = this.#addresses.get(addressKey(candidate));
     if (ip === undefined || destination === undefined) return;
     const { link, network, source, via } = candidate;
-    const heard = way.heard ? { heard: way.heard.nonce } : {};
+    const heard = state.received ? { heard: state.received.nonce } : {};
     const message: ProbeMessage = { ...sender, kind: "probe", network, nonce, everyMs, ...heard };
     target.failure ??= this.#ports.send({ link, ip }, { source, destination, nextHop: via }, message);
   }
 
-  #update(target: Target, way: PathState): void {
-    const isNews = way.isProven !== target.way.isProven;
-    target.way = way;
-    if (!isNews || target.candidate.lacksProbes) return;
+  #update(target: Target, state: PathState): void {
+    const hasChanged = state.isProven !== target.state.isProven;
+    target.state = state;
+    if (!hasChanged || target.candidate.lacksProbes) return;
     target.isAssumed = false;
-    const choice: PathChoice = { way: way.isProven ? "direct" : "vxlan", reason: this.#reason(target) };
+    const choice: PathChoice = { way: state.isProven ? "direct" : "vxlan", reason: this.#reason(target) };
     target.recorded = recordPath(target.recorded, choice, this.#options.clock.wallMs());
     this.#settle();
   }
@@ -290,7 +292,7 @@ export class PathProber {
   /** Notifies when the set of proven paths has changed. */
   #settle(): void {
     const proven = [...this.#targets]
-      .filter(([, { way, isAssumed }]) => way.isProven || isAssumed)
+      .filter(([, { state, isAssumed }]) => state.isProven || isAssumed)
       .map(([key]) => key);
     if (proven.length === this.#proven.size && proven.every((key) => this.#proven.has(key))) return;
     this.#proven = new Set(proven);

@@ -20,7 +20,7 @@ export interface PathState {
   readonly answersNeeded: number;
   readonly answeredAtMs?: number;
   /** The other node's last packet; absent while it is silent. */
-  readonly heard?: { readonly atMs: number; readonly nonce: string; readonly everyMs: number };
+  readonly received?: { readonly atMs: number; readonly nonce: string; readonly everyMs: number };
 }
 
 export interface ProbePacket {
@@ -52,15 +52,15 @@ export function afterPacket(
   limits: PathStateLimits,
   nowMs: number,
 ): PathState {
-  const heard = { atMs: nowMs, nonce: packet.nonce, everyMs: packet.everyMs };
+  const received = { atMs: nowMs, nonce: packet.nonce, everyMs: packet.everyMs };
   if (packet.heard === ownNonce) {
-    const next = { ...state, heard, answers: state.answers + 1, answeredAtMs: nowMs };
-    const isNews = !state.isProven && next.answers >= state.answersNeeded;
-    return isNews ? { ...next, isProven: true, sinceMs: nowMs } : next;
+    const next = { ...state, received, answers: state.answers + 1, answeredAtMs: nowMs };
+    const hasChanged = !state.isProven && next.answers >= state.answersNeeded;
+    return hasChanged ? { ...next, isProven: true, sinceMs: nowMs } : next;
   }
   // A process that has just started has not received any packet yet.
-  const isStarting = state.heard?.nonce !== packet.nonce;
-  return { ...(isStarting ? state : lost(state, limits, nowMs)), heard };
+  const isStarting = state.received?.nonce !== packet.nonce;
+  return { ...(isStarting ? state : lost(state, limits, nowMs)), received };
 }
 
 /** The state after time without a packet. */
@@ -69,14 +69,14 @@ export function afterSilence(
   { missingMax, ...limits }: PathStateLimits,
   nowMs: number,
 ): PathState {
-  const { heard, answeredAtMs = nowMs } = state;
-  if (heard === undefined) return state;
-  const patienceMs = missingMax * heard.everyMs;
-  if (nowMs - heard.atMs > patienceMs) {
-    const { heard: _silent, ...rest } = lost(state, limits, nowMs);
+  const { received, answeredAtMs = nowMs } = state;
+  if (received === undefined) return state;
+  const timeoutMs = missingMax * received.everyMs;
+  if (nowMs - received.atMs > timeoutMs) {
+    const { received: _silent, ...rest } = lost(state, limits, nowMs);
     return rest;
   }
-  return state.isProven && nowMs - answeredAtMs > patienceMs ? lost(state, limits, nowMs) : state;
+  return state.isProven && nowMs - answeredAtMs > timeoutMs ? lost(state, limits, nowMs) : state;
 }
 
 function lost(

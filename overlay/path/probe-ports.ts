@@ -43,14 +43,14 @@ export class ProbePorts<Message> {
   /** Opens missing ports, retries failed ones, and closes the rest. */
   follow(places: readonly ProbePlace[], links: readonly Link[]): void {
     const indexes = new Map(links.map((link) => [link.name, link.index]));
-    const wanted = new Map(places.map((place) => [keyOf(place), place]));
+    const desired = new Map(places.map((place) => [keyOf(place), place]));
     for (const [key, { port, linkIndex }] of this.#opened) {
-      const place = wanted.get(key);
+      const place = desired.get(key);
       if (typeof port !== "string" && place && indexes.get(place.link) === linkIndex) continue;
       if (typeof port !== "string") port.close();
       this.#opened.delete(key);
     }
-    for (const [key, place] of wanted) {
+    for (const [key, place] of desired) {
       const linkIndex = indexes.get(place.link);
       if (linkIndex !== undefined && !this.#opened.has(key))
         this.#opened.set(key, { linkIndex, port: this.#open(place) });

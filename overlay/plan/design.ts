@@ -55,10 +55,10 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   if (desired.self.underlay.length > 0 && underlayLinks(desired.self, observed).length === 0) {
     problems.push(underlayMissing(desired));
   }
-  const standing = new Set(observed.links.filter(isHostEnd).map((link) => link.name));
-  const endpoints = desired.endpoints.filter((endpoint) => standing.has(endpoint.hostIfname));
+  const present = new Set(observed.links.filter(isHostEnd).map((link) => link.name));
+  const endpoints = desired.endpoints.filter((endpoint) => present.has(endpoint.hostIfname));
   for (const endpoint of desired.endpoints) {
-    if (!standing.has(endpoint.hostIfname)) problems.push(endpointLost(endpoint));
+    if (!present.has(endpoint.hostIfname)) problems.push(endpointLost(endpoint));
     else for (const entry of hostEntries(endpoint)) put(`endpoint ${endpoint.hostIfname}`, entry);
   }
   for (const entry of loopbackRoutes(desired.published ?? [], endpoints)) put("published ports", entry);
@@ -84,11 +84,11 @@ function isOvertaken(entry: TableEntry, { foreign }: Pick<TablesObserved, "forei
 
 /** Without `other`, the conflicting entry is not Heddle's. */
 function conflict(what: string, entry: TableEntry, other?: TableEntry): Problem {
-  const inTheWay = other ? `"${entryText(other)}" of this fabric` : "a route of another program";
+  const rival = other ? `"${entryText(other)}" of this fabric` : "a route of another program";
   return {
     what,
     code: "OVERLAY_ROW_CONFLICT",
-    message: `program "${entryText(entry)}" for ${what}: it conflicts with ${inTheWay}; remove one of the two`,
+    message: `program "${entryText(entry)}" for ${what}: it conflicts with ${rival}; remove one of the two`,
   };
 }
 

@@ -25,7 +25,7 @@ export interface DevicePlan {
  * ones stay until a later pass.
  */
 export function planDevices(
-  wanted: readonly Device[],
+  desired: readonly Device[],
   links: readonly Link[],
   { hasIpv6, isAttaching }: { readonly hasIpv6: boolean; readonly isAttaching: boolean },
 ): DevicePlan {
@@ -33,7 +33,7 @@ export function planDevices(
   const gone = new Set<string>();
   const observed = new Map(links.filter(isDevice).map((link) => [link.name, link]));
   const indexes = new Map(links.map(({ name, index }) => [name, index]));
-  for (const { link, bridge } of wanted) {
+  for (const { link, bridge } of desired) {
     const { name } = link;
     const current = observed.get(name);
     observed.delete(name);
@@ -61,24 +61,24 @@ export function planDevices(
   return { puts, deletes, gone };
 }
 
-function isSame(wanted: DeviceLink, { detail }: Link): boolean {
-  if (wanted.kind !== "vxlan" || detail.kind !== "vxlan") return wanted.kind === detail.kind;
+function isSame(desired: DeviceLink, { detail }: Link): boolean {
+  if (desired.kind !== "vxlan" || detail.kind !== "vxlan") return desired.kind === detail.kind;
   return (
-    detail.vni === wanted.vni &&
-    detail.port === wanted.port &&
+    detail.vni === desired.vni &&
+    detail.port === desired.port &&
     detail.local !== undefined &&
-    familyOf(detail.local) === familyOf(wanted.local) &&
-    detail.learning === wanted.learning
+    familyOf(detail.local) === familyOf(desired.local) &&
+    detail.learning === desired.learning
   );
 }
 
-function adjust(wanted: DeviceLink, { index: link, ...observed }: Link): KernelOperation[] {
-  const { mac, mtu, alias } = wanted;
-  const local = wanted.kind === "vxlan" ? wanted.local : undefined;
+function adjust(desired: DeviceLink, { index: link, ...observed }: Link): KernelOperation[] {
+  const { mac, mtu, alias } = desired;
+  const local = desired.kind === "vxlan" ? desired.local : undefined;
   const isMoved = observed.detail.kind === "vxlan" && local !== undefined && observed.detail.local !== local;
-  const isAsWanted = observed.up && observed.mtu === mtu && observed.alias === alias && observed.mac === mac;
+  const isAsDesired = observed.up && observed.mtu === mtu && observed.alias === alias && observed.mac === mac;
   return [
     ...(isMoved ? [{ op: "link.change", link, change: { local } } as const] : []),
-    ...(isAsWanted ? [] : [{ op: "link.change", link, change: { mac, mtu, up: true, alias } } as const]),
+    ...(isAsDesired ? [] : [{ op: "link.change", link, change: { mac, mtu, up: true, alias } } as const]),
   ];
 }

@@ -368,9 +368,9 @@ describe("planNode", () => {
 
   test("gives an entry that two nodes request to the first by name, in any order", async () => {
     const kernel = await host();
-    const twin = { ...near, name: "n9", underlay: [parseIp("192.0.2.9"), parseIp("2001:db8::9")] };
-    const one = await words(kernel, await planOn(kernel, nodeWith({ remotes: [near, twin] }, "direct")));
-    const other = nodeWith({ remotes: [twin, near] }, "direct");
+    const duplicate = { ...near, name: "n9", underlay: [parseIp("192.0.2.9"), parseIp("2001:db8::9")] };
+    const one = await words(kernel, await planOn(kernel, nodeWith({ remotes: [near, duplicate] }, "direct")));
+    const other = nodeWith({ remotes: [duplicate, near] }, "direct");
     expect(await words(kernel, await planOn(kernel, other))).toEqual(one);
     expect(one).toContain(
       `ip route replace 10.1.2.0/26 via 192.0.2.2 dev eth0 proto 72 metric ${metric("10.1.2.0/26")}`,
@@ -499,7 +499,7 @@ describe("planNode, from any earlier state", () => {
       fc.asyncProperty(states, async ({ before, now, was, is, noise }) => {
         const kernel = await host();
         await done(kernel, await planOn(kernel, nodeWith({ remotes: before }, was)));
-        await kernel.apply(noise.map((row) => ({ op: "route.put", route: { ...row, table: 254 } })));
+        await kernel.apply(noise.map((route) => ({ op: "route.put", route: { ...route, table: 254 } })));
         const isForeign = ({ protocol }: { protocol: number }) => protocol !== 72;
         const foreign = (await kernel.routes()).filter(isForeign);
         const desired = nodeWith({ remotes: now }, is);

@@ -92,14 +92,14 @@ function diffEntries(
     links.size > 0 && links.has(entryLink(entry) ?? "");
   const puts: TableEntry[] = [];
   const deletes: TableEntry[] = [];
-  let wanted = 0;
+  let desiredCount = 0;
   for (const [key, entry] of desired) {
     const there = observed.get(key);
-    if (there !== undefined) wanted++;
+    if (there !== undefined) desiredCount++;
     const stands = there !== undefined && !on(there, dropped) && isSameEntry(there, entry);
     if (!stands && !on(entry, spared)) puts.push(entry);
   }
-  if (wanted < observed.size)
+  if (desiredCount < observed.size)
     for (const [key, entry] of observed) if (!desired.has(key) && !on(entry, dropped)) deletes.push(entry);
   return {
     puts: ranked(puts, 1).map((entry) => entryOperation("put", entry)),

@@ -115,17 +115,17 @@ function unknown({ backend }: FabricNetwork) {
 
 interface Refusal {
   readonly why: string;
-  readonly cure?: string;
+  readonly fix?: string;
 }
 
-const usualCure = "change the network's backend or the node's underlay addresses";
+const defaultFix = "change the network's backend or the node's underlay addresses";
 
 /** One problem per remote, network and family, regardless of the number of blocks. */
-function unreachable(remote: RemoteNode, prefix: RemotePrefix, { why, cure = usualCure }: Refusal): Problem {
+function unreachable(remote: RemoteNode, prefix: RemotePrefix, { why, fix = defaultFix }: Refusal): Problem {
   return {
     what: `node ${remote.name}`,
     code: "OVERLAY_REMOTE_UNREACHABLE",
-    message: `route ${prefix.cidr} of network ${prefix.network} to node ${remote.name}: ${why}; ${cure}`,
+    message: `route ${prefix.cidr} of network ${prefix.network} to node ${remote.name}: ${why}; ${fix}`,
   };
 }
 

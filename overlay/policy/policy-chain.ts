@@ -95,13 +95,16 @@ function rangeMatches(
   networks: readonly PolicyNetwork[],
 ): string[] {
   const matches: string[] = [];
-  const whole = new Set<Cidr>();
+  const networkPools = new Set<Cidr>();
   for (const peer of peers) {
     if (peer.kind === "block") matches.push(blockMatch(peer, side));
-    else if (!hasMembers(peer)) for (const pool of poolsOf(ownNetwork, peer, networks)) whole.add(pool);
+    else if (!hasMembers(peer))
+      for (const pool of poolsOf(ownNetwork, peer, networks)) networkPools.add(pool);
   }
   for (const { family, ip } of families)
-    matches.push(...anyOf(`${ip} ${side}`, [...whole].filter((pool) => cidrFamily(pool) === family).sort()));
+    matches.push(
+      ...anyOf(`${ip} ${side}`, [...networkPools].filter((pool) => cidrFamily(pool) === family).sort()),
+    );
   return matches;
 }
 
@@ -116,8 +119,8 @@ function poolsOf(
 
 function blockMatch({ cidr, except }: Extract<PolicyPeer, { kind: "block" }>, side: string): string {
   const { family, ip } = cidrFamily(cidr) === 4 ? families[0] : families[1];
-  const whole = cidrPrefix(cidr) === 0 ? `meta nfproto ipv${family}` : `${ip} ${side} ${cidr}`;
-  return [whole, ...except.map((each) => `${ip} ${side} != ${each}`)].join(" ");
+  const networkPools = cidrPrefix(cidr) === 0 ? `meta nfproto ipv${family}` : `${ip} ${side} ${cidr}`;
+  return [networkPools, ...except.map((each) => `${ip} ${side} != ${each}`)].join(" ");
 }
 
 /** Returns alternative matches. */

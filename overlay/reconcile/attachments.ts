@@ -34,8 +34,8 @@ export class Attachments {
   readonly #reaper: LinkReaper;
   readonly #max: number;
   /** The last unfinished call per host interface name. */
-  readonly #lanes = new Map<string, Promise<unknown>>();
-  #underWay = 0;
+  readonly #tails = new Map<string, Promise<unknown>>();
+  #pending = 0;
   #calls = 0;
   readonly #added = new Map<string, AttachedEndpoint>();
   readonly #removed = new Set<string>();
@@ -49,12 +49,12 @@ export class Attachments {
 
   /** Number of calls so far; undefined while one is in progress or a link is still to be deleted. */
   get calls(): number | undefined {
-    return this.#underWay > 0 || this.#reaper.waiting.size > 0 ? undefined : this.#calls;
+    return this.#pending > 0 || this.#reaper.waiting.size > 0 ? undefined : this.#calls;
   }
 
   /** @throws what attachEndpoint throws, and OVERLAY_QUEUE_FULL */
   attach(spec: EndpointSpec): Promise<AttachedEndpoint> {
-    return this.#inLane(spec.hostIfname, async () => {
+    return this.#enqueue(spec.hostIfname, async () => {
       await this.#reaper.settled(spec.hostIfname);
       const attached = await this.#attachOrMakeRoom(spec);
       this.#removed.delete(spec.hostIfname);
@@ -68,7 +68,7 @@ export class Attachments {
    * called when the addresses are unreachable.
    */
   detach(target: DetachTarget, onWithdrawn?: () => void): Promise<void> {
-    return this.#inLane(target.hostIfname, async () => {
+    return this.#enqueue(target.hostIfname, async () => {
       this.#added.delete(target.hostIfname);
       this.#removed.add(target.hostIfname);
       await this.#applying;
@@ -92,7 +92,7 @@ export class Attachments {
 
   /** Host interfaces that a plan must not change. */
   spared(): Set<string> {
-    return new Set([...this.#lanes.keys(), ...this.#reaper.waiting]);
+    return new Set([...this.#tails.keys(), ...this.#reaper.waiting]);
   }
 
   /** Applies a plan. Detachments wait for it, so that it cannot undo a withdrawal. */
@@ -119,24 +119,24 @@ export class Attachments {
     }
   }
 
-  async #inLane<T>(name: string, work: () => Promise<T>): Promise<T> {
-    if (this.#underWay >= this.#max) {
+  async #enqueue<T>(name: string, work: () => Promise<T>): Promise<T> {
+    if (this.#pending >= this.#max) {
       throw new FabricError(
         "OVERLAY_QUEUE_FULL",
         `change endpoint ${name}: ${this.#max} attachments are in progress; try again`,
         { details: { limit: this.#max } },
       );
     }
-    this.#underWay++;
+    this.#pending++;
     this.#calls++;
-    const turn = (this.#lanes.get(name) ?? Promise.resolve()).then(work);
-    const lane = turn.then(noop, noop);
-    this.#lanes.set(name, lane);
+    const turn = (this.#tails.get(name) ?? Promise.resolve()).then(work);
+    const tail = turn.then(noop, noop);
+    this.#tails.set(name, tail);
     try {
       return await turn;
     } finally {
-      this.#underWay--;
-      if (this.#lanes.get(name) === lane) this.#lanes.delete(name);
+      this.#pending--;
+      if (this.#tails.get(name) === tail) this.#tails.delete(name);
     }
   }
 }

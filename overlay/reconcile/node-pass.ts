@@ -68,7 +68,7 @@ export interface NodePassOptions {
   readonly clock: Clock;
   readonly journal: HostStateJournal;
   readonly attachments: Attachments;
-  readonly provenWays: () => NodeObserved["proven"];
+  readonly provenPaths: () => NodeObserved["proven"];
   /** Called with the paths found by a pass, after its plan was applied. */
   readonly onPlanned: (...planned: Parameters<PathProber["follow"]>) => void;
   /** Time without an endpoint after which a host end is deleted. */
@@ -148,7 +148,7 @@ export class NodePass {
 
   /** Observes and plans, without changing anything. */
   async dryRun(desired: NodeDesired): Promise<NodePlan> {
-    const unread = await this.#lookAtTable();
+    const unread = await this.#refreshTables();
     const state = (await this.#options.journal.load()) ?? emptyState;
     const observed = await this.#observe(desired, state);
     const {
@@ -176,7 +176,7 @@ export class NodePass {
   async run(desired: NodeDesired, thorough: boolean): Promise<PassResult> {
     const { journal, attachments } = this.#options;
     const state = (await journal.load()) ?? emptyState;
-    const unread = await this.#lookAtTable(thorough);
+    const unread = await this.#refreshTables(thorough);
     const known = !thorough && this.isLight(desired) ? this.#tables : undefined;
     this.#calls = attachments.calls;
     const observed = await this.#observe(desired, state, known);
@@ -213,7 +213,7 @@ export class NodePass {
 
   async #planPurge(): Promise<NodePlan & { readonly observed: Pick<NodeObserved, "links"> }> {
     const state = (await this.#options.journal.load()) ?? emptyState;
-    const problems = await this.#lookAtTable();
+    const problems = await this.#refreshTables();
     const observed = await observe(this.#options.kernel, { remotes: [] }, this.#paths);
     const operations = planPurge(state, observed, { keepsForwarding: this.#userChain.isThere });
     const ruleset = [
@@ -232,10 +232,10 @@ export class NodePass {
 
   /** Reads only the links, which have settings of their own, if the tables are `known`. */
   async #observe(desired: NodeDesired, state: HostState, known?: KnownTables): Promise<NodeObserved> {
-    const { kernel, provenWays } = this.#options;
+    const { kernel, provenPaths } = this.#options;
     const tables = known
-      ? { ...known.read, links: await kernel.links(), proven: provenWays() }
-      : await observe(kernel, desired, this.#paths, provenWays());
+      ? { ...known.read, links: await kernel.links(), proven: provenPaths() }
+      : await observe(kernel, desired, this.#paths, provenPaths());
     const changed = new Set(state.sysctls.map(([key]) => key));
     return { ...tables, sysctls: await observeSysctls(kernel), changed };
   }
@@ -319,14 +319,14 @@ export class NodePass {
   }
 
   /** Lists the nftables that changed, or all. Each listing starts a process, so they run side by side. */
-  async #lookAtTable(all = true): Promise<Problem[]> {
-    const looksAtDocker = all || this.#isUserChainStale;
+  async #refreshTables(all = true): Promise<Problem[]> {
+    const refreshesDocker = all || this.#isUserChainStale;
     this.#isUserChainStale = false;
-    const look = (table: OwnTable) => (all || table.isStale ? table.look() : []);
+    const refresh = (table: OwnTable) => (all || table.isStale ? table.refresh() : []);
     const [packets, frames, docker] = await Promise.all([
-      look(this.#packetTable),
-      look(this.#frameTable),
-      looksAtDocker ? this.#userChain.look() : [],
+      refresh(this.#packetTable),
+      refresh(this.#frameTable),
+      refreshesDocker ? this.#userChain.refresh() : [],
     ]);
     if (packets.length > 0) this.#isUserChainStale = true;
     // A failure of nft itself concerns both own tables, and is reported once.

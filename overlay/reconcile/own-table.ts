@@ -32,7 +32,7 @@ export class OwnTable {
     return Boolean(this.#contents);
   }
 
-  look(): Promise<Problem[]> {
+  refresh(): Promise<Problem[]> {
     this.isStale = false;
     return this.#settle(async () => (await this.#kernel.nftTable(this.family, nftTableName)) ?? []);
   }
@@ -65,7 +65,7 @@ export class OwnTable {
     const isRepeated = before === this.#replaced;
     this.#replaced = before;
     if (!before || !written || !isRepeated) return;
-    await this.look();
+    await this.refresh();
     if (this.#contents !== before) return;
     this.#spelling = { listed: before, written };
     this.#contents = written;

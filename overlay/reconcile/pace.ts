@@ -76,8 +76,8 @@ export class Pace {
   delayMs(nowMs: number, isLight = false): number {
     const { debounceMs, restFactor, freeRepairs } = this.#limits;
     const costMs = isLight ? Math.min(this.#lastMs, lightPassMs) : this.#lastMs;
-    const restMs = this.#spaced(Math.max(debounceMs, restFactor * costMs), this.#repairs - freeRepairs);
-    return Math.max(debounceMs, this.#endedMs + restMs - nowMs);
+    const pauseMs = this.#spaced(Math.max(debounceMs, restFactor * costMs), this.#repairs - freeRepairs);
+    return Math.max(debounceMs, this.#endedMs + pauseMs - nowMs);
   }
 
   /** The delay before refused operations are retried; undefined when there are none. */

@@ -24,20 +24,20 @@ const route: Route = {
   onlink: true,
 };
 const { linkIndex: _index, ...spec } = route;
-const wanted: TableEntry = { kind: "route", route: { ...spec, link: "heddle0" } };
+const desiredEntry: TableEntry = { kind: "route", route: { ...spec, link: "heddle0" } };
 const last = {
-  desired: new Map([[entryKey(wanted), wanted]]),
+  desired: new Map([[entryKey(desiredEntry), desiredEntry]]),
   links: [link(2, "eth0"), link(7, "heddle0")],
 };
 const deleted: EntryChange = { kind: "route", route, gone: true };
 
 test("brokenEntries() returns a route that another program deleted", () => {
-  expect(brokenEntries(last, [deleted])).toEqual([wanted]);
+  expect(brokenEntries(last, [deleted])).toEqual([desiredEntry]);
 });
 
 test("brokenEntries() returns a route that was replaced by another one", () => {
   const replaced: EntryChange = { kind: "route", route: { ...route, via: parseIp("10.1.2.9") }, gone: false };
-  expect(brokenEntries(last, [replaced])).toEqual([wanted]);
+  expect(brokenEntries(last, [replaced])).toEqual([desiredEntry]);
 });
 
 test("brokenEntries() returns nothing for a route that is back, or that is not desired", () => {
@@ -54,7 +54,7 @@ test("brokenEntries() leaves a route through a device that the last pass created
   const before = { ...last, links: [link(2, "eth0")] };
   expect(brokenEntries(before, [{ kind: "route", route, gone: false }])).toEqual([]);
   expect(brokenEntries(before, [deleted, { kind: "route", route, gone: false }])).toEqual([]);
-  expect(brokenEntries(before, [deleted])).toEqual([wanted]);
+  expect(brokenEntries(before, [deleted])).toEqual([desiredEntry]);
 });
 
 const neighbour = { linkIndex: 7, ip: parseIp("10.1.9.9"), permanent: false };

@@ -38,9 +38,9 @@ export function brokenEntries(
     const isThroughNew = through !== undefined && !known.has(through);
     for (const entry of entriesOf(change, links)) {
       const key = entryKey(entry);
-      const wanted = desired.get(key);
-      if (!wanted || hostEnds.has(entryLink(wanted) ?? "")) continue;
-      if (change.gone || !(isThroughNew || isSameEntry(entry, wanted))) broken.set(key, wanted);
+      const desiredEntry = desired.get(key);
+      if (!desiredEntry || hostEnds.has(entryLink(desiredEntry) ?? "")) continue;
+      if (change.gone || !(isThroughNew || isSameEntry(entry, desiredEntry))) broken.set(key, desiredEntry);
       else broken.delete(key);
     }
   }
@@ -54,10 +54,10 @@ export function brokenEntries(
 export function isUndoneByRepair({ desired, links }: LastPass, change: EntryChange): boolean {
   const [entry] = entriesOf(change, links);
   if (!entry || entry.kind === "address") return false;
-  const wanted = desired.get(entryKey(entry));
-  if (entry.kind === "neighbour") return wanted !== undefined || !entry.neighbour.permanent;
-  if (entry.kind === "fdb") return wanted !== undefined || !entry.entry.permanent;
-  return wanted !== undefined && isSameEntry(entry, wanted);
+  const desiredEntry = desired.get(entryKey(entry));
+  if (entry.kind === "neighbour") return desiredEntry !== undefined || !entry.neighbour.permanent;
+  if (entry.kind === "fdb") return desiredEntry !== undefined || !entry.entry.permanent;
+  return desiredEntry !== undefined && isSameEntry(entry, desiredEntry);
 }
 
 function entriesOf(change: EntryChange, links: readonly Link[]): Iterable<TableEntry> {

@@ -152,7 +152,7 @@ export class Reconciler {
       journal,
       attachments: this.#attachments,
       orphanGraceMs,
-      provenWays: () => prober.proven,
+      provenPaths: () => prober.proven,
       onPlanned: (...planned) => this.#running && prober.follow(...planned),
     });
   }

@@ -25,7 +25,7 @@ export class UserChain {
     this.#kernel = kernel;
   }
 
-  async look(): Promise<Problem[]> {
+  async refresh(): Promise<Problem[]> {
     this.settled();
     try {
       const listed = await Promise.all(

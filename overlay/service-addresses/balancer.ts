@@ -21,8 +21,8 @@ import {
   type ElementChange,
   refillScripts,
   removalScript,
+  replaceScript,
   servicesTableName,
-  wholeScript,
 } from "./script.ts";
 import type { ServiceAddress } from "./service-address.ts";
 
@@ -174,7 +174,7 @@ export class ServiceBalancer {
     );
     const after = [...loaded.values()].map(({ elements }) => elements);
     if (place.ranges.length > 0) {
-      if (!(await this.#refill(place, after))) await this.#kernel.nftApply(wholeScript(place, after));
+      if (!(await this.#refill(place, after))) await this.#kernel.nftApply(replaceScript(place, after));
     } else if (await this.#kernel.nftTable(nftFamily, servicesTableName))
       await this.#kernel.nftApply(removalScript);
     this.#writtenAtMs = this.#clock.monotonicMs();

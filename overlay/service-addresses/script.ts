@@ -47,7 +47,7 @@ export interface BalancingPlace {
 export const removalScript = `add table ${table}\ndelete table ${table}\n`;
 
 /** Replaces the whole table in one transaction. */
-export function wholeScript(place: BalancingPlace, services: Iterable<ServiceElements>): string {
+export function replaceScript(place: BalancingPlace, services: Iterable<ServiceElements>): string {
   return `${removalScript}${contents(place, [...services])}`;
 }
 

@@ -52,7 +52,7 @@ export class MeshPeer {
   #rttMs: number | undefined;
   #plain: PathWithHistory;
   #encrypted: PathWithHistory;
-  /** `#plain` at the last `takeNews`. */
+  /** `#plain` at the last `takeChange`. */
   #announced: PathWithHistory;
 
   constructor(self: string, member: Member, start: PeerStart, clock: Clock) {
@@ -105,10 +105,10 @@ export class MeshPeer {
   }
 
   /** Returns true once after each change of the path. */
-  takeNews(): boolean {
-    const isNews = this.#announced !== this.#plain;
+  takeChange(): boolean {
+    const hasChanged = this.#announced !== this.#plain;
     this.#announced = this.#plain;
-    return isNews;
+    return hasChanged;
   }
 
   /** Notes the peer as the device has it. After a new key or a new device, the last known endpoint is set again. */

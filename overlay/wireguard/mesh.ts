@@ -166,7 +166,7 @@ export class Mesh {
     const changes = planPeers(this.#prober.desiredPeers(), peers);
     if (changes.length > 0) await device.change({ peers: changes });
     for (const ping of pings) this.#send(ping);
-    for (const peer of this.#prober.peers.values()) if (peer.takeNews()) this.#options.onPath(peer.report);
+    for (const peer of this.#prober.peers.values()) if (peer.takeChange()) this.#options.onPath(peer.report);
     const state = [link.index, link.up, this.tunnels];
     if (!this.#desired || isDeepStrictEqual(state, this.#notified)) return;
     this.#notified = state;

@@ -142,7 +142,7 @@ export function namedNetwork(config: CniConfig): string | undefined {
 }
 
 /** Requested addresses. In rising precedence: CNI_ARGS, `args.cni.ips`, capability `ips`. @throws CNI_CONFIG_INVALID */
-export function wantedAddresses(config: CniConfig, environment: CniEnvironment): readonly Ip[] {
+export function requestedAddresses(config: CniConfig, environment: CniEnvironment): readonly Ip[] {
   const fromArgs = environment.args.get("IP");
   const texts =
     config.runtimeConfig?.ips ?? config.args?.cni?.ips ?? (fromArgs === undefined ? [] : fromArgs.split(","));
@@ -154,7 +154,7 @@ export function wantedAddresses(config: CniConfig, environment: CniEnvironment):
 }
 
 /** The requested MAC: capability `mac`, else CNI_ARGS. @throws CNI_CONFIG_INVALID also for a group address */
-export function wantedMac(config: CniConfig, environment: CniEnvironment): Mac | undefined {
+export function requestedMac(config: CniConfig, environment: CniEnvironment): Mac | undefined {
   const text = config.runtimeConfig?.mac || environment.args.get("MAC");
   if (!text) return undefined;
   const mac = parsed("the MAC", () => parseMac(text));
@@ -204,10 +204,10 @@ function refuseUnsupported(config: CniConfig): void {
     );
   }
   for (const name of refusedCapabilities) {
-    const asked = config.runtimeConfig?.[name];
-    if (asked === undefined || asked === null || Object.keys(asked).length === 0) continue;
+    const requested = config.runtimeConfig?.[name];
+    if (requested === undefined || requested === null || Object.keys(requested).length === 0) continue;
     throw invalid(
-      `runtimeConfig.${name} is not supported: ${JSON.stringify(asked).slice(0, 200)}; use a chained plugin such as bandwidth for it`,
+      `runtimeConfig.${name} is not supported: ${JSON.stringify(requested).slice(0, 200)}; use a chained plugin such as bandwidth for it`,
     );
   }
 }

@@ -6,12 +6,12 @@
  */
 import { type Cidr, familyOf, type Ip } from "../../base/addr/index.ts";
 import type {
+  CompleteEndpoint,
   Endpoint,
   EndpointAddress,
   EndpointRef,
   EndpointService,
   NetworkDirectory,
-  ReadyEndpoint,
 } from "../endpoint/index.ts";
 import type { DelegatedAddress } from "./result.ts";
 
@@ -42,7 +42,7 @@ interface Parts {
 /** @throws what attaching throws, when this node's gateway cannot get an address */
 export async function withGateways(
   parts: Parts,
-  endpoint: ReadyEndpoint,
+  endpoint: CompleteEndpoint,
 ): Promise<readonly DelegatedAddress[]> {
   const { network } = endpoint.request;
   const pools = parts.networks.network(network)?.pools ?? [];

@@ -235,14 +235,14 @@ test("STATUS reports that no container can be added when it takes too long", asy
 });
 
 test("the observer is notified of every call, with its error", async () => {
-  const told: [unknown, string, boolean][] = [];
+  const notified: [unknown, string, boolean][] = [];
   const onAnswer: CniPluginOptions["onAnswer"] = ({ command, containerId, error }) =>
-    told.push([command, containerId, error === undefined]);
+    notified.push([command, containerId, error === undefined]);
   plugin = new CniPlugin({ ...rig, clock: systemClock, onAnswer });
   await run("ADD");
   await run("ADD", { network: "none" });
   await plugin.answer(Buffer.of(1));
-  expect(told).toEqual([
+  expect(notified).toEqual([
     ["ADD", "c1", true],
     ["ADD", "c1", false],
     [undefined, "", false],

@@ -11,11 +11,11 @@ import { FabricError, isFabricError, messageOf } from "../../base/errors/index.t
 import {
   type AddressSource,
   type AttachRequest,
+  type CompleteEndpoint,
   type EndpointRef,
   type EndpointService,
   endpointLimits,
   type NetworkDirectory,
-  type ReadyEndpoint,
   withinDeadline,
 } from "../endpoint/index.ts";
 import { type CniAnswer, successAnswer } from "./answer.ts";
@@ -25,9 +25,9 @@ import {
   namedNetwork,
   parseConfig,
   parseVersion,
+  requestedAddresses,
+  requestedMac,
   versionOf,
-  wantedAddresses,
-  wantedMac,
 } from "./config.ts";
 import { isNodeGateway, withGateways } from "./delegated.ts";
 import { type CniCommand, type CniEnvironment, parseEnvironment } from "./environment.ts";
@@ -146,7 +146,7 @@ export class CniPlugin {
       ifname,
       network,
       origin: { plugin: "cni", name: config.name },
-      addresses: wantedAddresses(config, environment),
+      addresses: requestedAddresses(config, environment),
       labels: labelsOf(config, environment),
       form: delegated ? { kind: "addresses" } : interfaceForm(config, environment),
     };
@@ -156,7 +156,7 @@ export class CniPlugin {
       : this.#delegatedResult(config, endpoint);
   }
 
-  async #delegatedResult(config: CniConfig, endpoint: ReadyEndpoint): Promise<object> {
+  async #delegatedResult(config: CniConfig, endpoint: CompleteEndpoint): Promise<object> {
     const addresses = await withGateways(this.#options, endpoint);
     await this.#options.onDelegated?.();
     return addressResult(config.cniVersion, addresses, config.ipam?.routes, this.#dnsOf(config, []));
@@ -250,7 +250,7 @@ export class CniPlugin {
 /** @throws CNI_CONFIG_INVALID */
 function interfaceForm(config: CniConfig, environment: CniEnvironment): AttachRequest["form"] {
   const { mtu, isDefaultGateway, runtimeConfig } = config;
-  const mac = wantedMac(config, environment);
+  const mac = requestedMac(config, environment);
   const ports = portRequests(runtimeConfig?.portMappings ?? []);
   return {
     kind: "interface",

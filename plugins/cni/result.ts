@@ -82,15 +82,15 @@ export function addressResult(
   dns: object,
 ): object {
   const families = [...new Set(addresses.map(({ pool }) => cidrFamily(pool)))];
-  const wanted = routes ?? families.map((family) => defaultRoute(family, addresses));
+  const desired = routes ?? families.map((family) => defaultRoute(family, addresses));
   const ips = addresses.map(({ ip, pool, gateway }) => {
     return { address: `${ip}/${cidrPrefix(pool)}`, ...(gateway ? { gateway } : {}) };
   });
-  if (!isAtLeast(version, "0.3.0")) return { cniVersion: version, ...byFamily(ips, wanted), dns };
+  if (!isAtLeast(version, "0.3.0")) return { cniVersion: version, ...byFamily(ips, desired), dns };
   return {
     cniVersion: version,
     ips: ips.map((ip) => ({ ...versionField(version, ip), ...ip })),
-    routes: wanted,
+    routes: desired,
     dns,
   };
 }

@@ -16,9 +16,9 @@ import {
 import type { Detacher } from "./detacher.ts";
 import {
   type AttachRequest,
+  type CompleteEndpoint,
   type EndpointAddress,
   isSameRequest,
-  type ReadyEndpoint,
   showEndpoint,
 } from "./endpoint.ts";
 import type { EndpointJournal } from "./journal.ts";
@@ -34,22 +34,22 @@ export class Attacher {
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #detacher: Detacher;
-  readonly #tell: (change: EndpointChange) => void;
+  readonly #notify: (change: EndpointChange) => void;
 
   constructor(
     options: EndpointServiceOptions,
     journal: EndpointJournal,
     detacher: Detacher,
-    tell: (change: EndpointChange) => void,
+    notify: (change: EndpointChange) => void,
   ) {
     this.#options = options;
     this.#journal = journal;
     this.#detacher = detacher;
-    this.#tell = tell;
+    this.#notify = notify;
   }
 
   /** Must not run concurrently with another operation on the container. @throws as `EndpointService.attach` */
-  async attach(request: AttachRequest): Promise<ReadyEndpoint> {
+  async attach(request: AttachRequest): Promise<CompleteEndpoint> {
     const existing = this.#journal.get(request);
     const isRepeat = existing !== undefined && isSameRequest(existing.request, request);
     if (existing?.phase === "attached" && !isRepeat) {
@@ -117,7 +117,7 @@ export class Attacher {
     createdAtMs: number,
     addresses: readonly EndpointAddress[],
     earlier?: AttachedEndpoint,
-  ): Promise<ReadyEndpoint> {
+  ): Promise<CompleteEndpoint> {
     const { network, form } = request;
     const entry = { phase: "attached", request, createdAtMs, addresses } as const;
     const [first] = addresses;
@@ -126,7 +126,7 @@ export class Attacher {
       await this.#journal.put(entry);
       this.#stillLeased(entry);
       this.#detacher.forget(request);
-      this.#tell({ kind: "attached" });
+      this.#notify({ kind: "attached" });
       return entry;
     }
     const hostIfname = hostInterfaceName(request.containerId, request.ifname);
@@ -152,13 +152,13 @@ export class Attacher {
     await this.#journal.put(endpoint);
     this.#stillLeased(endpoint);
     this.#detacher.forget(request);
-    this.#tell({ kind: "attached", link });
+    this.#notify({ kind: "attached", link });
     if (link.isPublished) await this.#options.onPublished?.();
     return endpoint;
   }
 
   /** Checks the leases again, because the node lease may have expired during the kernel's work. */
-  #stillLeased(endpoint: ReadyEndpoint): ReadyEndpoint {
+  #stillLeased(endpoint: CompleteEndpoint): CompleteEndpoint {
     if (hasLeases(endpoint, this.#options.addresses)) return endpoint;
     throw new FabricError(
       "ENDPOINT_LEASE_LOST",

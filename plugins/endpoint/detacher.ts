@@ -15,19 +15,19 @@ import { PendingDetachments } from "./pending-detachments.ts";
 export class Detacher {
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
-  readonly #tell: (change: EndpointChange) => void;
+  readonly #notify: (change: EndpointChange) => void;
   readonly #unfinished: PendingDetachments;
 
   /** @param inTurn runs a task when no other operation on the container is running */
   constructor(
     options: EndpointServiceOptions,
     journal: EndpointJournal,
-    tell: (change: EndpointChange) => void,
+    notify: (change: EndpointChange) => void,
     inTurn: (ref: EndpointRef, task: () => Promise<void>) => Promise<void>,
   ) {
     this.#options = options;
     this.#journal = journal;
-    this.#tell = tell;
+    this.#notify = notify;
     this.#unfinished = new PendingDetachments(options.clock, (ref) => inTurn(ref, () => this.#finish(ref)));
   }
 
@@ -48,7 +48,7 @@ export class Detacher {
     const existing = this.#journal.get(ref);
     if (existing?.phase === "attached") {
       this.#journal.hold({ ...existing, phase: "detaching" });
-      this.#tell({ kind: "detached", ...(existing.link && { link: existing.link }) });
+      this.#notify({ kind: "detached", ...(existing.link && { link: existing.link }) });
     }
     const form = existing?.request.form;
     // The write to disk overlaps with the removal of the interface.
@@ -56,9 +56,9 @@ export class Detacher {
     // An incomplete attach has only its leases. After a lost node lease only the journal knows the addresses, and
     // after a lost journal only the link remains.
     const known = existing && existing.phase !== "attaching" ? existing.addresses : [];
-    const held = [...new Set([...known, ...addresses.leasesOf(owner)].map(({ ip }) => ip))];
+    const leased = [...new Set([...known, ...addresses.leasesOf(owner)].map(({ ip }) => ip))];
     if (form?.kind !== "addresses") {
-      const ips = new Set([...(existing?.request.addresses ?? []), ...held]);
+      const ips = new Set([...(existing?.request.addresses ?? []), ...leased]);
       const hostIfname = hostInterfaceName(ref.containerId, ref.ifname);
       const link = existing?.phase === "attached" ? existing.link : undefined;
       const target = {
@@ -72,7 +72,7 @@ export class Detacher {
       // Its errors are caught below.
       await links.detach(target, () => void release().catch(() => undefined));
     }
-    flows?.end(held);
+    flows?.end(leased);
     try {
       await release();
       this.#unfinished.forget(ref);

@@ -91,7 +91,7 @@ export type Endpoint =
     })
   | (Entry & { readonly phase: "detaching"; readonly addresses: readonly EndpointAddress[] });
 
-export type ReadyEndpoint = Extract<Endpoint, { phase: "attached" }>;
+export type CompleteEndpoint = Extract<Endpoint, { phase: "attached" }>;
 
 /** True when a repeated attach has the same request. */
 export function isSameRequest(a: AttachRequest, b: AttachRequest): boolean {

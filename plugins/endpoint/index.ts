@@ -2,17 +2,17 @@
 export { withinDeadline } from "./deadline.ts";
 export type {
   AttachRequest,
+  CompleteEndpoint,
   Endpoint,
   EndpointAddress,
   EndpointForm,
   EndpointOrigin,
   EndpointRef,
   PortRequest,
-  ReadyEndpoint,
 } from "./endpoint.ts";
 export { showEndpoint } from "./endpoint.ts";
 export { hasLeases } from "./leases.ts";
-export { type OperationLimits, OperationQueue, OperationQueue as Lanes } from "./operation-queue.ts";
+export { type OperationLimits, OperationQueue } from "./operation-queue.ts";
 export {
   type EndpointChange,
   type EndpointLimits,

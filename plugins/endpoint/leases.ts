@@ -21,9 +21,9 @@ export function lostLeases(
   source: Pick<AddressSource, "leasesOf" | "leaseAt">,
 ): readonly Ip[] {
   const leased = new Set(source.leasesOf(ownerOf(request)).map(({ ip }) => ip));
-  const isHeld = (ip: Ip) =>
+  const isLeased = (ip: Ip) =>
     request.form.kind === "handover" ? source.leaseAt(ip) !== undefined : leased.has(ip);
-  return addresses.map(({ ip }) => ip).filter((ip) => !isHeld(ip));
+  return addresses.map(({ ip }) => ip).filter((ip) => !isLeased(ip));
 }
 
 /** The owner under which an endpoint holds its leases. */

@@ -8,7 +8,7 @@
 import { familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { PublishedPort } from "../../overlay/index.ts";
-import { type AttachRequest, type Endpoint, type ReadyEndpoint, showEndpoint } from "./endpoint.ts";
+import { type AttachRequest, type CompleteEndpoint, type Endpoint, showEndpoint } from "./endpoint.ts";
 
 const everyAddress: readonly Ip[] = [parseIp("0.0.0.0"), parseIp("::")];
 
@@ -70,7 +70,7 @@ function requestedPorts({ form }: AttachRequest): readonly PublishedPort[] {
   return form.kind === "interface" ? everyAddress.flatMap((ip) => resolve(form.ports ?? [], ip)) : [];
 }
 
-function portsOf({ request: { form }, addresses }: ReadyEndpoint): readonly PublishedPort[] {
+function portsOf({ request: { form }, addresses }: CompleteEndpoint): readonly PublishedPort[] {
   if (form.kind !== "interface" || !form.ports) return [];
   const { ports } = form;
   return addresses.flatMap(({ ip }) => resolve(ports, ip));

@@ -36,8 +36,8 @@ function onDisk(store: Store, isFull: () => boolean): Store {
 describe("attach", () => {
   test("creates one address, one link and one journal entry, and notifies the listeners", async () => {
     const rig = await endpointRig();
-    const told: string[] = [];
-    rig.endpoints.onChange(({ kind, link }) => told.push(`${kind} ${link?.hostIfname}`));
+    const notified: string[] = [];
+    rig.endpoints.onChange(({ kind, link }) => notified.push(`${kind} ${link?.hostIfname}`));
     const { addresses, link } = await rig.endpoints.attach(request);
     expect(addresses).toEqual([{ ip: "10.1.0.1", pool: "10.1.0.0/29" }]);
     expect(link).toMatchObject({ ifname: "eth0", netns: rigNetns, mtu: 1450, gateways: ["169.254.1.1"] });
@@ -49,7 +49,7 @@ describe("attach", () => {
     ]);
     expect(rig.endpoints.links()).toEqual([link]);
     await rig.endpoints.detach(request);
-    expect(told).toEqual([`attached ${link?.hostIfname}`, `detached ${link?.hostIfname}`]);
+    expect(notified).toEqual([`attached ${link?.hostIfname}`, `detached ${link?.hostIfname}`]);
   });
 
   test("repeated with the same parameters returns the same result and repairs the kernel", async () => {

@@ -13,9 +13,9 @@ import { Attacher } from "./attacher.ts";
 import { Detacher } from "./detacher.ts";
 import {
   type AttachRequest,
+  type CompleteEndpoint,
   type Endpoint,
   type EndpointRef,
-  type ReadyEndpoint,
   showEndpoint,
 } from "./endpoint.ts";
 import { EndpointJournal } from "./journal.ts";
@@ -44,9 +44,9 @@ export class EndpointService {
     this.#options = options;
     this.#journal = journal;
     this.#operations = new OperationQueue(options.clock, limits);
-    const tell = (change: EndpointChange) => this.#listeners.notify(change);
-    this.#detacher = new Detacher(options, journal, tell, (ref, task) => this.#inTurn("detach", ref, task));
-    this.#attacher = new Attacher(options, journal, this.#detacher, tell);
+    const notify = (change: EndpointChange) => this.#listeners.notify(change);
+    this.#detacher = new Detacher(options, journal, notify, (ref, task) => this.#inTurn("detach", ref, task));
+    this.#attacher = new Attacher(options, journal, this.#detacher, notify);
   }
 
   /** Reads the journal. @throws ENDPOINT_JOURNAL_INVALID */
@@ -66,7 +66,7 @@ export class EndpointService {
    * @throws ENDPOINT_BUSY, ENDPOINT_DEADLINE (the attempt may still complete: repeat it, or detach), ENDPOINT_LIMIT
    * @throws what `ipam` and `overlay` throw, after leases and kernel entries are undone
    */
-  attach(request: AttachRequest): Promise<ReadyEndpoint> {
+  attach(request: AttachRequest): Promise<CompleteEndpoint> {
     return this.#inTurn("attach", request, () => this.#attacher.attach(request));
   }
 
@@ -110,7 +110,7 @@ export class EndpointService {
   async check(
     ref: EndpointRef,
     expected: (link: AttachedEndpoint) => AttachedEndpoint = (link) => link,
-  ): Promise<ReadyEndpoint> {
+  ): Promise<CompleteEndpoint> {
     const endpoint = this.#journal.get(ref);
     if (endpoint?.phase !== "attached") {
       throw new FabricError(

@@ -102,24 +102,24 @@ export class NetavarkPlugin {
   }
 
   async #setup(netns: string, container: PodmanContainer): Promise<StatusBlock> {
-    const { container_id: containerId, network, network_options: wanted } = container;
+    const { container_id: containerId, network, network_options: requested } = container;
     const { mtu } = network.options ?? {};
     const ports = portRequests(container);
     const defaultRoute = defaultRouteOf(network);
     const form: EndpointForm = {
       kind: "interface",
       netns,
-      ...(wanted.static_mac && { mac: wanted.static_mac }),
+      ...(requested.static_mac && { mac: requested.static_mac }),
       ...(mtu !== undefined && { mtu }),
       ...(defaultRoute && { defaultRoute }),
       ...(ports.length > 0 && { ports }),
     };
     const request: AttachRequest = {
       containerId,
-      ifname: wanted.interface_name,
+      ifname: requested.interface_name,
       network: fabricNetwork(network),
       origin: { plugin: "podman", name: network.name },
-      addresses: wanted.static_ips ?? [],
+      addresses: requested.static_ips ?? [],
       labels: labelsOf(container),
       form,
     };
@@ -129,9 +129,9 @@ export class NetavarkPlugin {
 
   async #teardown({
     container_id: containerId,
-    network_options: wanted,
+    network_options: requested,
   }: PodmanContainer): Promise<undefined> {
-    await this.#options.endpoints.detach({ containerId, ifname: wanted.interface_name });
+    await this.#options.endpoints.detach({ containerId, ifname: requested.interface_name });
   }
 }
 

@@ -16,7 +16,7 @@ type Items = readonly InstanceItem[] | "unreachable" | undefined;
 export class ServiceReader {
   readonly #data: FabricData;
   readonly #reads: Reads;
-  readonly #linked = new Set<string>();
+  readonly #federated = new Set<string>();
 
   constructor(data: FabricData, reads: Reads) {
     this.#data = data;
@@ -29,7 +29,11 @@ export class ServiceReader {
     if (!items) return [];
     const current = items === "unreachable" ? [] : items;
     const instances = this.#healthy(name, current, options);
-    if (instances.length === 0 && !options.allowNone && current.some((item) => isWanted(item, name, options)))
+    if (
+      instances.length === 0 &&
+      !options.allowNone &&
+      current.some((item) => isSelected(item, name, options))
+    )
       throw new FabricError(
         "RENDER_NO_SERVER",
         `list the servers of ${name}: none of its instances has a usable address and a port; register one with both`,
@@ -94,7 +98,7 @@ export class ServiceReader {
     }
     const query: FederatedQuery = { kind: "linked", datacenter, service };
     const { linkedServicesMax: max } = renderLimits;
-    if (this.#linked.add(queryId(query)).size <= max) return this.#reads.view(query, what);
+    if (this.#federated.add(queryId(query)).size <= max) return this.#reads.view(query, what);
     throw new FabricError(
       "RENDER_MODULE_FAILED",
       `read ${what}: a module can follow ${max} services of other datacenters; read fewer, by name`,
@@ -103,8 +107,8 @@ export class ServiceReader {
 
   /** Returns the healthy instances, else the last ones, else none. */
   #healthy(name: string, items: readonly InstanceItem[], options: ServiceOptions): readonly Instance[] {
-    const wanted = items.filter((item) => isWanted(item, name, options));
-    const instances = usableInstances(wanted, options, this.#reads).map(instanceOf);
+    const selected = items.filter((item) => isSelected(item, name, options));
+    const instances = usableInstances(selected, options, this.#reads).map(instanceOf);
     if (options.allowNone) return instances.toSorted(byAddress);
     const id = lastId(name, options);
     const found = instances.length > 0 ? instances.toSorted(byAddress) : this.#data.last[id];
@@ -138,7 +142,7 @@ function hasTag({ tags }: InstanceItem, { tag }: ServiceOptions): boolean {
   return tag === undefined || tags.includes(tag);
 }
 
-function isWanted(item: InstanceItem, name: string, options: ServiceOptions): boolean {
+function isSelected(item: InstanceItem, name: string, options: ServiceOptions): boolean {
   if (item.name.toLowerCase() !== name.toLowerCase()) return false;
   return hasTag(item, options) && (options.status ?? healthy).includes(item.status);
 }

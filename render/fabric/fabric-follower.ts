@@ -55,13 +55,13 @@ export class FabricFollower {
 
   /** Follows these queries and no others. */
   follow(queries: readonly Query[]): void {
-    const wanted = distinctQueries(queries);
+    const desired = distinctQueries(queries);
     for (const [id, { stop }] of this.#followed) {
-      if (wanted.has(id)) continue;
+      if (desired.has(id)) continue;
       stop.abort();
       this.#followed.delete(id);
     }
-    for (const [id, query] of wanted) {
+    for (const [id, query] of desired) {
       if (this.#followed.has(id)) continue;
       const followed: Followed = { stop: new AbortController() };
       this.#followed.set(id, followed);

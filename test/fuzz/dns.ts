@@ -142,7 +142,7 @@ async function makeServer() {
   const rate = { perSecond: 0, slip: 0, entriesMax: 16, prefix4Bits: 24, prefix6Bits: 56 };
   const admission = new RateAdmission(rate, 1, clock, () => []);
   const random = () => 0.5;
-  const ready = new ResponseCache(bounds, random, { cookies, gate: admission });
+  const ready = new ResponseCache(bounds, random, { cookies, admission });
   const table = new AnswerTable(bounds, ready.uses);
   const replies = new CachedReplies(table, cookies);
   ready.follow((step) => applyStep(table, replies, step));
@@ -168,7 +168,7 @@ async function makeServer() {
       mayForward: () => false,
       facts: { recursionAvailable: true, udpBytesMax },
       cookies,
-      gate: admission,
+      admission,
       idleTimeoutMs: 1000,
       staleSinceMs: () => undefined,
       staleTtlSeconds: 30,

@@ -13,7 +13,7 @@ export interface PoolService {
   /** @throws IPAM_STALE_EPOCH */
   renewNode(node: string, epoch: number): Promise<NodeLease>;
   /** @throws IPAM_STALE_EPOCH */
-  confirmTerm(node: string, epoch: number): Promise<void>;
+  confirmNodeLease(node: string, epoch: number): Promise<void>;
   claimBlock(node: string, epoch: number, request: ClaimBlockRequest): Promise<BlockClaim>;
   releaseBlock(claim: BlockClaim): Promise<void>;
   claimStatic(node: string, epoch: number, request: ClaimStaticRequest): Promise<StaticClaim>;

@@ -262,7 +262,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
       if (isFabricError(error, "IPAM_STALE_EPOCH")) this.end(error);
       else this.#failed("keep the node alive", error);
     };
-    const confirm = () => pools.confirmTerm(agent.name, nodeLease.epoch);
+    const confirm = () => pools.confirmNodeLease(agent.name, nodeLease.epoch);
     const ttlMs = limits.liveTtlMs;
     const live = new Liveness(agent.name, { store, writer, registry, clock, ttlMs, confirm, onFailure });
     if (this.#isClosed()) return;

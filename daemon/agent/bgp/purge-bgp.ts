@@ -7,7 +7,7 @@ import { applyAll, describeOperation, openKernel } from "../../../kernel/index.t
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
 export async function purgeBgp(runDir: string, isDryRun: boolean): Promise<readonly string[]> {
   const bird = new BirdProcess(runDir, systemClock);
-  if (!bird.isWanted) return [];
+  if (!bird.wasStarted) return [];
   const files = bird.files.map((path) => `rm ${path}`);
   if (!isDryRun) await bird.stop();
   const kernel = openKernel();

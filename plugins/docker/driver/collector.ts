@@ -132,7 +132,7 @@ export class Collector {
       if (
         known
           ? !known.endpoints.has(endpoint.id) && isDue("endpoint", endpoint.id)
-          : await this.#isForsaken(endpoint)
+          : await this.#isReleased(endpoint)
       )
         dead.push(endpoint.id);
     }
@@ -148,12 +148,12 @@ export class Collector {
       return done;
     };
     const endpoints = await attempt(dead, (id) => networks.forget(id));
-    const held = new Set(journal.endpoints.list().flatMap((endpoint) => endpoint.addresses));
+    const inUse = new Set(journal.endpoints.list().flatMap((endpoint) => endpoint.addresses));
     const aside = new Set(journal.networks.list().flatMap(({ reserved }) => reserved));
     const gone = known
       ? mine.networks.filter(({ id }) => !known.networks.has(id) && isDue("network", id))
       : [];
-    const loose = mine.leases.filter(({ ip }) => !held.has(ip) && !aside.has(ip));
+    const loose = mine.leases.filter(({ ip }) => !inUse.has(ip) && !aside.has(ip));
     // The lease of a collected endpoint has been missing for as long as the endpoint.
     const collected = new Set(
       mine.endpoints.filter(({ id }) => endpoints.includes(id)).flatMap((each) => each.addresses),
@@ -197,7 +197,7 @@ export class Collector {
     };
   }
 
-  async #isForsaken(endpoint: DockerEndpoint): Promise<boolean> {
+  async #isReleased(endpoint: DockerEndpoint): Promise<boolean> {
     return endpoint.isForsaken === true && (await this.#options.isDead(endpoint));
   }
 

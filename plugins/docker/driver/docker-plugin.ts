@@ -11,7 +11,7 @@
 import * as z from "zod";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
-import { Lanes } from "../../endpoint/index.ts";
+import { OperationQueue } from "../../endpoint/index.ts";
 import type { AddressDriver } from "./address-driver.ts";
 import {
   type AddressCall,
@@ -65,13 +65,13 @@ interface Handler {
 export class DockerPlugin {
   readonly #options: DockerPluginOptions;
   readonly #handlers: ReadonlyMap<string, Handler>;
-  readonly #lanes: Lanes;
+  readonly #queue: OperationQueue;
 
   constructor(options: DockerPluginOptions) {
     const { callsMax, deadlineMs } = { ...dockerPluginLimits, ...options.limits };
     this.#options = options;
     this.#handlers = handlersOf(options);
-    this.#lanes = new Lanes(options.clock, { operationsMax: callsMax, deadlineMs });
+    this.#queue = new OperationQueue(options.clock, { operationsMax: callsMax, deadlineMs });
   }
 
   /** `method` as in the path of the request, for example `NetworkDriver.Join`. Never throws. */
@@ -93,12 +93,12 @@ export class DockerPlugin {
 
   /** Resolves when no call is running. */
   idle(): Promise<void> {
-    return this.#lanes.idle();
+    return this.#queue.idle();
   }
 
   #run(method: string, handler: Handler, body: Uint8Array): Promise<object> {
     const message = parseBody(method, body);
-    return this.#lanes.run(handler.keyOf(message), method, () => handler.run(message));
+    return this.#queue.run(handler.keyOf(message), method, () => handler.run(message));
   }
 }
 
@@ -133,20 +133,20 @@ function handlersOf({
   const ofNetwork = ({ NetworkID }: { readonly NetworkID: string }) => NetworkID;
   const ofEndpoint = ({ EndpointID }: { readonly EndpointID: string }) => EndpointID;
   const ofAddress = ({ PoolID, Address }: { readonly PoolID: string; readonly Address: string }) =>
-    Address === "" ? freeLane() : `${PoolID.split("#")[0]} ${Address}`;
+    Address === "" ? uniqueKey() : `${PoolID.split("#")[0]} ${Address}`;
 
   handlers.set("Plugin.Activate", {
-    keyOf: freeLane,
+    keyOf: uniqueKey,
     run: async () => ({ Implements: ["NetworkDriver", "IpamDriver"] }),
   });
-  onNetwork("GetCapabilities", freeLane, () => ({
+  onNetwork("GetCapabilities", uniqueKey, () => ({
     Scope: "local",
     ConnectivityScope: "global",
     GwAllocChecker: true,
   }));
-  onNetwork("GwAllocCheck", freeLane, () => ({ SkipIPv4: true, SkipIPv6: true }));
-  onNetwork("AllocateNetwork", freeLane, () => ({ Options: {} }));
-  onNetwork("FreeNetwork", freeLane, () => ({}));
+  onNetwork("GwAllocCheck", uniqueKey, () => ({ SkipIPv4: true, SkipIPv6: true }));
+  onNetwork("AllocateNetwork", uniqueKey, () => ({ Options: {} }));
+  onNetwork("FreeNetwork", uniqueKey, () => ({}));
   onNetwork("CreateNetwork", ofNetwork, (message) => networks.createNetwork(message));
   onNetwork("DeleteNetwork", ofNetwork, (message) => networks.deleteNetwork(message));
   onNetwork("CreateEndpoint", ofEndpoint, (message) => networks.createEndpoint(message));
@@ -154,8 +154,8 @@ function handlersOf({
   onNetwork("EndpointOperInfo", ofEndpoint, (message) => networks.endpointInfo(message));
   onNetwork("Join", ofEndpoint, (message) => networks.join(message));
   onNetwork("Leave", ofEndpoint, (message) => networks.leave(message));
-  onNetwork("DiscoverNew", freeLane, () => ({}));
-  onNetwork("DiscoverDelete", freeLane, () => ({}));
+  onNetwork("DiscoverNew", uniqueKey, () => ({}));
+  onNetwork("DiscoverDelete", uniqueKey, () => ({}));
   // One at a time, because each checks the ports of all others.
   onNetwork(
     "ProgramExternalConnectivity",
@@ -163,8 +163,11 @@ function handlersOf({
     (message) => networks.publish(message),
   );
   onNetwork("RevokeExternalConnectivity", ofEndpoint, (message) => networks.revoke(message));
-  onAddress("GetCapabilities", freeLane, () => ({ RequiresMACAddress: false, RequiresRequestReplay: false }));
-  onAddress("GetDefaultAddressSpaces", freeLane, () => ({
+  onAddress("GetCapabilities", uniqueKey, () => ({
+    RequiresMACAddress: false,
+    RequiresRequestReplay: false,
+  }));
+  onAddress("GetDefaultAddressSpaces", uniqueKey, () => ({
     LocalDefaultAddressSpace: addressSpace,
     GlobalDefaultAddressSpace: addressSpace,
   }));
@@ -183,10 +186,10 @@ function handlersOf({
   return handlers;
 }
 
-let lanes = 0;
+let uniqueKeys = 0;
 /** Returns a unique key, so that the call waits for no other. */
-function freeLane(): string {
-  return `free ${lanes++}`;
+function uniqueKey(): string {
+  return `free ${uniqueKeys++}`;
 }
 
 /** Accepts an empty body, which an engine may send when it retries. */

@@ -35,12 +35,12 @@ export function installDocker({
   dryRun,
 }: DockerInstallOptions): readonly InstallAction[] {
   const path = specPath(pluginDir);
-  const wanted = `${address}\n`;
+  const desired = `${address}\n`;
   const current = readOwn(path);
-  if (current === wanted) return [{ kind: "keep", path }];
+  if (current === desired) return [{ kind: "keep", path }];
   if (!dryRun) {
     makeDirectory(pluginDir, 0o755);
-    attempt("write", path, () => replaceFile(path, wanted, 0o644));
+    attempt("write", path, () => replaceFile(path, desired, 0o644));
   }
   return [{ kind: "write", path }];
 }

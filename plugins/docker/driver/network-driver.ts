@@ -256,10 +256,10 @@ export class NetworkDriver {
       RouteType: connectedRoute,
       NextHop: "",
     }));
-    const isTwin = this.#inSandbox(sandboxKey, endpoint.id).some(
+    const isDuplicate = this.#inSandbox(sandboxKey, endpoint.id).some(
       ({ network }) => network === endpoint.network,
     );
-    if (isTwin) return connected;
+    if (isDuplicate) return connected;
     const network = this.#options.plan.network(endpoint.network);
     // The address and its prefix lead to the containers of a segment.
     const pools = network && !hasSegment(network) ? network.pools : [];

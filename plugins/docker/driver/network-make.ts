@@ -98,11 +98,11 @@ function requireSuits(
     if (problem !== undefined) throw invalid(id, problem);
   }
   for (const key of ["backend", "masquerade", "policy"] as const) {
-    const asked = options[key];
-    if (asked !== undefined && asked !== network[key])
+    const requested = options[key];
+    if (requested !== undefined && requested !== network[key])
       throw invalid(
         id,
-        `network "${network.name}" exists with ${key} ${network[key]}, not ${asked}; omit the option, or use another network name`,
+        `network "${network.name}" exists with ${key} ${network[key]}, not ${requested}; omit the option, or use another network name`,
       );
   }
   for (const [key, value] of Object.entries(options.labels ?? {})) {

@@ -52,25 +52,25 @@ export class PoolDriver {
         `the address space is ${JSON.stringify(message.AddressSpace)}, not "${addressSpace}"`,
       );
     const family: Family = message.V6 ? 6 : 4;
-    const wanted = message.Options[networkOption];
-    const asked = message.Pool === "" ? undefined : blockIn(message.Pool);
-    const named = wanted === undefined ? undefined : plan.network(wanted);
-    const problem = named && subnetProblem(named, asked);
+    const requestedNetwork = message.Options[networkOption];
+    const requestedBlock = message.Pool === "" ? undefined : blockIn(message.Pool);
+    const named = requestedNetwork === undefined ? undefined : plan.network(requestedNetwork);
+    const problem = named && subnetProblem(named, requestedBlock);
     if (problem !== undefined) throw poolInvalid(message.Pool, problem);
-    const cidr = asked ?? this.#draw(family);
+    const cidr = requestedBlock ?? this.#draw(family);
     if (cidrFamily(cidr) !== family) throw poolInvalid(message.Pool, `it is not IPv${family}`);
     const range = message.SubPool === "" ? undefined : blockIn(message.SubPool);
     if (range && !cidrContainsCidr(cidr, range))
       throw poolInvalid(message.Pool, `the range ${range} is not in it`);
     const network = this.#networkOf(cidr);
-    if (wanted !== undefined && network !== undefined && wanted !== network)
-      throw poolInvalid(message.Pool, `it belongs to network "${network}", not "${wanted}"`);
+    if (requestedNetwork !== undefined && network !== undefined && requestedNetwork !== network)
+      throw poolInvalid(message.Pool, `it belongs to network "${network}", not "${requestedNetwork}"`);
     const id = `${cidr}#${Buffer.from(random(6)).toString("hex")}`;
     await journal.pools.put({
       id,
       cidr,
       ...(range && range !== cidr && { range }),
-      ...(wanted !== undefined && { wanted }),
+      ...(requestedNetwork !== undefined && { wanted: requestedNetwork }),
       ...(network !== undefined && { network }),
       reserved: [],
       createdAtMs: clock.wallMs(),

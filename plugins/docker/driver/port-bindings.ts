@@ -54,33 +54,33 @@ export async function publish(
       );
     const hostIp = specific(binding.HostIP);
     const suitable = addresses.filter((ip) => hostIp === undefined || familyOf(ip) === familyOf(hostIp));
-    const wanted = { protocol, ...(hostIp !== undefined && { hostIp }), port: binding.Port };
-    const hostPort = await choose(binding, wanted, [...others, ...published], probe);
-    published.push(...suitable.map((ip) => ({ ...wanted, hostPort, ip })));
+    const requested = { protocol, ...(hostIp !== undefined && { hostIp }), port: binding.Port };
+    const hostPort = await choose(binding, requested, [...others, ...published], probe);
+    published.push(...suitable.map((ip) => ({ ...requested, hostPort, ip })));
   }
   return published;
 }
 
 async function choose(
   { HostPort, HostPortEnd }: PortBinding,
-  wanted: Pick<PublishedPort, "protocol" | "hostIp">,
+  requested: Pick<PublishedPort, "protocol" | "hostIp">,
   others: readonly PublishedPort[],
   probe: PortProbe,
 ): Promise<number> {
-  const isFree = (port: number) => !others.some((other) => collides(other, wanted, port));
+  const isFree = (port: number) => !others.some((other) => collides(other, requested, port));
   if (HostPort === 0) {
     for (let tries = 0; tries < anyPortTriesMax; tries++) {
-      const port = await probe(wanted.protocol, wanted.hostIp, 0);
+      const port = await probe(requested.protocol, requested.hostIp, 0);
       if (port !== undefined && isFree(port)) return port;
     }
   }
   for (let port = HostPort; port !== 0 && port <= Math.max(HostPort, HostPortEnd); port++) {
-    if (isFree(port) && (await probe(wanted.protocol, wanted.hostIp, port)) !== undefined) return port;
+    if (isFree(port) && (await probe(requested.protocol, requested.hostIp, port)) !== undefined) return port;
   }
   throw new FabricError(
     "DOCKER_PORT_TAKEN",
-    `publish ${wanted.protocol} port ${HostPort === 0 ? "of any number" : HostPort}: the port is already allocated by another container or program on this host; choose another`,
-    { details: { port: HostPort, protocol: wanted.protocol } },
+    `publish ${requested.protocol} port ${HostPort === 0 ? "of any number" : HostPort}: the port is already allocated by another container or program on this host; choose another`,
+    { details: { port: HostPort, protocol: requested.protocol } },
   );
 }
 

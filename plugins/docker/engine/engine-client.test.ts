@@ -326,15 +326,15 @@ describe("a program in a container", () => {
         fc.array(fc.integer({ min: 1, max: 9 })),
         (texts, cuts) => {
           const bytes = Buffer.concat(texts.map((text, at) => frame(1 + (at % 2), text)));
-          const heard: Buffer[] = [];
-          const frames = new OutputFrames((part) => heard.push(Buffer.from(part)));
+          const received: Buffer[] = [];
+          const frames = new OutputFrames((part) => received.push(Buffer.from(part)));
           let at = 0;
           for (const cut of cuts) {
             frames.push(bytes.subarray(at, at + cut));
             at += cut;
           }
           frames.push(bytes.subarray(at));
-          expect(Buffer.concat(heard).toString()).toBe(texts.join(""));
+          expect(Buffer.concat(received).toString()).toBe(texts.join(""));
         },
       ),
     );

@@ -6,20 +6,20 @@ const newline = 0x0a;
 /** @throws DOCKER_ENGINE_ANSWER for a line that is too long, and what the stream throws */
 export async function* lines(stream: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<string> {
   let parts: Buffer[] = [];
-  let held = 0;
+  let bufferedBytes = 0;
   for await (const chunk of stream) {
     let from = 0;
     for (let end = chunk.indexOf(newline); end >= 0; end = chunk.indexOf(newline, from)) {
-      assertFits(held + end - from, bytesMax);
+      assertFits(bufferedBytes + end - from, bytesMax);
       yield Buffer.concat([...parts, chunk.subarray(from, end)]).toString();
       parts = [];
-      held = 0;
+      bufferedBytes = 0;
       from = end + 1;
     }
     if (from === chunk.length) continue;
     parts.push(chunk.subarray(from));
-    held += chunk.length - from;
-    assertFits(held, bytesMax);
+    bufferedBytes += chunk.length - from;
+    assertFits(bufferedBytes, bytesMax);
   }
 }
 

@@ -34,10 +34,10 @@ export function checksOf(
     const id = probes.length === 1 ? `service:${serviceId}` : `service:${serviceId}:${probe.kind}`;
     return { id, probe, ...paced };
   });
-  const wanted = truth(fields, "check.docker");
-  if (wanted === true && !hasHealthcheck)
+  const requested = truth(fields, "check.docker");
+  if (requested === true && !hasHealthcheck)
     throw invalid("check.docker", "true", "the container has no HEALTHCHECK");
-  if (hasHealthcheck && wanted !== false)
+  if (hasHealthcheck && requested !== false)
     checks.push({
       id: dockerCheckId(serviceId),
       name: "Docker HEALTHCHECK",

@@ -63,8 +63,8 @@ export class EffectQueue {
     switch (effect.kind) {
       case "register": {
         const { serviceId, definition } = effect.registration;
-        const held = this.#held(serviceId);
-        if (held && !isOwned(held)) {
+        const registered = this.#registered(serviceId);
+        if (registered && !isOwned(registered)) {
           const why = "another program on this node registered the ID; choose another ID";
           this.#onRefused(effect.registration, why);
           return;
@@ -75,8 +75,8 @@ export class EffectQueue {
         return;
       }
       case "deregister": {
-        const held = this.#held(effect.serviceId);
-        if (held && isOwned(held)) await this.#registry.deregisterService(effect.serviceId);
+        const registered = this.#registered(effect.serviceId);
+        if (registered && isOwned(registered)) await this.#registry.deregisterService(effect.serviceId);
         return;
       }
       case "status":
@@ -87,7 +87,7 @@ export class EffectQueue {
     }
   }
 
-  #held(serviceId: string) {
+  #registered(serviceId: string) {
     return this.#registry.services().find(({ id }) => id === serviceId);
   }
 }

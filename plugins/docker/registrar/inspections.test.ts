@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { Inspections } from "./inspections.ts";
 import { isAlive, markProcess } from "./process-watch.ts";
 
-function world(concurrency = 2) {
+function setUp(concurrency = 2) {
   const open: {
     readonly id: string;
     readonly finish: (value: unknown) => void;
@@ -27,7 +27,7 @@ function world(concurrency = 2) {
 
 describe("inspections", () => {
   test("of one container run one at a time, and only the last request counts", async () => {
-    const { open, results, inspections } = world();
+    const { open, results, inspections } = setUp();
     inspections.want("a");
     inspections.want("a");
     inspections.want("a");
@@ -40,7 +40,7 @@ describe("inspections", () => {
   });
 
   test("are limited in number, both running and queued", () => {
-    const { open, inspections } = world();
+    const { open, inspections } = setUp();
     expect(["a", "b", "c", "d", "e", "f"].map((id) => inspections.want(id))).toEqual([
       true,
       true,
@@ -53,7 +53,7 @@ describe("inspections", () => {
   });
 
   test("are all abandoned when one fails", async () => {
-    const { open, results, failures, inspections } = world(1);
+    const { open, results, failures, inspections } = setUp(1);
     inspections.want("a");
     inspections.want("b");
     open[0]?.fail();

@@ -61,7 +61,7 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
   };
   attempt(() => {
     if (ignored(fields.common)) return;
-    for (const { port, own } of wishes(fields, facts))
+    for (const { port, own } of requestedServices(fields, facts))
       attempt(() => {
         const merged = new Map([...fields.common, ...own]);
         if (ignored(merged)) return;
@@ -88,13 +88,16 @@ function ignored(fields: Fields): boolean {
   return value !== "" && !/^(false|0|no|off)$/i.test(value);
 }
 
-interface Wish {
+interface ServiceRequest {
   readonly port: Port | undefined;
   /** Fields that differ from the container's common ones. */
   readonly own: Fields;
 }
 
-function wishes({ common, byPort, asRegistrator }: ServiceFields, facts: ContainerFacts): readonly Wish[] {
+function requestedServices(
+  { common, byPort, asRegistrator }: ServiceFields,
+  facts: ContainerFacts,
+): readonly ServiceRequest[] {
   const listed = [...byPort].flatMap(([spec, own]) => portOf(spec).map((port) => ({ spec, port, own })));
   const named = listed.filter(({ own }) => own.has("name"));
   const known = knownPorts(facts);
@@ -143,12 +146,14 @@ interface Place {
 }
 
 function placeOf(facts: ContainerFacts, fields: Fields, port: Port | undefined): Place {
-  const wanted = fields.get("network");
-  const attachment = facts.attachments.find(({ network }) => wanted === undefined || network === wanted);
+  const requested = fields.get("network");
+  const attachment = facts.attachments.find(
+    ({ network }) => requested === undefined || network === requested,
+  );
   const [address] = attachment?.addresses ?? [];
   if (attachment && address) return { address, port: port?.number ?? 0, attachment };
-  if (wanted !== undefined)
-    throw invalid("network", wanted, "the container has no address in this network of the fabric");
+  if (requested !== undefined)
+    throw invalid("network", requested, "the container has no address in this network of the fabric");
   if (port && facts.onHostNetwork) return { address: "", port: port.number };
   const published =
     port && facts.published.find((each) => each.number === port.number && each.protocol === port.protocol);
@@ -223,13 +228,13 @@ function seal(
   facts: ContainerFacts,
   { engineId }: PlanOptions,
   kind: Registration["kind"],
-  { healthCheck, ...wanted }: ServiceDefinition & { readonly id: string; readonly healthCheck?: string },
+  { healthCheck, ...requested }: ServiceDefinition & { readonly id: string; readonly healthCheck?: string },
 ): Registration {
   const mark = { [registrarMeta.source]: `docker:${engineId}`, [registrarMeta.container]: facts.id };
-  const definition = { ...wanted, meta: { ...wanted.meta, ...mark } };
+  const definition = { ...requested, meta: { ...requested.meta, ...mark } };
   const digest = createHash("sha256").update(JSON.stringify(definition)).digest("hex").slice(0, 16);
   return {
-    serviceId: wanted.id,
+    serviceId: requested.id,
     kind,
     digest,
     definition: { ...definition, meta: { ...definition.meta, [registrarMeta.digest]: digest } },

@@ -57,11 +57,11 @@ export class Registrar {
   readonly #effects: EffectQueue;
   readonly #inspections: Inspections;
   readonly #processes = new Map<string, ProcessMark>();
-  readonly #patience = new Map<string, Timer>();
+  readonly #stopTimers = new Map<string, Timer>();
   readonly #reported = new Set<string>();
   #state: RegistrarState = initialState;
   #engineId = "";
-  #heardMs: number;
+  #lastContactMs: number;
   #session = new AbortController();
   #connected = false;
   #everConnected = false;
@@ -71,7 +71,7 @@ export class Registrar {
   constructor(options: RegistrarOptions) {
     this.#options = options;
     this.#limits = { ...registrarLimits, ...options.limits };
-    this.#heardMs = options.clock.wallMs() - this.#limits.stopPatienceMs;
+    this.#lastContactMs = options.clock.wallMs() - this.#limits.stopPatienceMs;
     this.#effects = new EffectQueue(options.registry, options.log, (registration, why) =>
       this.#dispatch({ kind: "refused", registration, why }),
     );
@@ -101,7 +101,7 @@ export class Registrar {
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#session.abort();
-    for (const timer of this.#patience.values()) timer.cancel();
+    for (const timer of this.#stopTimers.values()) timer.cancel();
     await this.#loop;
     await this.#inspections.idle();
     await this.#effects.idle();
@@ -160,7 +160,7 @@ export class Registrar {
     const session = new AbortController();
     this.#session = session;
     const signal = AbortSignal.any([session.signal, this.#stopped.signal]);
-    const sinceMs = this.#heardMs;
+    const sinceMs = this.#lastContactMs;
     this.#engineId = await engine.id(signal);
     const events = await engine.events(sinceMs, signal);
     try {
@@ -184,7 +184,7 @@ export class Registrar {
     const old = clock.setTimer(this.#limits.resyncMs, () => session.abort());
     try {
       for await (const event of events) {
-        this.#heardMs = Math.max(this.#heardMs, event.atMs);
+        this.#lastContactMs = Math.max(this.#lastContactMs, event.atMs);
         this.#dispatch({ kind: "happened", event });
       }
     } finally {
@@ -234,12 +234,12 @@ export class Registrar {
   }
 
   #expectEnd(id: string): void {
-    this.#patience.get(id)?.cancel();
+    this.#stopTimers.get(id)?.cancel();
     const timer = this.#options.clock.setTimer(this.#limits.stopPatienceMs, () => {
-      this.#patience.delete(id);
+      this.#stopTimers.delete(id);
       this.#dispatch({ kind: "overdue", id });
     });
-    this.#patience.set(id, timer);
+    this.#stopTimers.set(id, timer);
   }
 
   /** Finds containers whose process ended while the engine was unreachable. */

@@ -161,7 +161,7 @@ class Draft {
     this.#containers.set(id, { ...known, facts });
     this.#reconcile(id);
     if (before?.status !== facts.health?.status || before?.output !== facts.health?.output)
-      this.#tellHealth(id);
+      this.#reportHealth(id);
   }
 
   note({ containerId: id, action, signal, atMs }: EngineEvent): void {
@@ -181,7 +181,7 @@ class Draft {
       this.#containers.set(id, { ...known, facts: { ...facts, paused: true } });
     else if (verb === "health_status" && facts && isHealth(health)) {
       this.#containers.set(id, { ...known, facts: { ...facts, health: { status: health, output: "" } } });
-      this.#tellHealth(id);
+      this.#reportHealth(id);
     }
     this.#reconcile(id);
   }
@@ -214,10 +214,10 @@ class Draft {
   #reconcile(id: string): void {
     const tracked = this.#containers.get(id);
     if (!tracked) return;
-    const { registrations, problems } = this.#wanted(tracked);
-    const wanted = new Map(registrations.map((each) => [each.serviceId, each]));
+    const { registrations, problems } = this.#desired(tracked);
+    const desired = new Map(registrations.map((each) => [each.serviceId, each]));
     for (const { serviceId, containerId } of [...this.#registered.values()])
-      if (containerId === id && !wanted.has(serviceId)) this.#withdraw(serviceId);
+      if (containerId === id && !desired.has(serviceId)) this.#withdraw(serviceId);
     const found = [...problems];
     for (const registration of registrations) {
       const { serviceId, digest } = registration;
@@ -227,28 +227,28 @@ class Draft {
       else if (owner?.digest !== digest) {
         this.#registered.set(serviceId, { serviceId, containerId: id, digest });
         this.#effects.push({ kind: "register", registration });
-        this.#tellHealthOf(registration, tracked.facts);
+        this.#reportHealthOf(registration, tracked.facts);
       }
     }
     this.#containers.set(id, { ...tracked, problems: found });
   }
 
-  #wanted({ facts, stoppingMs }: Tracked): ReturnType<typeof planContainer> {
+  #desired({ facts, stoppingMs }: Tracked): ReturnType<typeof planContainer> {
     if (!facts) return { registrations: [], problems: [] };
     const plan = planContainer(facts, this.#options);
     if (!facts.paused && stoppingMs < facts.startedMs) return plan;
     return { ...plan, registrations: plan.registrations.filter(({ kind }) => kind === "name") };
   }
 
-  #tellHealth(id: string): void {
+  #reportHealth(id: string): void {
     const tracked = this.#containers.get(id);
     if (!tracked) return;
-    for (const registration of this.#wanted(tracked).registrations)
+    for (const registration of this.#desired(tracked).registrations)
       if (this.#registered.get(registration.serviceId)?.containerId === id)
-        this.#tellHealthOf(registration, tracked.facts);
+        this.#reportHealthOf(registration, tracked.facts);
   }
 
-  #tellHealthOf({ healthCheck }: Registration, facts: ContainerFacts | undefined): void {
+  #reportHealthOf({ healthCheck }: Registration, facts: ContainerFacts | undefined): void {
     if (healthCheck === undefined || !facts?.health) return;
     const { status, output } = facts.health;
     this.#effects.push({

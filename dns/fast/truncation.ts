@@ -8,7 +8,7 @@ import type { AnswerTable } from "./answer-table.ts";
 import { bodyHeaderBytes, truncatedBit } from "./cached-response.ts";
 import { copy, nextRecord, u16 } from "./rotation.ts";
 
-export class AnswerCut {
+export class Truncation {
   kind: "whole" | "answers" | "additionals" = "whole";
   /** Size of the included records. */
   bytes = 0;
@@ -21,15 +21,15 @@ export class AnswerCut {
     const { arena } = table;
     const body = table.bodyAt(slot);
     const bodyBytes = table.bodyBytes(slot);
-    const neverWhole = ((arena[body] as number) & truncatedBit) !== 0;
+    const isAlwaysTruncated = ((arena[body] as number) & truncatedBit) !== 0;
     this.bytes = bodyBytes - bodyHeaderBytes;
     this.kind = "whole";
-    if (this.bytes <= bytesMax && !neverWhole) return true;
+    if (this.bytes <= bytesMax && !isAlwaysTruncated) return true;
     const rotateCount = table.rotateCount(slot);
     if (rotateCount === 0 || bytesMax < 0) return false;
     const turnAt = body + bodyBytes;
     const answersEnd = u16(arena, turnAt + rotateCount * 2);
-    if (answersEnd > bytesMax || neverWhole) this.#fitAnswers(arena, turnAt, rotateCount, bytesMax);
+    if (answersEnd > bytesMax || isAlwaysTruncated) this.#fitAnswers(arena, turnAt, rotateCount, bytesMax);
     else this.#fitAdditionals(arena, body + bodyHeaderBytes, answersEnd, bytesMax);
     return true;
   }

@@ -24,7 +24,7 @@ type Parse = (bytes: Buffer) => Parsed;
 
 const structs = createRequire(import.meta.url)("netlink/dist/rt/structs") as Record<string, Parse>;
 
-function oracle(kind: string, write: (writer: MessageWriter) => void): Parsed {
+function reference(kind: string, write: (writer: MessageWriter) => void): Parsed {
   const parse = structs[`parse${kind}Message`];
   if (!parse) throw new Error(`the oracle knows no ${kind}`);
   return parse(written(write));
@@ -47,7 +47,7 @@ const buffer = (bytes: Uint8Array) => Buffer.from(bytes);
 describe("the reference implementation reads", () => {
   test("10.0.0.1/24 on link 3", () => {
     const address = { linkIndex: 3, ip: ipFromBytes(Uint8Array.of(10, 0, 0, 1)), prefix: 24 };
-    const { data, attrs } = oracle("Address", (w) => writeAddress(w, address, 0));
+    const { data, attrs } = reference("Address", (w) => writeAddress(w, address, 0));
     expect(data).toMatchObject({ index: 3, prefixlen: 24 });
     expect(attrs).toMatchObject({ local: Buffer.of(10, 0, 0, 1) });
   });
@@ -55,7 +55,7 @@ describe("the reference implementation reads", () => {
   test("an address", () => {
     fc.assert(
       fc.property(anyIp, anyIndex, fc.nat({ max: 254 }), (ip, linkIndex, scope) => {
-        const { data, attrs } = oracle("Address", (w) =>
+        const { data, attrs } = reference("Address", (w) =>
           writeAddress(w, { linkIndex, ip, prefix: 7 }, scope),
         );
         expect(data).toMatchObject({ family: familyOf(ip), prefixlen: 7, scope, index: linkIndex });
@@ -67,8 +67,8 @@ describe("the reference implementation reads", () => {
   test("a neighbour", () => {
     fc.assert(
       fc.property(anyIp, anyIndex, anyMac, (ip, linkIndex, mac) => {
-        const row = { linkIndex, ip, mac, permanent: true };
-        const { data, attrs } = oracle("Neighbor", (w) => writeNeighbour(w, row, row.linkIndex));
+        const entry = { linkIndex, ip, mac, permanent: true };
+        const { data, attrs } = reference("Neighbor", (w) => writeNeighbour(w, entry, entry.linkIndex));
         expect(data).toMatchObject({ family: familyOf(ip), ifindex: linkIndex, state: { permanent: true } });
         expect(attrs).toEqual({ dst: buffer(ipToBytes(ip)), lladdr: buffer(macToBytes(mac)) });
       }),
@@ -83,7 +83,7 @@ describe("the reference implementation reads", () => {
       fc.property(anyIp, anyIndex, mtu, metric, table, (via, linkIndex, mtu, metric, table) => {
         const to = cidrFromIp(via, bits(via) - 8);
         const route = { to, type: "unicast", via, linkIndex, protocol: 72, table, metric, mtu } as const;
-        const { data, attrs } = oracle("Route", (w) => writeRoute(w, route, "put"));
+        const { data, attrs } = reference("Route", (w) => writeRoute(w, route, "put"));
         expect(data).toMatchObject({
           family: familyOf(via),
           dstLen: bits(via) - 8,
@@ -104,7 +104,9 @@ describe("the reference implementation reads", () => {
   test("a change of a link", () => {
     fc.assert(
       fc.property(anyIndex, anyMac, fc.nat({ max: 65535 }), fc.boolean(), (index, mac, mtu, up) => {
-        const { data, attrs } = oracle("Link", (w) => writeLinkChange(w, index, { mac, mtu, up, group: 9 }));
+        const { data, attrs } = reference("Link", (w) =>
+          writeLinkChange(w, index, { mac, mtu, up, group: 9 }),
+        );
         expect(data).toMatchObject({ index, flags: up ? { up: true } : {}, change: { up: true } });
         expect(attrs).toEqual({ address: buffer(macToBytes(mac)), mtu, group: 9 });
       }),
@@ -113,7 +115,7 @@ describe("the reference implementation reads", () => {
 
   test("a pair with its other end", () => {
     const spec = { kind: "veth", name: "hd1", peer: { name: "eth0" } } as const;
-    const { attrs } = oracle("Link", (w) => writeLinkSpec(w, spec, 33));
+    const { attrs } = reference("Link", (w) => writeLinkSpec(w, spec, 33));
     expect(attrs["ifname"]).toBe("hd1");
     const peer = (attrs["linkinfo"] as Buffer).subarray(20);
     expect(structs["parseLinkMessage"]?.(peer).attrs).toMatchObject({ ifname: "eth0", netNsFd: 33 });

@@ -57,7 +57,7 @@ const recoveryWait = 15;
 
 const bfdIntervalMs = 300;
 const bfdMultiplier = 3;
-/** That of BGP is 100. */
+/** BGP's preference is 100. */
 const preference = { host: 150, announced: 200 };
 
 /**

@@ -9,7 +9,7 @@ import { writeBeside } from "./partial-file.ts";
 const root = mkdtempSync(join(tmpdir(), "heddle-partial-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-test("a file gets its name when it is whole, and a failure leaves nothing", async () => {
+test("a file gets its name when it is complete, and a failure leaves nothing", async () => {
   const file = join(root, "file");
   expect(await writeBeside(file, async (partial) => writeFileSync(partial, "whole"))).toBeUndefined();
   expect(readFileSync(file, "utf8")).toBe("whole");

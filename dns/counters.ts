@@ -28,7 +28,7 @@ export class Counters {
   tcp = 0;
   ready = 0;
   dropped = 0;
-  /** Of the general path, without the queries answered from the cache. */
+  /** Durations of the general path, without the queries answered from the cache. */
   readonly durations = new Durations();
   readonly #replies = new Map<number, number>();
 

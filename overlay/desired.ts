@@ -20,7 +20,7 @@ export interface FabricSelf {
   readonly zone: string;
   /**
    * The node's own addresses in the fabric, at most one per family. The host uses them as the source of its
-   * own VXLAN traffic, so that replies return the same way. Without one, Linux picks an underlay address; a
+   * own VXLAN traffic, so that replies return by the same path. Without one, Linux picks an underlay address; a
    * container's reply to that leaves the tunnel, where the underlay may drop it as spoofed.
    */
   readonly fabric?: readonly Ip[];

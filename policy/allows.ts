@@ -29,7 +29,7 @@ export interface PolicyConnection {
   readonly port: number;
 }
 
-/** What the policies of one end say about a connection. */
+/** The decision of one end's policies about a connection. */
 export type PolicyDecision =
   /** No policy selects this end for the direction, or an endpoint talks to itself. */
   | { readonly kind: "open" }

@@ -45,7 +45,7 @@ export function hiddenCause(text: string, line: number): readonly [line: number,
     const [, indenting, separating] = falseBlank.exec(content) ?? [];
     const code = (indenting ?? separating)?.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0");
     if (code)
-      return [at, `a no-break or other special space (U+${code}) stands for a blank; type a plain space`];
+      return [at, `a no-break or other special space (U+${code}) is used as a space; type a plain space`];
     if (content.startsWith("```")) return [at, "``` belongs to Markdown; remove these lines"];
     if (/^[^#"']*\{\{/.test(content))
       return [at, "the template {{ … }} is not filled in; apply the output of `helm template`"];

@@ -77,7 +77,7 @@ const peer = z
     if (selects !== (block !== undefined)) return;
     const message = selects
       ? "ipBlock cannot be combined with a selector; write two entries"
-      : "expected podSelector, namespaceSelector or ipBlock; write {} behind a selector that takes all";
+      : "expected podSelector, namespaceSelector or ipBlock; write {} for a selector that matches all";
     context.addIssue({ code: "custom", message });
   });
 
@@ -173,7 +173,7 @@ export function withoutNulls(value: unknown): unknown {
   );
 }
 
-/** What is stored: name, network and specification, without what Kubernetes' server adds. */
+/** Returns the stored form: name, network and specification, without the fields that Kubernetes' server adds. */
 export function plainPolicy(
   { apiVersion, kind, metadata, spec }: KubernetesPolicy,
   network = defaultPolicyNetwork,

@@ -5,7 +5,7 @@
  * - An endpoint that no policy selects for a direction is open in that direction.
  * - A selected endpoint is closed but for what one of its policies allows. Policies only add.
  * - An endpoint always reaches itself.
- * - A connection needs the consent of both ends. Answers belong to their connection.
+ * - A connection must be allowed by both ends. Replies belong to their connection.
  *
  * Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
  */

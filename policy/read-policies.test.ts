@@ -169,7 +169,7 @@ describe("readPolicies", () => {
     );
   });
 
-  test("refuses a misspelt kind, a file without a policy, and a name that stands there twice", () => {
+  test("refuses a misspelt kind, a file without a policy, and a name that occurs twice", () => {
     expect(() => read(documented.replace("NetworkPolicy", "NetworkPolcy"))).toThrow("line 2: kind");
     expect(() => read("# nothing\n")).toThrow("no network policy");
     expect(() => read(`${documented}---\n${documented}`)).toThrow("default/test");

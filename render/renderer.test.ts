@@ -1,4 +1,4 @@
-/** The whole way from the HTTP API to files, without a load balancer. */
+/** The whole path from the HTTP API to files, without a load balancer. */
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";

@@ -2,7 +2,7 @@
  * Renders when the fabric or the module changed: evaluates the module, follows what it read, and publishes its texts. Decisions
  * are made in agenda.ts and by the outcome; this loop connects them with time, streams and files.
  *
- * Always holds: one rendering at a time, and files change only after a complete one.
+ * Invariant: one rendering at a time, and files change only after a complete one.
  */
 
 import type { Clock } from "../base/clock/index.ts";
@@ -185,7 +185,7 @@ export class Renderer {
   }
 
   #report(step: Step): void {
-    // A view that has not arrived yet is no news. If it cannot arrive, the reason is in the log.
+    // A view that has not arrived yet is not reported. If it cannot arrive, the reason is in the log.
     if (step.kind === "waiting" && step.isLoading) return;
     const { log } = this.#options;
     const missing = step.kind === "waiting" ? step.missing.join("; ") : "";

@@ -138,7 +138,7 @@ export function subnetCount(cidr: Cidr, prefix: number): bigint {
   if (prefix < cidrPrefix(cidr)) {
     throw new FabricError(
       "ADDR_OUT_OF_RANGE",
-      `cut ${cidr} into blocks of /${prefix}: the block is smaller than that`,
+      `split ${cidr} into blocks of /${prefix}: the block is too small`,
     );
   }
   return 1n << BigInt(prefix - cidrPrefix(cidr));

@@ -1,7 +1,7 @@
 /**
  * IPv4 and IPv6 addresses: strict parsing, canonical text (RFC 5952 for IPv6), bytes and arithmetic.
  *
- * Always holds: an `Ip` is canonical text. The parsers reject leading zeros (octal to some resolvers), short forms
+ * Invariant: an `Ip` is canonical text. The parsers reject leading zeros (octal to some resolvers), short forms
  * (`10.1`), empty parts (`1..2.3`), white space and zone ids (see `parseZonedIp`).
  */
 import { FabricError } from "../errors/index.ts";

@@ -7,7 +7,7 @@
  * costs every process 30 ms of CPU at startup and reads the list once. Here only the first TLS client pays, and a
  * changed list is read again.
  *
- * Always holds: authorities are added, never removed. Nothing happens if the host has no list, or in Node before
+ * Invariant: authorities are added, never removed. Nothing happens if the host has no list, or in Node before
  * 22.19 and 24.5, which cannot change its default.
  */
 import { readFileSync, statSync } from "node:fs";

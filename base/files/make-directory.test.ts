@@ -21,11 +21,11 @@ test("makeDirectory() creates each missing directory with the mode and leaves ex
 test("makeDirectory() reports a file system that cannot create directories and does not hang", () => {
   expect(() => makeDirectory("/proc/none/x", 0o700)).toThrow(failing("/proc/none", "ENOENT", "/proc/none/x"));
   expect(() => makeDirectory("/proc/none", 0o700)).toThrow(
-    /its file system makes no directories there; name/,
+    /its file system allows no directories there; name/,
   );
 });
 
-test("makeDirectory() names a file or a dangling link that is in the way", () => {
+test("makeDirectory() names a file or a dangling link that blocks the path", () => {
   const file = join(root, "file");
   writeFileSync(file, "");
   expect(() => makeDirectory(file, 0o700)).toThrow(failing(file, "EEXIST"));

@@ -35,21 +35,21 @@ function failed(path: string, at: string, cause: unknown): FabricError {
   const code = codeOf(cause);
   const why = reasons[code] ?? messageOf(cause);
   const fix =
-    why === refused ? "run this as root, or name another path" : "name another path, or make it by hand";
+    why === refused ? "run this as root, or name another path" : "name another path, or create it manually";
   return new FabricError("FILES_DIRECTORY_FAILED", `make directory ${path}: ${at}: ${why}; ${fix}`, {
     cause,
     details: { path, at, code },
   });
 }
 
-const refused = "this user may not";
+const refused = "permission denied";
 const reasons: Readonly<Record<string, string>> = {
   EACCES: refused,
   EPERM: refused,
-  EEXIST: "it is there and is no directory",
-  ENOTDIR: "what is above it is no directory",
-  ENOENT: "its file system makes no directories there",
-  EROFS: "its file system can only be read",
+  EEXIST: "it exists and is not a directory",
+  ENOTDIR: "its parent is not a directory",
+  ENOENT: "its file system allows no directories there",
+  EROFS: "its file system is read-only",
   ENOSPC: "its file system is full",
 };
 

@@ -27,7 +27,7 @@ export function writeWhole(path: string, text: string, mode: number): void {
     const code = (cause as NodeJS.ErrnoException).code ?? "";
     throw new FabricError(
       "FILES_WRITE_FAILED",
-      `write ${path}: ${messageOf(cause)}; make room or give this user the right to, and start again`,
+      `write ${path}: ${messageOf(cause)}; free disk space or grant this user write access, then retry`,
       { cause, details: { path, code } },
     );
   }

@@ -64,7 +64,7 @@ function pathText({ kind, forwards, ready }: Explanation["path"]): string {
     ({ name, tookMs, failed }) =>
       `${failed ? "failed to forward" : "forwarded"} ${name} (${Math.round(tookMs)} ms; 0 ms: from the cache)`,
   );
-  const own = kind === "own" ? [ready ? "own name, cached response" : "own name"] : [kind];
+  const own = kind === "own" ? [ready ? "answered locally, cached response" : "answered locally"] : [kind];
   return [...own, ...others].join("; ");
 }
 

@@ -49,7 +49,7 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
     if (!isLabelKey(key))
-      throw fail(`${JSON.stringify(key)} is no label name; give --remove-label the name alone`);
+      throw fail(`${JSON.stringify(key)} is not a label name; give --remove-label the name alone`);
     if (Object.hasOwn(added, key)) throw fail(`label ${key} is both set and removed; omit one`);
   }
   const removed = Object.fromEntries(removeLabel.map((key) => [key, null]));

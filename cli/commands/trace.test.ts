@@ -15,7 +15,7 @@ const found: Trace = {
   broken: health,
 };
 
-test("prints one line per hop, and a last line with cause and cure", () => {
+test("prints one line per hop, and a last line with cause and fix", () => {
   expect(traceText(found).split("\n")).toEqual([
     "web (10.1.1.2 on n1) → 10.1.2.7 on n2, port 5432",
     "",

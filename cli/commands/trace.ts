@@ -1,4 +1,4 @@
-/** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its cure. Exit status 1 if there is one. */
+/** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its fix. Exit status 1 if there is one. */
 
 import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp } from "../../base/addr/index.ts";
@@ -44,7 +44,7 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
   return [`${showEnd(from)} → ${target}`, "", ...lines, "", end].join("\n");
 }
 
-/** Lists the hops that were not checked, with the way to check each. */
+/** Lists the hops that were not checked, with a hint for checking each. */
 function verdictOf(hops: readonly TraceHop[]): string {
   const unchecked = hops.filter((hop) => hop.unchecked);
   const verdict = unchecked.some(({ hop }) => hop === "probe")

@@ -37,11 +37,11 @@ export class ConsulNaming implements NamingScheme {
 
   explain(labels: readonly string[]): NameMeaning {
     const { kind, ...parts } = parseConsulName(labels);
-    if (kind === "service" || kind === "virtual") return { kind, parts, ttlReason: "that of the service" };
+    if (kind === "service" || kind === "virtual") return { kind, parts, ttlReason: "the service TTL" };
     return {
       kind,
       parts,
-      ttlReason: kind === "query" ? "that of the query, else of its service" : "that of nodes",
+      ttlReason: kind === "query" ? "the prepared query's TTL, or else the service TTL" : "the node TTL",
     };
   }
 

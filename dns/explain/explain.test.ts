@@ -103,7 +103,9 @@ describe("instances", () => {
     ]);
     expect(choices[0]?.instances[0]?.failing).toEqual(failing);
     expect(reply).toMatchObject({ rcode: "NXDOMAIN", outcome: "nxdomain" });
-    expect(reply.meaning).toContain("none may be named (1 critical, 1 node-down, 1 maintenance, 1 damped)");
+    expect(reply.meaning).toContain(
+      "no instance is available (1 critical, 1 node-down, 1 maintenance, 1 damped)",
+    );
     expect(lookups).toMatchObject([{ source: "service/web", found: 4 }]);
   });
 });
@@ -125,9 +127,11 @@ describe("negative replies", () => {
       meaning: "the name exists, but has no MX record (NODATA)",
     });
     expect((await explain("db.service.consul")).reply.meaning).toBe(
-      "there is no such name: nothing is known of service/db",
+      "there is no such name: found no entries for service/db",
     );
-    expect((await explain("a.b.c.d.consul")).reply.meaning).toContain("nothing can be called so");
+    expect((await explain("a.b.c.d.consul")).reply.meaning).toContain(
+      "the naming scheme has no name of this form",
+    );
     expect(await explain("example.com")).toMatchObject({
       parsed: { dialect: "none" },
       path: { kind: "refused" },
@@ -172,7 +176,7 @@ describe("size", () => {
     expect(await sizes({ ednsBytes: 4096 })).toMatchObject({ limitBytes: 1232, truncated: true });
     expect(await sizes({ ednsBytes: 800 })).toMatchObject({
       limitBytes: 800,
-      limitReason: "what the client says that it takes",
+      limitReason: "the client's EDNS buffer size",
     });
     expect(await sizes({ transport: "tcp" })).toMatchObject({ truncated: false, answersSent: 100 });
     const small = await sizes({ ednsBytes: 0 });

@@ -195,16 +195,14 @@ function pathOf(fullReply: Message, isForwarded: boolean): Explanation["path"]["
 }
 
 function orderOf(fullReply: Message): string {
-  if (fullReply.answers.length < 2) return "nothing to order";
+  if (fullReply.answers.length < 2) return "fewer than two answers";
   return hasAlias(fullReply)
-    ? "the alias first, then what it leads to"
-    : "random each time, unless nearness decides; what does not fit is left out by a fixed order";
+    ? "the CNAME first, then the records of its target"
+    : "shuffled for each query unless sorted by proximity; a truncated reply always keeps the same answers";
 }
 
 function limitReason({ transport, ednsBytes }: ExplainQuestion, limitBytes: number): string {
   if (transport === "tcp") return "TCP";
   if (ednsBytes === 0) return `UDP without EDNS: ${plainUdpBytesMax} bytes`;
-  return limitBytes === ednsBytes
-    ? "what the client says that it takes"
-    : "the most that this server sends by UDP";
+  return limitBytes === ednsBytes ? "the client's EDNS buffer size" : "the server's maximum UDP size";
 }

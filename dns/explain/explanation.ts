@@ -1,4 +1,4 @@
-/** The explanation of an answer. All of it can be serialised as JSON. */
+/** The explanation of an answer. It is the JSON of `heddle explain`, so its keys are released. */
 import type { Ip } from "../../base/addr/index.ts";
 import type { FailingCheck, InstanceStatus, Verdict } from "../catalog/index.ts";
 import type { Lookup } from "./observed-catalog.ts";
@@ -36,7 +36,7 @@ export interface ParsedName {
   /** Its naming scheme, for example `consul`; `reverse`, or `none` for a name outside our domains. */
   readonly dialect: string;
   readonly domain: string;
-  /** What the name refers to, in the terms of its naming scheme. */
+  /** The kind of the name, in the terms of its naming scheme. */
   readonly kind: string;
   readonly parts: Readonly<Record<string, string>>;
 }

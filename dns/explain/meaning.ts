@@ -28,7 +28,7 @@ export function parseName(
       ip === undefined
         ? { dialect: "none", domain: "", kind: "foreign", parts: {} }
         : { dialect: "reverse", domain: "arpa", kind: "address", parts: { ip } };
-    return { parsed, ttlReason: "that of nodes" };
+    return { parsed, ttlReason: "the node TTL" };
   }
   const { domain } = scheme;
   const { kind, parts, ttlReason } = scheme.explain(labels.slice(0, -domain.split(".").length));
@@ -52,45 +52,47 @@ export function outcomeOf({ rcode, answers }: Message): Explanation["reply"]["ou
 }
 
 export function meaningOf(reply: Message, facts: MeaningFacts): string {
-  const by = facts.forwarded ? "; another name server says so" : "";
+  const by = facts.forwarded ? ", according to the upstream server" : "";
+  const count = reply.answers.length;
   switch (outcomeOf(reply)) {
     case "answer":
-      return `the name exists and has ${reply.answers.length} records for ${facts.typeName}${by}`;
+      return `the name exists; the answer to ${facts.typeName} has ${count === 1 ? "1 record" : `${count} records`}${by}`;
     case "nodata":
       return `the name exists, but has no ${facts.typeName} record (NODATA)${by}`;
     case "nxdomain":
       return facts.forwarded ? `there is no such name${by}` : `there is no such name: ${whyAbsent(facts)}`;
     case "servfail":
-      return `it is not known whether the name exists: ${facts.failure ?? "no name server answered"}`;
+      return `the lookup failed, so the name may or may not exist: ${facts.failure ?? "no name server answered"}`;
     case "refused":
-      return "the name is none of ours, and this client may not have names of others asked for";
+      return "the name is outside of Heddle's domains, and this client may not use forwarding";
     case "other":
-      return `the query itself is at fault (${rcodeName(reply.rcode)})`;
+      return `the query is invalid (${rcodeName(reply.rcode)})`;
   }
 }
 
 /** Explains a missing name in one of our domains. */
 function whyAbsent({ parsed, lookups, choices, hidden }: MeaningFacts): string {
-  if (lookups.length === 0) return `nothing can be called so (${parsed.dialect}: ${parsed.kind})`;
+  if (lookups.length === 0)
+    return `the naming scheme has no name of this form (${parsed.dialect}: ${parsed.kind})`;
   const counts = new Map<string, number>();
   for (const { verdict } of choices.flatMap(({ instances }) => instances))
     counts.set(verdict, (counts.get(verdict) ?? 0) + 1);
   if (counts.size > 0) {
     const list = [...counts].map(([verdict, count]) => `${count} ${verdict}`).join(", ");
-    return `of the instances none may be named (${list})`;
+    return `no instance is available (${list})`;
   }
   if (hidden.length > 0) return "ACLs hide it, if it exists";
   const empty = lookups.filter(({ found }) => found === 0).map(({ source }) => source);
   return empty.length > 0
-    ? `nothing is known of ${empty.join(", ")}`
-    : "what was found does not fit the name";
+    ? `found no entries for ${empty.join(", ")}`
+    : "the entries that were found do not match the name";
 }
 
 /** @param own the source of the TTL of a current answer from the catalog */
 export function ttlReasonOf(reply: Message, own: string, forwarded: boolean, stale: boolean): string {
-  if (forwarded) return "what is left of the other name server's TTL";
-  if (stale) return "no server can be reached, which bounds it";
-  return reply.answers.length === 0 ? "of a negative answer: minimum of the SOA" : own;
+  if (forwarded) return "the remaining TTL of the upstream answer";
+  if (stale) return "limited because no server is reachable";
+  return reply.answers.length === 0 ? "the negative TTL, from the SOA record" : own;
 }
 
 /** TTL of the first record that a cache would store. */

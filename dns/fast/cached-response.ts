@@ -13,7 +13,7 @@ export interface CachedResponse {
   readonly body: Uint8Array;
   /** Number of answers to rotate; 0: none. */
   readonly rotateCount: number;
-  /** How to rotate the answers (turn.ts); empty if there are none to rotate. */
+  /** How to rotate the answers (rotation.ts); empty if there are none to rotate. */
   readonly turn: Uint8Array;
 }
 

@@ -45,7 +45,7 @@ export class MesosNaming implements NamingScheme {
   explain(labels: readonly string[]): NameMeaning {
     const { kind, ...parts } = parseMesosName(labels);
     const isService = kind === "service" || kind === "task" || kind === "scheduler";
-    return { kind, parts, ttlReason: isService ? "that of the service" : "that of nodes" };
+    return { kind, parts, ttlReason: isService ? "the service TTL" : "the node TTL" };
   }
 
   async resolve(request: NamingQuestion): Promise<Resolution> {

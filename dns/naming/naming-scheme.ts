@@ -44,7 +44,7 @@ export interface NamingQuestion {
 
 /** The meaning of a name, for `heddle explain`. */
 export interface NameMeaning {
-  /** What the name refers to, in the terms of its naming scheme. */
+  /** The kind of the name, in the terms of its naming scheme. */
   readonly kind: string;
   /** The parts of the name; those that it lacks are undefined. */
   readonly parts: Readonly<Record<string, unknown>>;

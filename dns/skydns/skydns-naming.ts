@@ -63,7 +63,7 @@ export class SkyDnsNaming implements NamingScheme {
     return {
       kind: isWild ? "wildcard" : "subtree",
       parts: { path },
-      ttlReason: "the smallest of the records in the answer; 300 where one says none",
+      ttlReason: "the lowest TTL of the records; a record without one counts as 300",
     };
   }
 

@@ -74,7 +74,7 @@ function readSection(reader: Reader, count: number, opts?: OptRecord[]): DnsReco
     } else if (opts && name === "") {
       opts.push(readOpt(reader, recordClass, ttlSeconds));
     } else {
-      throw reader.malformed("an OPT record stands in the wrong place");
+      throw reader.malformed("an OPT record is outside of the additional section");
     }
     reader.end = messageEnd;
   }

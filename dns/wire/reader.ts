@@ -1,5 +1,5 @@
 /**
- * Reads fields from an untrusted message. Always holds: no read goes beyond the message. A compression pointer points
+ * Reads fields from an untrusted message. Invariant: no read goes beyond the message. A compression pointer points
  * before the name that contains it and before the previous pointer, so every chain ends. A name has at most 255 bytes,
  * so it costs at most 255 bytes of work and 127 jumps.
  */

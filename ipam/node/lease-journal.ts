@@ -1,7 +1,8 @@
 /**
- * The persistent state of a node: its lease (`term`), blocks, static claims, address leases, and the addresses
- * in quarantine. Apart from times, the allocator's state consists of these records only, so a restart is a
- * replay.
+ * The persistent state of a node: its lease, blocks, static claims, address leases, and the addresses
+ * in quarantine. Apart from times, the allocator's state consists of these records only, so a restart is a replay.
+ *
+ * The stored kinds `term` (the node lease) and `rest` (a quarantine) are part of the released format.
  */
 import type { Cidr, Ip } from "../../base/addr/index.ts";
 import type { Operation, Store } from "../../store/index.ts";

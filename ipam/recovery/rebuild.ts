@@ -1,5 +1,5 @@
 /**
- * Builds the address plan from the nodes' inventories (`Statement`) and from older records in the store. Pure.
+ * Builds the address plan from the nodes' inventories and from older records in the store. Pure.
  *
  * A node's inventory takes precedence over the store, because a copy of the store is older than the journal on
  * the node's disk. For a node with an inventory, nothing else counts. For a missing node nothing is decided:

@@ -40,7 +40,7 @@ export function openNetns(path = "/proc/thread-self/ns/net"): NetnsHandle {
     if (errno !== "EINVAL") throw cause;
     throw noNetns(
       path,
-      "it is something else; name a file such as /run/netns/NAME or /proc/PID/ns/net",
+      "it is not a network namespace; name a file such as /run/netns/NAME or /proc/PID/ns/net",
       cause,
     );
   }
@@ -86,6 +86,9 @@ export function withinNetns<T>(fd: number, action: () => T): T {
 }
 
 function abort(errno: number): never {
-  writeSync(2, `heddle: cannot leave a network namespace (errno ${errno}); ending to harm no container\n`);
+  writeSync(
+    2,
+    `heddle: cannot leave a network namespace (errno ${errno}); exiting to protect the containers\n`,
+  );
   process.abort();
 }

@@ -27,7 +27,7 @@ export function writeAddressQuery(writer: MessageWriter, linkIndex = 0): void {
 export function readAddress(body: Buffer): Address {
   const attributes = readAttributes(body, headerLength);
   const bytes = attributes.get(ifa.local) ?? attributes.get(ifa.address);
-  if (!bytes) throw badMessage("an address", "there is none in it");
+  if (!bytes) throw badMessage("an address", "it has no address");
   const ip: Ip = ipFromBytes(bytes);
   return { linkIndex: body.readUInt32LE(4), ip, prefix: body.readUInt8(1), scope: body.readUInt8(3) };
 }

@@ -140,7 +140,7 @@ export class NetlinkSocket {
     }
     throw new FabricError(
       "KERNEL_DUMP_INTERRUPTED",
-      `${what}: the table changed during each of ${dumpAttemptsMax} readings; something rewrites it without end`,
+      `${what}: the table changed during each of ${dumpAttemptsMax} readings; another program keeps rewriting it`,
     );
   }
 
@@ -233,7 +233,7 @@ function noAnswer(what: string, errno: number): FabricError {
   const cause = errno === 0 ? {} : { cause: refusal("receive", errno) };
   return new FabricError(
     "KERNEL_NO_ANSWER",
-    `${what}: Linux gave no whole answer within ${answerTimeoutMs} ms; look for a stuck network driver in dmesg`,
+    `${what}: Linux sent no complete reply within ${answerTimeoutMs} ms; look for a stuck network driver in dmesg`,
     cause,
   );
 }

@@ -129,7 +129,7 @@ function cannotStart(program: string, cause: NodeJS.ErrnoException): FabricError
 function tooSlow(args: readonly string[], timeoutMs: number): FabricError {
   return new FabricError(
     "KERNEL_NFT_TIMEOUT",
-    `run nft ${args.join(" ")}: it was killed, after ${timeoutMs} ms or by somebody; look for another program that holds nftables`,
+    `run nft ${args.join(" ")}: it timed out after ${timeoutMs} ms or was killed; look for another program that holds nftables`,
   );
 }
 

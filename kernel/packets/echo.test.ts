@@ -42,7 +42,7 @@ describe.each([
     });
   });
 
-  test("tells silence from an address without a route", async () => {
+  test("distinguishes silence from an address without a route", async () => {
     expect(await echo({ netns, to: nobody, timeoutMs: 50 })).toEqual({ kind: "silence" });
     expect(await echo({ netns, to: elsewhere, timeoutMs })).toEqual({
       kind: "error",

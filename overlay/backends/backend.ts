@@ -1,7 +1,6 @@
 /**
  * The contract of a backend: how the nodes of a network reach each other. Users choose it by its name in `index.ts`.
- * Backends are pure: they return kernel entries and devices as data, which the plan compares with the kernel. What a
- * backend no longer returns disappears from the node, so it needs no code for removal.
+ * Backends are pure: they return kernel entries and devices as data, which the plan compares with the kernel. Entries that a backend no longer returns disappear from the node, so it needs no code for removal.
  */
 import { createHash } from "node:crypto";
 import { type Cidr, type Ip, privateMac } from "../../base/addr/index.ts";

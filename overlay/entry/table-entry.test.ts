@@ -42,7 +42,7 @@ const entry: fc.Arbitrary<TableEntry> = fc.oneof(
   }),
 ) as fc.Arbitrary<TableEntry>;
 
-/** Pairs a row with a copy that has one part of another row, or with another row. */
+/** Pairs an entry with a copy that has one part of another entry, or with another entry. */
 const pair = fc.tuple(entry, entry, fc.nat()).map(([a, b, pick]): [TableEntry, TableEntry] => {
   const fieldsOf = (of: TableEntry) => Object.values(of).find((value) => typeof value === "object") ?? of;
   const keys = Object.keys(fieldsOf(a));

@@ -14,7 +14,7 @@ import type { Flow } from "../../kernel/index.ts";
 import type { PublishedPort } from "../desired.ts";
 import type { ServiceAddress } from "../service-addresses/index.ts";
 
-/** What the kernel's rules do with a new flow. */
+/** The translations that the kernel's rules apply to a new flow. */
 export interface Translations {
   readonly pools: readonly Cidr[];
   readonly masqueraded: readonly Cidr[];
@@ -32,7 +32,7 @@ export interface RemoteRelease {
   readonly isReused: boolean;
 }
 
-/** What has ended since the last sweep; the current state does not show it. */
+/** The addresses and translations that ended since the last sweep; the current state does not show them. */
 export interface Ended {
   /** Addresses of this node. */
   readonly addresses: Set<Ip>;

@@ -51,7 +51,7 @@ describe("canonicalTable", () => {
       (flags: readonly unknown[]) => (flags.length === 1 ? flags[0] : flags),
     ],
     ["in another order", (flags: readonly unknown[]) => flags.toReversed()],
-  ])("takes the whole table for the same when flags are %s", (_what, flags) => {
+  ])("treats the table as unchanged when flags are %s", (_what, flags) => {
     expect(canonicalTable(listed(flags))).toBe(canonicalTable(desired));
   });
 });

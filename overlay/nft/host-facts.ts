@@ -1,4 +1,4 @@
-/** What the rules of source-table.ts need to know about the host's own links and routes. Pure. */
+/** The facts about the host's own links and routes that the rules of source-table.ts need. Pure. */
 import { type Cidr, cidrContains, cidrContainsCidr, cidrFromIp, hostCidr } from "../../base/addr/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import { hostMetricMax, isOurs } from "../entry/index.ts";

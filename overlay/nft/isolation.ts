@@ -101,7 +101,7 @@ function forwardChain(networks: readonly FabricNetwork[], serviceRanges: readonl
   ];
 }
 
-/** A service address is no published port: it opens no way to an instance that the client could not reach itself. */
+/** A service address is no published port: it opens no path to an instance that the client could not reach itself. */
 function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject[] {
   const translated = match("in", { ct: { key: "status" } }, "dnat");
   if (serviceRanges.length === 0) return [rule(name, translated, accept)];

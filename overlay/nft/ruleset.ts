@@ -3,7 +3,7 @@
  * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
  * a container starts, and rarely when a node joins (source-scope.ts).
  *
- * - `antispoof` and `sources…` drop packets that come the wrong way: see source-table.ts.
+ * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.

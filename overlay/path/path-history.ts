@@ -23,7 +23,7 @@ export interface PathWithHistory extends DatedPath {
 /** Maximum number of previous paths per node. */
 export const pathHistoryMax = 8;
 
-/** Returns `last` itself unless the way or the relay differs, so a path keeps the reason for which it was chosen. */
+/** Returns `last` itself unless the kind of path or the relay differs, so a path keeps the reason for which it was chosen. */
 export function recordPath(
   last: PathWithHistory | undefined,
   choice: PathChoice,

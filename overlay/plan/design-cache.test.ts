@@ -48,11 +48,11 @@ describe("DesignCache", () => {
     ["a network", { networks: [] }, {}],
     ["this node", { self: { ...desired.self, underlay: [parseIp("192.0.2.9")] } }, {}],
     ["a path", {}, { paths: behindRouter }],
-    ["a proven way", {}, { proven: new Set(["4 n2 web"]) }],
+    ["a proven path", {}, { proven: new Set(["4 n2 web"]) }],
     ["a link", {}, { links: [{ ...eth0, name: "eth1" }] }],
     ["an address", {}, { addresses: [] }],
     ["a foreign route", {}, { foreign: new Map([[parseCidr("10.1.2.0/26"), 0]]) }],
-  ])("designs anew when %s changes", (_what, wanted, seen) => {
+  ])("designs again when %s changes", (_what, wanted, seen) => {
     const cache = new DesignCache();
     const before = cache.design(desired, observed);
     const after = cache.design({ ...desired, ...wanted }, { ...observed, ...seen });

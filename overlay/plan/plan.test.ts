@@ -269,7 +269,7 @@ describe("planNode", () => {
     ["VNI", { vni: parseVni(7) }],
     ["port", { vxlanPort: 4790 }],
     ["family of the local address", { underlay: [parseIp("2001:db8::1")] }],
-  ])("makes the device anew, with its entries, when its %s is another", async (_what, change) => {
+  ])("recreates the device, with its entries, when its %s differs", async (_what, change) => {
     const kernel = await host();
     const underlay = [parseIp("198.51.100.3"), parseIp("2001:db8::3")];
     const remote = { ...far, underlay, vxlanPort: change.vxlanPort ?? 4789 };

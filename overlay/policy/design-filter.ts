@@ -56,7 +56,7 @@ interface SelectedPolicies {
   readonly chains: WeakMap<Labels, EndpointChain>;
 }
 
-/** What the endpoints that the same policies select need in the table. */
+/** The table contents for the endpoints that the same policies select. */
 interface EndpointChain {
   readonly name: string;
   readonly chains: readonly (readonly [name: string, rules: readonly string[]])[];

@@ -84,7 +84,7 @@ export interface Comparison extends Pick<TablesObserved, "links" | "addresses"> 
   readonly problems: readonly Problem[];
 }
 
-/** What a pass has read, and for which desired state. */
+/** The state that a pass has read, and the desired state for which it read it. */
 interface KnownTables {
   readonly read: TablesObserved;
   readonly desired: NodeDesired;
@@ -123,7 +123,7 @@ export class NodePass {
     return this.#calls !== undefined && this.#calls === this.#options.attachments.calls;
   }
 
-  /** Notes changes in the kernel that `putBack` does not get. */
+  /** Notes changes in the kernel that `restore` does not get. */
   changed(topics: ReadonlySet<KernelTopic>): void {
     for (const topic of topics)
       if (topic === tableTopic(nftFamily)) this.#packetTable.isStale = true;
@@ -132,8 +132,8 @@ export class NodePass {
       else if (topic !== "sysctl") this.#tables = undefined;
   }
 
-  /** Puts back the entries that these changes removed or replaced. Returns the operations and the refused ones. */
-  async putBack(
+  /** Restores the entries that these changes removed or replaced. Returns the operations and the refused ones. */
+  async restore(
     changes: readonly EntryChange[],
   ): Promise<{ readonly done: number; readonly refused: number }> {
     const last = this.#last;

@@ -1,6 +1,6 @@
 /**
  * Finds the entries that another program removed or replaced, from the kernel's notifications alone. With 10,000
- * remote nodes a pass takes 0.3 s, because it dumps and compares 30,000 entries; putting back the one that changed
+ * remote nodes a pass takes 0.3 s, because it dumps and compares 30,000 entries; restoring the one that changed
  * takes milliseconds. A pass still follows each notification, but needs no dump if the repair has undone every change.
  */
 import type { EntryChange, Link } from "../../kernel/index.ts";

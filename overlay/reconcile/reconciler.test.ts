@@ -200,7 +200,7 @@ describe("Reconciler", () => {
     ["its table", { delete: { table: heddleTable } }],
     ["a chain's rules", { flush: { chain: { family: "inet", table: "heddle", name: "antispoof" } } }],
     ["everybody's tables", { flush: { ruleset: null } }],
-  ])("repairs %s taken by somebody within 100 ms", async (_what, command) => {
+  ])("repairs %s removed by another program within 100 ms", async (_what, command) => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
     reconciler.setDesired(desired);

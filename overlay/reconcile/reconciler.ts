@@ -268,7 +268,7 @@ export class Reconciler {
     // Entries that went with their link need the pass, which restores the link first.
     if (!this.#running || this.#pace.isSlowed || topics.has("link")) return this.#pass.changed(topics);
     try {
-      const { done, refused } = await this.#pass.putBack(entries);
+      const { done, refused } = await this.#pass.restore(entries);
       if (done > refused) this.#pace.repaired();
       const { operations, repairs } = this.#status;
       this.#status = {

@@ -9,7 +9,7 @@
  *   instance keeps its destination for the same reason.
  * - `refuse` answers such packets at once. Programs of the node that listen on all addresses are not reached.
  * - `source` changes the source where replies would not pass this node's NAT. An instance that reaches itself would reply
- *   to itself directly. The node has chosen its own source for the service address, and not for the way to the instance.
+ *   to itself directly. The node has chosen its own source for the service address, and not for the path to the instance.
  *   A host that uses the node as its gateway would get the replies of other nodes directly.
  *
  * A packet that is inside a chain during a commit continues with the previous rules, but finds the new elements. A chain
@@ -31,7 +31,7 @@ const transport = "meta l4proto { tcp, udp }";
 const fixedNames = new Set([...mapNames, stickyChain, "prerouting", "output", "refuse", "source"]);
 const protocols = { 4: "ip", 6: "ip6" } as const;
 
-/** What the rules depend on; a change replaces the whole table. */
+/** The inputs of the rules; a change replaces the whole table. */
 export interface BalancingPlace {
   /** At most one per family. */
   readonly ranges: readonly Cidr[];

@@ -5,7 +5,7 @@
  *
  * It is in the table `local`: otherwise Linux would send no ICMP error from a service address.
  *
- * A node without an address of the family cannot connect, because replies would not find the way back. There the route
+ * A node without an address of the family cannot connect, because replies would have no return route. There the route
  * is unreachable, so that programs use the other family at once.
  */
 import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";

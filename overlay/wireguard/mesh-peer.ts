@@ -14,7 +14,7 @@ import { type PathStart, PeerPath } from "./peer-path.ts";
 /** Larger packets would pass the internet too, but as fragments. */
 const internetMtu = wireguardMtu(1500);
 
-/** The way of a probe: through VXLAN or WireGuard, to or from the member `hop`. */
+/** The path of a probe: through VXLAN or WireGuard, to or from the member `hop`. */
 export interface Channel {
   readonly tunnel: "vxlan" | "wireguard";
   readonly hop: string;

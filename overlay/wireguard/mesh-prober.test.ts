@@ -140,7 +140,7 @@ describe("MeshProber", () => {
     expect((await network.turns(35, { mtu: 1420 })).tunnel).toMatchObject({ mtu: 1420, avoidsVxlan: false });
   });
 
-  test("keeps the MTU of a path that is cut, in whichever turn of a search", async () => {
+  test("keeps the MTU of a broken path, in whichever turn of a search", async () => {
     for (let turns = 28; turns < 36; turns++) {
       const network = await new Network().turns(turns, { mtu: 1380 });
       expect((await network.turns(40, { stopped: ["b"] })).tunnel?.mtu).toBe(1380);

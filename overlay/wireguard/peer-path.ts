@@ -99,7 +99,7 @@ export class PeerPath {
     else if (rttMs.size > 0) this.#vxlanFailures++;
     if (this.#vxlanFailures >= silentTurnsMax) this.#avoidsVxlan = true;
     if (this.#answered.vxlan >= proofTurns) this.#avoidsVxlan = false;
-    // VXLAN takes the same way, and its routes have no MTU.
+    // VXLAN takes the same path, and its routes have no MTU.
     if (isNarrow && rttMs.has(this.#node) && this.#hop === this.#node) this.#avoidsVxlan = true;
     if (this.#isChooser) this.#chooseHop(rttMs);
   }
@@ -133,8 +133,8 @@ export class PeerPath {
 
   #reasonFor(hop: string): string {
     if (hop === this.#node) return directReason;
-    if (this.#hop !== this.#node) return `the path by relay ${this.#hop} fell silent`;
-    return this.#hasBeenDirect ? "the direct WireGuard path fell silent" : noHandshakeReason;
+    if (this.#hop !== this.#node) return `the path by relay ${this.#hop} stopped responding`;
+    return this.#hasBeenDirect ? "the direct WireGuard path stopped responding" : noHandshakeReason;
   }
 }
 

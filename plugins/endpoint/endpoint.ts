@@ -55,7 +55,7 @@ export type EndpointForm =
       readonly netns: string;
       readonly mac?: Mac;
       readonly mtu?: number;
-      /** One a family. */
+      /** One per family. */
       readonly gateways: readonly Ip[];
     }
   /** Addresses only; another plugin creates the interface. */

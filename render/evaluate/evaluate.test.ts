@@ -70,7 +70,7 @@ describe("evaluate()", () => {
     const { result, warnings } = await evaluate(render, data({ "service web": web, ...hosts }));
     expect(warnings).toEqual([
       'instance "1" of service web on node n1 is left out: it has no port',
-      expect.stringContaining('"x; }" is no address'),
+      expect.stringContaining('"x; }" is not an address'),
       expect.stringContaining("gone does not resolve"),
     ]);
     const files = { "": "10.0.0.4:80 [fd00::4]:80" };

@@ -24,7 +24,8 @@ export function usableInstances(
     const isAddress = isIP(address) > 0 && !address.includes("%");
     if (usable && port === 0) return leftOut("it has no port");
     if (isAddress || !(usable || resolve)) return [item];
-    if (!/^\w[\w.-]*$/.test(address)) return leftOut(`${JSON.stringify(address)} is no address or host name`);
+    if (!/^\w[\w.-]*$/.test(address))
+      return leftOut(`${JSON.stringify(address)} is not an address or host name`);
     if (!resolve) return [item];
     const { hostNamesMax } = renderLimits;
     if (!reads.hosts.has(address) && reads.hosts.size >= hostNamesMax)

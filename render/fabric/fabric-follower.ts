@@ -1,7 +1,7 @@
 /**
  * Follows queries, each by one event stream or blocking read of the HTTP API. Only datacenters and host names are polled.
  *
- * Always holds: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
+ * Invariant: a view is complete. After a disconnect, the previous view stays in use until the new stream has delivered all
  * of its items.
  */
 

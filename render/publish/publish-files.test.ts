@@ -130,7 +130,7 @@ test("reports a reload that does not end and belongs to another user", async () 
   const failure = publishFiles({ [at("a")]: "1" }, { reload: "sleep 600" }).catch((error: unknown) => error);
   expect(await failure).toMatchObject({
     code: "RENDER_RELOAD_FAILED",
-    message: expect.stringContaining("no end within 60 s, and this user may not end it"),
+    message: expect.stringContaining("timed out after 60 s, and this user may not end it"),
   });
   expect(sleep).toHaveBeenCalledWith(renderLimits.commandTimeoutMs, expect.anything());
 });

@@ -60,7 +60,7 @@ async function runShell(
     ? signal === null
       ? `status ${status}`
       : `ended by ${signal}`
-    : `no end within ${commandTimeoutMs / 1000} s${kill(child) ? "" : ", and this user may not end it"}`;
+    : `timed out after ${commandTimeoutMs / 1000} s${kill(child) ? "" : ", and this user may not end it"}`;
   if (status !== 0) await waitAtMost(systemClock, drainMs, drained);
   relay.stdout?.destroy();
   relay.unref();

@@ -156,7 +156,7 @@ function realPath(path: string): string {
   return realpathSync(path);
 }
 
-/** Returns the previous content, which is put back if the write fails, as on a full disk. */
+/** Returns the previous content, which is restored if the write fails, as on a full disk. */
 function overwrite(path: string, content: Uint8Array): Uint8Array {
   const previous = readFileSync(path);
   try {

@@ -1,5 +1,5 @@
 /**
- * The ready module for HAProxy: a frontend and a backend for each service. They form a section at the end of the operator's
+ * The built-in module for HAProxy: a frontend and a backend for each service. They form a section at the end of the operator's
  * configuration, between two comments; all other bytes of the file stay as they are.
  *
  * Source: HAProxy configuration manual 4.2 (balance, option idle-close-on-response, option redispatch), 5.2 (server).

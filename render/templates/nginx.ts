@@ -1,5 +1,5 @@
 /**
- * The ready module for nginx: an upstream and a server for each service, in a file of their own that nginx.conf includes.
+ * The built-in module for nginx: an upstream and a server for each service, in a file of their own that nginx.conf includes.
  *
  * Each server is the default server of its port; otherwise another site would get the requests. Host names are resolved here,
  * because nginx refuses the whole file for one name that it cannot resolve.

@@ -1,4 +1,4 @@
-/** The ready modules: what they write for which services, and how they treat the operator's own configuration. */
+/** The built-in modules: their output for different services, and how they treat the operator's own configuration. */
 import { describe, expect, test } from "vitest";
 import type { Fabric, Instance } from "../author.ts";
 import { identifier, parseFrontends, serversOf } from "./frontend.ts";

@@ -171,7 +171,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     const direct = "udp sport 51873 udp dport 51873";
     const input = `table ip direct { chain forward { type filter hook forward priority 0; ${direct} drop; }; }`;
     fabric.clouds.internet.run(["nft", input]);
-    await pathBecomes(a2, b2, { way: "relay", reason: expect.stringContaining("fell silent") });
+    await pathBecomes(a2, b2, { way: "relay", reason: expect.stringContaining("stopped responding") });
     await flows();
     fabric.clouds.internet.run(["nft", "delete table ip direct"]);
     await pathBecomes(a2, b2, { way: "wireguard" });

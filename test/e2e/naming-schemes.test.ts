@@ -106,7 +106,7 @@ describe("heddle explain", () => {
     const absent = h1.tryRun(h1.heddle("explain", "nobody.prod.skydns.local", "SRV"));
     expect(absent.status).toBe(4);
     expect(absent.stdout).toContain(
-      "NXDOMAIN: there is no such name: nothing is known of keys/skydns/local/skydns/prod/nobody",
+      "NXDOMAIN: there is no such name: found no entries for keys/skydns/local/skydns/prod/nobody",
     );
   });
 });

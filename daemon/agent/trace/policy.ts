@@ -1,6 +1,5 @@
 /**
- * Asks which policy decides about a connection. Each judge knows one kind of policy, and a connection needs the consent of
- * all of them, on both nodes.
+ * Asks which policy decides about a connection. Each judge knows one kind of policy, and all of them must allow a connection, on both nodes.
  */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { FabricNetwork } from "../../../overlay/index.ts";

@@ -26,7 +26,7 @@ const codeAddress = baseAddress + headerBytes + segments * segmentBytes;
 export function assemble(program: Program, architecture: Architecture): Uint8Array {
   const labels = new Map<string, number>();
   const place = (label: string, address: number) => {
-    if (labels.has(label)) throw invalid(label, "it is there twice");
+    if (labels.has(label)) throw invalid(label, "it is defined twice");
     labels.set(label, address);
   };
   const addressOf = (label: string) => {

@@ -186,7 +186,7 @@ describe("pools", () => {
   const right = "--ipv6 --subnet 10.1.0.0/24 --subnet fd01::/64 -o heddle.network=demo";
 
   test.each(["", "10.2.0.0/24"])(
-    "of a network that is there Docker cannot be given another block (%j), and is told the right one",
+    "of an existing network refuses another block (%j), and names the right one",
     async (Pool) => {
       const rig = await dockerRig(await dockerNode(demo));
       const Options = { "heddle.network": "demo" };

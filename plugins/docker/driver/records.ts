@@ -58,7 +58,7 @@ export interface DockerEndpoint {
   /** Set between Join and Leave. */
   readonly sandbox?: { readonly key: string; readonly gatewayNumber: number };
   readonly ports: readonly PublishedPort[];
-  /** Docker released an address of this endpoint while it existed; Docker has probably forgotten the endpoint. */
+  /** Docker released an address of this endpoint while it existed, and has probably forgotten it. A stored field. */
   readonly isForsaken?: true;
   readonly createdAtMs: number;
 }

@@ -13,7 +13,7 @@ import type { PlannedNetwork } from "./fabric-plan.ts";
 export function subnetProblem({ name, pools }: PlannedNetwork, cidr: Cidr | undefined): string | undefined {
   if (cidr !== undefined && pools.some((pool) => pool.cidr === cidr)) return undefined;
   const words = subnetWords(pools.map((pool) => pool.cidr)).join(" ");
-  const what = cidr === undefined ? "its subnets must be named" : `${cidr} is no pool of it`;
+  const what = cidr === undefined ? "its subnets must be named" : `${cidr} is not one of its pools`;
   return `network "${name}" exists, and ${what}: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
 }
 

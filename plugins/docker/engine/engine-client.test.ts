@@ -143,8 +143,8 @@ describe("a reply", () => {
     });
 
     test.each([
-      ["is no list", {}],
-      ["has an entry that is no network", [...listed, { Id: "n3" }]],
+      ["is not a list", {}],
+      ["has an entry that is not a network", [...listed, { Id: "n3" }]],
     ])("that %s is an error, as nobody may conclude from it what is gone", async (_name, body) => {
       answer = answers({ "/networks": body, "/networks/n1": inspected });
       await expect(client.networks("heddle")).rejects.toMatchObject({ code: "DOCKER_ENGINE_ANSWER" });

@@ -94,7 +94,7 @@ export class EngineClient {
 
   async #containers(query: string, signal: AbortSignal | undefined): Promise<readonly string[]> {
     const list = await this.#getJson(`/containers/json${query}`, signal);
-    if (!Array.isArray(list)) throw unreadable("/containers/json", "it is no list");
+    if (!Array.isArray(list)) throw unreadable("/containers/json", "it is not a list");
     return list.flatMap((item: { readonly Id?: unknown } | null) =>
       typeof item?.Id === "string" ? [item.Id] : [],
     );
@@ -108,17 +108,17 @@ export class EngineClient {
   /** Networks whose driver or IPAM driver has the name. @throws DOCKER_ENGINE_* */
   async networks(driver: string, signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
     const list = await this.#getJson("/networks", signal);
-    if (!Array.isArray(list)) throw unreadable("/networks", "it is no list");
+    if (!Array.isArray(list)) throw unreadable("/networks", "it is not a list");
     const found: EngineNetwork[] = [];
     for (const item of list) {
       const listed = parseNetwork(item);
-      if (!listed) throw unreadable("/networks", "it has an entry that is no network");
+      if (!listed) throw unreadable("/networks", "it has an entry that is not a network");
       if (listed.driver !== driver && listed.ipamDriver !== driver) continue;
       const path = `/networks/${encodeURIComponent(listed.id)}`;
       const inspection = await this.#getJson(path, signal);
       if (inspection === undefined) continue;
       const network = parseNetwork(inspection);
-      if (!network) throw unreadable(path, "it is no network");
+      if (!network) throw unreadable(path, "it is not a network");
       found.push(network);
     }
     return found;

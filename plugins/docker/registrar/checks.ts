@@ -134,7 +134,7 @@ function urlOf(scheme: "http" | "https", where: string, { address, port }: Check
   if (/^https?:\/\//.test(where)) return where;
   const [, digits, path = where] = /^:(\d{1,5})(\/.*)?$/.exec(where) ?? [];
   const number = digits === undefined ? port : Number(digits);
-  if (number === 0) throw invalid(`check.${scheme}`, where, "the service has no port to ask");
+  if (number === 0) throw invalid(`check.${scheme}`, where, "the service has no port to check");
   const rooted = digits !== undefined && path === where ? "/" : path.replace(/^(?!\/)/, "/");
   return `${scheme}://${address.includes(":") ? `[${address}]` : address}:${number}${rooted}`;
 }

@@ -223,7 +223,7 @@ class Draft {
       const { serviceId, digest } = registration;
       const owner = this.#registered.get(serviceId);
       if (owner && owner.containerId !== id)
-        found.push(`service ID "${serviceId}" is that of container ${owner.containerId.slice(0, 12)}`);
+        found.push(`service ID "${serviceId}" belongs to container ${owner.containerId.slice(0, 12)}`);
       else if (owner?.digest !== digest) {
         this.#registered.set(serviceId, { serviceId, containerId: id, digest });
         this.#effects.push({ kind: "register", registration });

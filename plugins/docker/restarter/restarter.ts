@@ -3,7 +3,7 @@
  * container's exit, and gives up if the network driver refuses (moby issue 39559). This module starts such containers as
  * soon as the node can assign addresses. See docs/internals/decisions/042-boot.md.
  *
- * Always holds: it starts only containers that have a restart policy and whose last start failed because of Heddle. The
+ * Invariant: it starts only containers that have a restart policy and whose last start failed because of Heddle. The
  * engine's record of that failure is the only state, so it survives a restart of the agent.
  *
  * Cost: one list and one inspection per exited container, at the start and after a refused call; nothing otherwise.

@@ -36,7 +36,11 @@ function peering(name: string): Peering {
 test("reads state, time, error and routes of each session", () => {
   const [tor, reflector, absent] = readSessions(answer, ["tor1", "rr", "new"].map(peering));
   expect(tor).toEqual({
-    ...{ peer: "tor1", address: "10.1.0.1", as: 65_000, isEstablished: true, state: "Established" },
+    peer: "tor1",
+    address: "10.1.0.1",
+    as: 65_000,
+    isEstablished: true,
+    state: "Established",
     sinceMs: 1_797_617_378_000,
     families: [
       { family: 4, announced: 1, learned: 2 },

@@ -26,7 +26,8 @@ function directory(): string {
 }
 
 function makePair(path: string, name: string) {
-  const [certFile, keyFile] = [join(path, "cert.pem"), join(path, "key.pem")];
+  const certFile = join(path, "cert.pem");
+  const keyFile = join(path, "key.pem");
   const key = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
   const what = ["-days", "2", "-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name}`];
   execFileSync("openssl", [...key, ...what, "-keyout", keyFile, "-out", certFile], { stdio: "ignore" });

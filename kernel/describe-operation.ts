@@ -88,7 +88,7 @@ function linkWords(link: LinkSpec, name: (ref: LinkRef) => string): Words {
     case "vxlan":
       return [
         ...head,
-        ...["id", link.vni, "dstport", link.port, "local", link.local],
+        `id ${link.vni} dstport ${link.port} local ${link.local}`,
         link.underlayIndex !== undefined && `dev ${name(link.underlayIndex)}`,
         link.learning ? "learning" : "nolearning",
       ];

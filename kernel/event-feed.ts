@@ -50,7 +50,8 @@ export class EventFeed {
         this.#entries.length = 0;
         yield { kind: "overrun" };
       } else {
-        const [topics, unlisted] = [new Set(this.#changed), new Set(this.#unlisted)];
+        const topics = new Set(this.#changed);
+        const unlisted = new Set(this.#unlisted);
         this.#unlisted.clear();
         this.#changed.clear();
         yield { kind: "changed", topics, unlisted, entries: this.#entries.splice(0) };

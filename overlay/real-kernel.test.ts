@@ -227,7 +227,8 @@ describe("an endpoint", () => {
   });
 
   test("accepts packets up to its MTU without fragmenting and no larger ones, also over VXLAN", () => {
-    const [ip4, icmp] = [20, 8];
+    const ip4 = 20;
+    const icmp = 8;
     const size = (bytes: number) => `${bytes - ip4 - icmp}`;
     for (const peer of ["h2", "h3"]) {
       expect(ping("h1c1", addressOf(peer, 1, 4), "-M", "do", "-s", size(1450))).toBe(true);

@@ -13,7 +13,10 @@ async function start(render: Render, changes: Partial<RendererOptions> = {}) {
   const logged: string[] = [];
   const log = (fields: object, message: string) => void logged.push(`${message} ${JSON.stringify(fields)}`);
   const renderer = new Renderer({
-    ...{ name: "test", client: api.client, clock: systemClock, quiet: { minMs: 20, maxMs: 200 } },
+    name: "test",
+    client: api.client,
+    clock: systemClock,
+    quiet: { minMs: 20, maxMs: 200 },
     log: { info: log, warn: log, error: log },
     template: () => ({ evaluate: (data) => evaluate(render, data), close: () => undefined }),
     publish: async (files) => {

@@ -82,7 +82,8 @@ test("above the maximum, tasks fail until another one has ended, also one that t
 test("idle() also waits for a task that a caller queues after the result of another one", async () => {
   const queue = new KeyedQueue();
   await queue.idle();
-  const [first, second] = [pendingTask(), pendingTask()];
+  const first = pendingTask();
+  const second = pendingTask();
   let isIdle = false;
   const caller = async () => {
     await queue.run("a", first.task);

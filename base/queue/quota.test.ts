@@ -6,7 +6,8 @@ import { Quota } from "./quota.ts";
 async function fill(fails: (attempt: number) => boolean) {
   const entries: number[] = [];
   const quota = new Quota(5, () => entries.length);
-  let [running, peak] = [0, 0];
+  let running = 0;
+  let peak = 0;
   const create = async (attempt: number) => {
     if (entries.length >= 5) throw new Error("full");
     peak = Math.max(peak, ++running);

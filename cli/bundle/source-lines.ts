@@ -47,7 +47,8 @@ export function sourceLine(bundle: string, name: string, line: number): SourceLi
       closeSync(table);
     }
     const sources = JSON.parse(readFileSync(join(bundle, sourcesFile), "utf8")) as readonly string[];
-    const [source, origin] = [sources[row.readUInt32LE(0)], row.readUInt32LE(4)];
+    const source = sources[row.readUInt32LE(0)];
+    const origin = row.readUInt32LE(4);
     return source === undefined || origin === 0 ? undefined : { source, line: origin };
   } catch {
     return undefined;

@@ -76,7 +76,9 @@ export function parseKeys(what: string, text: string): readonly ExportedKey[] {
   if (!Array.isArray(entries)) throw unusable(what, "expected a list, as `heddle kv export` prints it");
   return entries.map((entry: unknown, at) => {
     const fields = new Map(Object.entries(entry ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
-    const [key, value, flags = 0n] = [fields.get("key"), fields.get("value") ?? "", fields.get("flags")];
+    const key = fields.get("key");
+    const value = fields.get("value") ?? "";
+    const flags = fields.has("flags") ? fields.get("flags") : 0n;
     const where = `entry ${at + 1}`;
     if (typeof key !== "string" || key === "") throw unusable(what, `${where} has no key`);
     if (typeof value !== "string" || !/^[A-Za-z0-9+/]*={0,2}$/.test(value))

@@ -12,7 +12,8 @@ interface AddOptions extends RemoteOptions {
   readonly token: string;
 }
 
-const [links, admitted] = ["/v1/heddle/links", "/v1/heddle/admitted"];
+const links = "/v1/heddle/links";
+const admitted = "/v1/heddle/admitted";
 
 export async function add(name: string, options: AddOptions): Promise<void> {
   const spec = { name, servers: options.server, token: valueOrFile("--token", options.token) };

@@ -4,8 +4,11 @@ import { parseTarget, traceText } from "./trace.ts";
 
 const route: TraceHop = { node: "n1", hop: "route", state: "passed", text: "route 10.1.2.0/26" };
 const health: TraceHop = {
-  ...{ node: "n1", hop: "health", state: "failed" },
-  ...{ text: 'check "alive" is critical', cure: "repair the service" },
+  node: "n1",
+  hop: "health",
+  state: "failed",
+  text: 'check "alive" is critical',
+  cure: "repair the service",
 };
 const found: Trace = {
   from: { kind: "container", address: "10.1.1.2", node: "n1", container: "web", network: "shop" },

@@ -27,7 +27,8 @@ export interface WatchOptions extends RemoteOptions {
   readonly follow?: boolean;
 }
 
-const [retryMinMs, retryMaxMs] = [1000, 30_000];
+const retryMinMs = 1000;
+const retryMaxMs = 30_000;
 
 export async function watch(command: readonly string[], options: WatchOptions): Promise<void> {
   // --tag takes several values, so it also takes a command that follows it directly.

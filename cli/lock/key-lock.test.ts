@@ -19,7 +19,8 @@ async function api() {
 
 test("one session holds the lock, the next one gets it when it is released", async () => {
   const { client, open } = await api();
-  const [first, second] = [await open("a"), await open("b")];
+  const first = await open("a");
+  const second = await open("b");
   expect(await first.acquire(never)).toBe(true);
   expect(await second.acquire(never, 50)).toBe(false);
   const waiting = second.acquire(never);

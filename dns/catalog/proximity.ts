@@ -32,7 +32,9 @@ function rankOf({ node, zone, coordinate }: ServiceInstance, from: ClientLocatio
 }
 
 function compareRanks(a: Rank, b: Rank): number {
-  const [first, seconds, last] = [a[0] - b[0], a[1] - b[1], a[2] - b[2]];
+  const first = a[0] - b[0];
+  const seconds = a[1] - b[1];
+  const last = a[2] - b[2];
   // Infinity minus Infinity is NaN.
   return first || (a[1] === b[1] ? 0 : seconds) || last;
 }

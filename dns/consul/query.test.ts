@@ -102,7 +102,8 @@ describe("a query's name", () => {
 
 test("the virtual name of a service is its own address, with the service's TTL; a service without one has no such name", async () => {
   const { catalog, ask } = setUp();
-  const [ip, dependsOn] = ["240.72.0.9", [changeKey({ kind: "service-address", name: "web" })]];
+  const ip = "240.72.0.9";
+  const dependsOn = [changeKey({ kind: "service-address", name: "web" })];
   expect(await ask("web.virtual.consul", "A")).toMatchObject({ rcode: rcodes.NXDOMAIN, dependsOn });
   catalog.setServiceAddresses("web", [parseIp(ip)]);
   for (const name of ["web.virtual.consul", "Web.Virtual.dc1.heddle"])

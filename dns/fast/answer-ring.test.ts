@@ -29,7 +29,8 @@ function setUp(bounds: RingBounds) {
 describe("the ring", () => {
   test("a full ring evicts an answer that nobody requested", () => {
     const { take, use } = setUp({ entriesMax: 2, bytesMax: 1024 });
-    const [requested, other] = [take(64).at, take(64).at];
+    const requested = take(64).at;
+    const other = take(64).at;
     use(requested);
     expect(take(64).evicted).toEqual([other]);
   });

@@ -110,7 +110,10 @@ export class AnswerRing {
    * @param mayFail allows that there are none nearby
    */
   #cheapestRun(needed: number, mayFail: boolean): Run | undefined {
-    let [tail, head, units, cost] = [this.#hand, this.#hand, 0, 0];
+    let tail = this.#hand;
+    let head = this.#hand;
+    let units = 0;
+    let cost = 0;
     let best: Run | undefined;
     for (let scanned = 0; scanned < scanMax || !(best || mayFail); scanned++) {
       if (head >= this.#end) [tail, head, units, cost] = [0, 0, 0, 0];

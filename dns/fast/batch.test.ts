@@ -33,7 +33,8 @@ const replies = fc.array(fc.record({ client: fc.nat(2), length: fc.constantFrom(
 });
 
 test("successive replies to one client form a train; another client starts a new one", () => {
-  const [alice, bob] = [1, 2];
+  const alice = 1;
+  const bob = 2;
   const batch = filled([alice, alice, alice, bob].map((client) => ({ client, length: 60 })));
   expect(trains(batch).map((train) => train.length)).toEqual([3, 1]);
 });

@@ -29,7 +29,8 @@ afterEach(async () => {
 });
 
 /** Servers wait longer than clients, so only loop detection can end a question that comes back. */
-const [clientTimeoutMs, serverTimeoutMs] = [60_000, 600_000];
+const clientTimeoutMs = 60_000;
+const serverTimeoutMs = 600_000;
 
 interface Host {
   /** The address on which our server listens, set once it does. */

@@ -334,7 +334,8 @@ describe("between two of our servers", () => {
   test("a question over TLS uses one persistent connection, and only a server with the right name is accepted", async () => {
     const path = mkdtempSync(join(tmpdir(), "heddle-dot-"));
     stops.push(() => rmSync(path, { recursive: true }));
-    const [certFile, keyFile] = [join(path, "cert.pem"), join(path, "key.pem")];
+    const certFile = join(path, "cert.pem");
+    const keyFile = join(path, "key.pem");
     const what = [
       "-nodes",
       "-days",

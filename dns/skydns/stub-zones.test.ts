@@ -119,7 +119,8 @@ const stub = (catalog: MemoryCatalog, path: string, port: number) =>
 
 describe("a server with stub zones", () => {
   test("uses their servers as keys are added, changed and removed", async () => {
-    const [first, second] = [await other("example.com", "10.0.0.1"), await other("example.com", "10.0.0.2")];
+    const first = await other("example.com", "10.0.0.1");
+    const second = await other("example.com", "10.0.0.2");
     const { catalog, ask } = await start();
     expect((await ask("web.service.example.com")).rcode).toBe(rcodes.SERVFAIL);
     stub(catalog, "com/example/ns1", first.port);
@@ -144,7 +145,8 @@ describe("a server with stub zones", () => {
   });
 
   test("does not forward a question from another stub zone, so there are no loops", async () => {
-    const [one, two] = [await start(), await start()];
+    const one = await start();
+    const two = await start();
     stub(one.catalog, "com/example/ns1", two.port);
     stub(two.catalog, "com/example/ns1", one.port);
     const marked = [{ code: 65_011, data: Uint8Array.of(1) }];

@@ -37,7 +37,14 @@ function rulesFor({ flow, filter }: Blocked): readonly Command[] {
       return [[program, "FORWARD", "-i", flow.packet.inLink]];
     case "names":
       return ["udp", "tcp"].map((each) => [
-        ...[program, "INPUT", "-i", containers, "-p", each, "--dport", `${port}`],
+        program,
+        "INPUT",
+        "-i",
+        containers,
+        "-p",
+        each,
+        "--dport",
+        `${port}`,
       ]);
     case "vxlan":
     case "wireguard":

@@ -7,7 +7,8 @@ import { type Cidr, cidrFromIp, type Ip, ipFromBytes, isIp, parseIp } from "../.
 /** Types of routes that reject packets, so no host is behind them. */
 const rejecting = new Set(["UNREACHABLE", "BLACKHOLE", "PROHIBIT", "THROW"]);
 /** RTF_REJECT and RTF_LOCAL of linux/ipv6_route.h. */
-const [rejectFlag, localFlag] = [0x0200, 0x8000_0000];
+const rejectFlag = 0x0200;
+const localFlag = 0x8000_0000;
 const establishedState = "01";
 
 export interface ListedRoute {

@@ -39,7 +39,10 @@ async function host(...routes: readonly KernelOperation[]) {
   const open = async () => {
     watching?.close();
     watching = await RangeWatch.open({
-      ...{ kernel, journal, clock, log },
+      kernel,
+      journal,
+      clock,
+      log,
       networks: () => [network],
       addresses: () => talks,
     });
@@ -51,7 +54,10 @@ async function host(...routes: readonly KernelOperation[]) {
   };
   await open();
   return {
-    ...{ kernel, clock, talks, open },
+    kernel,
+    clock,
+    talks,
+    open,
     ranges: () => shared.map(({ cidr }) => cidr),
     shared: () => shared,
     kept: () => watching?.kept.map(({ use }) => use),

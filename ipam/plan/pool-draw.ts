@@ -22,13 +22,11 @@ export interface UsedRange {
   readonly use: string;
 }
 
-/** Second octets of 10.0.0.0/8 that container systems use by default. */
-const othersDefaults = new Set([
-  ...[128, 129, 130, 131], // OpenShift
-  152, // MicroK8s
-  233, // Kubespray
-  ...[244, 245], // kubeadm with flannel, DigitalOcean
-]);
+/**
+ * Second octets of 10.0.0.0/8 that container systems use by default: 128 to 131 OpenShift, 152 MicroK8s,
+ * 233 Kubespray, 244 and 245 kubeadm with flannel and DigitalOcean.
+ */
+const othersDefaults = new Set([128, 129, 130, 131, 152, 233, 244, 245]);
 const poolPrefix = 18;
 
 const tiers: readonly (readonly Cidr[])[] = [

@@ -10,7 +10,8 @@ requireSandbox();
 const run = (command: string) => execFileSync("sh", ["-c", command], { encoding: "utf8" });
 const netns = "/run/netns/probe-a";
 const timeoutMs = 3000;
-const [here4, here6] = [parseIp("192.0.2.1"), parseIp("2001:db8::1")];
+const here4 = parseIp("192.0.2.1");
+const here6 = parseIp("2001:db8::1");
 const server = createServer((socket) => socket.destroy());
 let port = 0;
 

@@ -36,7 +36,8 @@ export type ProbeResult =
   | { readonly kind: "error"; readonly reason: string };
 
 const pollMs = 3;
-const [raw, nonBlocking] = [3, 0x800];
+const raw = 3;
+const nonBlocking = 0x800;
 const protocols = { 4: 1, 6: 58 } as const;
 const requestType = { 4: 8, 6: 128 } as const;
 const replyType = { 4: 0, 6: 129 } as const;

@@ -12,8 +12,11 @@ import { refusal } from "../refusal.ts";
 import { packetBytes } from "./packet.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
 
-const [datagrams, raw, rawProtocol] = [2, 3, 255];
-const [solSocket, bindToDevice] = [1, 25];
+const datagrams = 2;
+const raw = 3;
+const rawProtocol = 255;
+const solSocket = 1;
+const bindToDevice = 25;
 
 /** Must be called in the namespace of the link. @throws KERNEL_REFUSED */
 export function openPacketPort(

@@ -33,11 +33,9 @@ function setUp(): { host: MemoryKernel; container: MemoryKernel } {
 /** Describes everything in a namespace as text. */
 async function stateOf(kernel: Kernel): Promise<string[]> {
   const links = await kernel.links();
-  const [addresses, routes, neighbours] = [
-    await kernel.addresses(),
-    await kernel.routes({ table: 254 }),
-    await kernel.neighbours(),
-  ];
+  const addresses = await kernel.addresses();
+  const routes = await kernel.routes({ table: 254 });
+  const neighbours = await kernel.neighbours();
   const entries = kernelEntries({ links, addresses, routes, neighbours, fdb: [] });
   return [...links.map((link) => `link ${link.name} mtu ${link.mtu}`), ...[...entries].map(entryText)].sort();
 }

@@ -47,7 +47,8 @@ test("attachments on a full node share one pass, and a later foreign change is r
   onTestFinished(() => reconciler.stop());
   let endpoints: AttachedEndpoint[] = [];
   const attach = async (at: number) => {
-    const [containerId, ip] = [`c${at}`, parseIp(`10.1.0.${at}`)];
+    const containerId = `c${at}`;
+    const ip = parseIp(`10.1.0.${at}`);
     const names = {
       containerId,
       ifname: "eth0",

@@ -53,7 +53,8 @@ describe("a further interface", () => {
 
   test("takes over when the first one is gone; both pass their checks before that", async () => {
     const { host, container } = setUp();
-    const [first, second] = [await attach(host, 0), await attach(host, 1)];
+    const first = await attach(host, 0);
+    const second = await attach(host, 1);
     await checkEndpoint(host, first);
     await checkEndpoint(host, second);
     await detachEndpoint(host, first);

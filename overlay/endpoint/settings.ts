@@ -15,7 +15,8 @@ import type { EndpointSpec } from "./spec.ts";
 export type DesiredSetting = readonly [setting: LinkSettingName, value: number];
 
 /** Values of rp_filter. */
-export const [strict, loose] = [1, 2];
+export const strict = 1;
+export const loose = 2;
 
 /** A port of a bridge has no addresses. */
 const portSettings: readonly DesiredSetting[] = [["ipv6/disable_ipv6", 1]];

@@ -104,9 +104,12 @@ function advertise(link: string): void {
   const index = Number(run(`ip -n router -o link show ${link} | cut -d: -f1`));
   withNetns("/run/netns/router", (fd) =>
     withinNetns(fd, () => {
-      const [ipv6, raw, icmpv6] = [10, 3, 58];
+      const ipv6 = 10;
+      const raw = 3;
+      const icmpv6 = 58;
       const socket = openSocket(ipv6, raw, icmpv6);
-      const [hops, outgoing] = [18, 17];
+      const hops = 18;
+      const outgoing = 17;
       setSocketOption(socket, 41, hops, int32(255));
       setSocketOption(socket, 41, outgoing, int32(index));
       const allNodes = Buffer.alloc(28);

@@ -26,8 +26,10 @@ import {
 } from "./syntax.ts";
 
 /** Hook priorities by name in nft(8). */
-const [manglePriority, filterPriority] = [-150, 0];
-const [wireguard, containers] = [`${wireguardPrefix}*`, `${hostPrefix}*`];
+const manglePriority = -150;
+const filterPriority = 0;
+const wireguard = `${wireguardPrefix}*`;
+const containers = `${hostPrefix}*`;
 
 export function wireguardObjects(desired: SourceInput): NftObject[] {
   return [...encryptedObjects(desired), ...(desired.self.wireguard ? linkObjects() : [])];
@@ -51,7 +53,8 @@ function encryptedObjects({ networks, sharedPools = [] }: SourceInput): NftObjec
   const pools = encryptedPools(networks);
   if (pools.length === 0) return [];
   const exclusive = pools.filter((pool) => !sharedPools.includes(pool));
-  const [forward, output] = ["encrypted_forward", "encrypted_output"];
+  const forward = "encrypted_forward";
+  const output = "encrypted_output";
   const leavesPlain = [link("iifname", "==", containers), link("oifname", "!=", containers)];
   return [
     chain(forward, "filter", "forward", manglePriority),

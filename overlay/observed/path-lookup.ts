@@ -60,7 +60,8 @@ function edgesOf(prefix: Cidr): readonly bigint[] {
 }
 
 function countUpTo(sorted: readonly bigint[], value: bigint): number {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((sorted[middle] ?? 0n) <= value) low = middle + 1;

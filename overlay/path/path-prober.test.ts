@@ -141,7 +141,8 @@ describe("PathProber", () => {
     segment.passes = ({ source }) => source.startsWith("10.1.");
     const nodes = [segment.node(1, []), segment.node(2, [])];
     for (const [i, { prober }] of nodes.entries()) {
-      const [own, other] = [i + 1, 2 - i];
+      const own = i + 1;
+      const other = 2 - i;
       prober.follow(selfOf(own), [candidate(own, other), candidate(own, other, "shop")], links);
     }
     await segment.clock.advance(20_000);

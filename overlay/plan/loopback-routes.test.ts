@@ -26,7 +26,8 @@ test("only links whose container is published at ::1 get a route to it", () => {
 });
 
 test("no two of them share a metric, in any order, even when their hashes collide", () => {
-  const [a, b] = [endpoint("hd0000000aaaaa", "fd00::5"), endpoint("hd0000000bbbbb", "fd00::5")];
+  const a = endpoint("hd0000000aaaaa", "fd00::5");
+  const b = endpoint("hd0000000bbbbb", "fd00::5");
   const desired = ["hd0000000aaaaa", "hd0000000bbbbb"].map((link, i) => {
     return `route local ::1/128 dev ${link} proto 72 scope global metric ${1_073_741_824 + i}`;
   });

@@ -14,7 +14,8 @@ import { hostPrefix, mainTable, routeProtocol, type TableEntry } from "../entry/
 
 export const loopback6 = parseIpv6("::1");
 /** Linux accepts one route per metric, so each link has its own, above the values that other programs choose. */
-const [metricBase, hashDigits] = [0x4000_0000, 7];
+const metricBase = 0x4000_0000;
+const hashDigits = 7;
 
 export function loopbackRoutes(
   published: readonly PublishedPort[],

@@ -205,7 +205,8 @@ describe("planNode", () => {
     const self = { ...nodeWith({}).self, fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")] };
     const desired = nodeWith({ self, remotes: [near] });
     await done(kernel, await planOn(kernel, desired));
-    const [via4, via6] = [`metric ${metric("10.1.2.0/26")}`, "fd00:1:1:: proto 72"];
+    const via4 = `metric ${metric("10.1.2.0/26")}`;
+    const via6 = "fd00:1:1:: proto 72";
     const proven = await planOn(kernel, desired, ["4 n2 web", "6 n2 web"]);
     expect(await words(kernel, proven)).toEqual([
       `ip route replace 10.1.2.0/26 via 192.0.2.2 dev eth0 src 10.1.1.0 proto 72 ${via4}`,

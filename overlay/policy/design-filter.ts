@@ -97,7 +97,8 @@ export class FilterDesigner {
     const chains = new Map<string, readonly string[]>();
     const used = new Set<Selection>();
     const design = (direction: Direction) => this.#direction(direction, networks, endpoints, chains, used);
-    const [egress, ingress] = [design("egress"), design("ingress")];
+    const egress = design("egress");
+    const ingress = design("ingress");
     for (const [key, selection] of this.#selections) if (!used.has(selection)) this.#selections.delete(key);
     const selections = this.#members(used, endpoints, remoteMembers);
     const segments = this.#segments(networks, endpoints, { egress, ingress });

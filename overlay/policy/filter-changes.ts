@@ -130,8 +130,10 @@ function extraPeers(one: FilterTable, other: FilterTable, family: Family): reado
 
 /** A restricted endpoint still reaches itself, by its published port. nft cannot compare two fields of a packet. */
 function selfChanges(before: FilterTable, after: FilterTable): Script {
-  const [current, desired] = [restricted(before), restricted(after)];
-  const [gone, added] = [difference(current, desired), difference(desired, current)];
+  const current = restricted(before);
+  const desired = restricted(after);
+  const gone = difference(current, desired);
+  const added = difference(desired, current);
   return families.flatMap(({ family }) => {
     const pairs = (ips: readonly Ip[]) => ofFamily(ips, family).map((ip) => `${ip} . ${ip}`);
     return elementChanges(table, `self${family}`, pairs(gone), pairs(added));

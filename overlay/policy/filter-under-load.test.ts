@@ -13,7 +13,8 @@ import { PolicyFilter } from "./policy-filter.ts";
 requireSandbox();
 
 const kernel = openKernel();
-const [web, db] = [parseIp("10.1.0.1"), parseIp("10.1.0.2")];
+const web = parseIp("10.1.0.1");
+const db = parseIp("10.1.0.2");
 const sh = (script: string) => run(["sh", "-ec", script]);
 
 beforeAll(() => {

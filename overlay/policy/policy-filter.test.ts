@@ -291,7 +291,8 @@ test("an endpoint without a verdict, or with unknown labels, is closed where the
 test("a closed endpoint reaches itself by a published port, and nobody else does", async () => {
   const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => inputOf([closed]) });
   await filter.update();
-  const [a1, host] = [parseIp("10.1.0.1"), parseIp("192.0.2.1")];
+  const a1 = parseIp("10.1.0.1");
+  const host = parseIp("192.0.2.1");
   const publish = [
     "add table ip publish",
     "add chain ip publish inward { type nat hook prerouting priority -100; }",
@@ -340,7 +341,8 @@ const udp = (...numbers: number[]) =>
   numbers.map((port) => ({ protocol: "udp" as const, first: port, last: port }));
 
 test("a member on another node passes by its own selection only, and only while it is a member", async () => {
-  const [first, second] = [admitting("first", udp(80)), admitting("second", udp(81))];
+  const first = admitting("first", udp(80));
+  const second = admitting("second", udp(81));
   let input = inputOf([first, second]);
   const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
   const asMemberOf = async (...policies: NetworkPolicy[]) => {

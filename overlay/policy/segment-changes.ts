@@ -115,7 +115,8 @@ export function segmentFrame({ pools }: SegmentTable): Script {
 
 export function portChanges(before: readonly SegmentPort[] = [], after: readonly SegmentPort[] = []): Script {
   return portSets.flatMap(({ table, name, of }) => {
-    const [current, desired] = [new Set(before.flatMap(of)), new Set(after.flatMap(of))];
+    const current = new Set(before.flatMap(of));
+    const desired = new Set(after.flatMap(of));
     return elementChanges(table, name, difference(current, desired), difference(desired, current));
   });
 }

@@ -11,7 +11,9 @@ import type { ServiceTarget } from "./service-address.ts";
 requireSandbox();
 
 const kernel = openKernel();
-const [range, pool, web] = [parseCidr("240.72.0.0/16"), parseCidr("10.1.0.0/16"), parseIp("240.72.0.1")];
+const range = parseCidr("240.72.0.0/16");
+const pool = parseCidr("10.1.0.0/16");
+const web = parseIp("240.72.0.1");
 const sh = (script: string) => run(["sh", "-ec", script]);
 
 beforeAll(() => {

@@ -27,12 +27,12 @@ const networks = ["shop", "other"].map((name, i) => ({
   policy: "isolated" as const,
 }));
 const self = {
-  ...{
-    name: "n1",
-    underlay: [parseIp("192.0.2.1"), parseIp("fd99::1")],
-    vtepMac: parseMac("02:00:00:00:01:00"),
-  },
-  ...{ vni: parseVni(7272), vxlanPort: 4789, zone: "z" },
+  name: "n1",
+  underlay: [parseIp("192.0.2.1"), parseIp("fd99::1")],
+  vtepMac: parseMac("02:00:00:00:01:00"),
+  vni: parseVni(7272),
+  vxlanPort: 4789,
+  zone: "z",
 };
 
 /** Containers a, b, c and d are in the network `shop`, x is in `other`. */
@@ -89,9 +89,14 @@ describe("ServiceBalancer", () => {
     for (const [i, { name, ip, ip6 }] of containers.entries()) {
       run(`ip netns add ${name}; ip -n ${name} link set lo up`);
       await reconciler.attach({
-        ...{ containerId: name, ifname: "eth0", netns: `/run/netns/${name}`, mtu: 1450 },
-        ...{ hostIfname: hostInterfaceName(name, "eth0"), addresses: [ip, ip6] },
-        ...{ mac: parseMac(`02:00:00:00:aa:0${i}`), hostMac: parseMac(`02:00:00:00:bb:0${i}`) },
+        containerId: name,
+        ifname: "eth0",
+        netns: `/run/netns/${name}`,
+        mtu: 1450,
+        hostIfname: hostInterfaceName(name, "eth0"),
+        addresses: [ip, ip6],
+        mac: parseMac(`02:00:00:00:aa:0${i}`),
+        hostMac: parseMac(`02:00:00:00:bb:0${i}`),
       });
       const server = ["nsenter", `--net=/run/netns/${name}`, process.execPath, who, "serve", name, "8080"];
       const child = spawn(server[0] ?? "", server.slice(1), { stdio: ["ignore", "pipe", "inherit"] });

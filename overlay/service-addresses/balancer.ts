@@ -61,7 +61,8 @@ interface Loaded {
 
 /** Minimum time between two whole tables because of other programs' changes. */
 const restoreMs = 1000;
-const [retryMinMs, retryMaxMs] = [1000, 32_000];
+const retryMinMs = 1000;
+const retryMaxMs = 32_000;
 const topic: NftTopic = `nft ${nftFamily} ${servicesTableName}`;
 
 export class ServiceBalancer {

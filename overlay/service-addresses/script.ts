@@ -24,7 +24,9 @@ import { serviceSlots } from "./slots.ts";
 
 export const servicesTableName = "heddle_services";
 const table = `inet ${servicesTableName}`;
-const [natPriority, refusePriority, sourcePriority] = [-101, -1, 99];
+const natPriority = -101;
+const refusePriority = -1;
+const sourcePriority = 99;
 /** The same on every node, so that a client keeps its instance wherever its packets enter. */
 const seed = "0x7272";
 const transport = "meta l4proto { tcp, udp }";

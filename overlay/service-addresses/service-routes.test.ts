@@ -3,7 +3,8 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { serviceRoutes } from "./service-routes.ts";
 
 const ranges = [parseCidr("240.72.0.0/16"), parseCidr("fd72::/112")];
-const [own4, own6] = [parseIp("192.0.2.1"), parseIp("fd90::1")];
+const own4 = parseIp("192.0.2.1");
+const own6 = parseIp("fd90::1");
 
 test("serviceRoutes() uses an address that the node has as the source; without one, the range is unreachable", () => {
   const self = { underlay: [own4], fabric: [own6] };

@@ -26,7 +26,8 @@ const addressCount = 2 ** (32 - cidrPrefix(probeRange));
  */
 export function membersOf(nodes: readonly MeshNode[]): ReadonlyMap<string, Member> {
   const members = new Map<string, Member>();
-  const [keys, offsets] = [new Set<string>(), new Set<number>()];
+  const keys = new Set<string>();
+  const offsets = new Set<number>();
   const byUnderlay = Map.groupBy(nodes, ({ underlay }) => underlay[0]);
   // Within one network, the same address means that a node has replaced another.
   const spansNetworks = nodes.some(isPublic);

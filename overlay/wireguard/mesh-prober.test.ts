@@ -10,7 +10,11 @@ import { MeshProber, type Outgoing } from "./mesh-prober.ts";
 
 const names = ["a", "b", "c", "r1", "r2"];
 const nodes = names.map((name, i) => ({
-  ...{ name, epoch: i, publicKey: name, port: 1, isRelay: name.startsWith("r") },
+  name,
+  epoch: i,
+  publicKey: name,
+  port: 1,
+  isRelay: name.startsWith("r"),
   underlay: [parseIp(`192.0.2.${i}`)],
   prefixes: [parseCidr(`10.0.${i}.0/24`)],
 }));

@@ -87,7 +87,8 @@ export class MeshProber {
 
   /** Returns the reply to a message, or the message as this relay forwards it. */
   receive(tunnel: Channel["tunnel"], source: Ip, message: MeshMessage): Outgoing | undefined {
-    const [hop, sender] = [this.#byAddress.get(source), this.#peers.get(message.from)];
+    const hop = this.#byAddress.get(source);
+    const sender = this.#peers.get(message.from);
     if (!hop || !sender) return undefined;
     const isAuthentic = tunnel === "wireguard";
     if (message.to !== this.#name)

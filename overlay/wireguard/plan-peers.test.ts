@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { planPeers } from "./plan-peers.ts";
 
-const [one, two] = [parseCidr("10.0.1.0/24"), parseCidr("10.0.2.0/24")];
+const one = parseCidr("10.0.1.0/24");
+const two = parseCidr("10.0.2.0/24");
 const relay = { publicKey: "relay", allowed: [one, two], keepaliveSeconds: 25, receivedBytes: 0 };
 
 test("moves a prefix without touching the peer that had it", () => {

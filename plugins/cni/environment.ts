@@ -50,7 +50,9 @@ export function parseEnvironment(variables: ReadonlyMap<string, string>): CniEnv
   }
   const needed = (name: (typeof required)[CniCommand][number]) =>
     required[command].includes(name) ? value(name) : "";
-  const [containerId, ifname, netns] = [needed("CNI_CONTAINERID"), needed("CNI_IFNAME"), needed("CNI_NETNS")];
+  const containerId = needed("CNI_CONTAINERID");
+  const ifname = needed("CNI_IFNAME");
+  const netns = needed("CNI_NETNS");
   if (containerId !== "" && !containerIdGrammar.test(containerId)) {
     throw invalid(
       "CNI_CONTAINERID",

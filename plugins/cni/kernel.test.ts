@@ -43,7 +43,8 @@ test("the binary supports the versions that it reports", async () => {
 });
 
 test("two containers reach each other and their gateway over both families, and DEL leaves nothing", async () => {
-  const [a, b] = [container("a1"), container("b1")];
+  const a = container("a1");
+  const b = container("b1");
   const first = await runtime.add(attachmentOf(a));
   const second = await runtime.add(attachmentOf(b));
   await runtime.check(attachmentOf(a));
@@ -99,7 +100,8 @@ test("the interface has the address and MAC requested by capability", async () =
 });
 
 test("GC removes endpoints that the runtime does not list", async () => {
-  const [kept, lost] = [container("f1"), container("g1")];
+  const kept = container("f1");
+  const lost = container("g1");
   await runtime.add(attachmentOf(kept));
   await runtime.add(attachmentOf(lost));
   await runtime.gc([attachmentOf(kept)]);
@@ -110,7 +112,9 @@ test("a full pool is error 101 for ADD and 50 for STATUS, and a released address
   const small = await startCniAgent({ name: "default", pools: [{ cidr: "10.9.0.0/31" }] });
   try {
     const full = new CniRuntime({ binDirs: [small.binDir], conf: small.confDir });
-    const [a, b, c] = [container("s1"), container("s2"), container("s3")];
+    const a = container("s1");
+    const b = container("s2");
+    const c = container("s3");
     await full.status();
     await full.add(attachmentOf(a));
     await full.add(attachmentOf(b));
@@ -155,7 +159,8 @@ describe("with other plugins", () => {
   ])("Debian's %s takes its addresses from Heddle", async (type, more) => {
     const conf = list([{ type, ...more, ipam: { type: "heddle" } }]);
     const delegating = new CniRuntime({ binDirs: [debianPlugins, agent.binDir], conf });
-    const [a, b] = [container(`${type}1`), container(`${type}2`)];
+    const a = container(`${type}1`);
+    const b = container(`${type}2`);
     await delegating.add(attachmentOf(a));
     const result = await delegating.add(attachmentOf(b));
     const gateways = (result.ips as { gateway?: string }[]).flatMap(({ gateway }) => gateway ?? []);

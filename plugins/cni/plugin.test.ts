@@ -350,7 +350,8 @@ describe("published ports", () => {
   const ports = (...portMappings: object[]) => ({ runtimeConfig: { portMappings } });
 
   test("lead to the container until DEL", async () => {
-    const [first, second] = [mapping(), mapping({ protocol: "UDP", hostIP: "127.0.0.1", hostPort: 53 })];
+    const first = mapping();
+    const second = mapping({ protocol: "UDP", hostIP: "127.0.0.1", hostPort: 53 });
     await add(ports(first, second, mapping({ hostPort: 0 })));
     expect(rig.endpoints.published()).toEqual([
       { protocol: "tcp", hostPort: 8080, port: 80, ip: "10.1.0.1" },

@@ -67,8 +67,9 @@ export interface AnsweredCall {
 const defaultNetwork = "default";
 /** RFC 8200 section 5. */
 const ipv6MtuMin = 1280;
-/** Number of attempts of CHECK, and the delay between them, while kernel state converges. */
-const [checkAttempts, checkPauseMs] = [4, 100];
+/** CHECK is repeated while kernel state converges. */
+const checkAttempts = 4;
+const checkPauseMs = 100;
 
 export class CniPlugin {
   readonly #options: CniPluginOptions;

@@ -5,7 +5,9 @@
 import { editDistance } from "../../base/text/index.ts";
 
 /** Maximum edit distance of a misspelt key; short keys have a lower one. */
-const [changesMax, shortChangesMax, shortLength] = [2, 1, 4];
+const changesMax = 2;
+const shortChangesMax = 1;
+const shortLength = 4;
 
 export interface Misspelling {
   readonly key: string;

@@ -8,8 +8,15 @@ import type { FabricData, LastInstances } from "./reads.ts";
 
 function instance(id: string, changes: Partial<InstanceItem> = {}): InstanceItem {
   return {
-    ...{ node: "n1", id, name: "web", address: `10.0.0.${id}`, port: 80, tags: [], meta: {} },
-    ...{ weights: { passing: 1, warning: 1 }, status: "passing" },
+    node: "n1",
+    id,
+    name: "web",
+    address: `10.0.0.${id}`,
+    port: 80,
+    tags: [],
+    meta: {},
+    weights: { passing: 1, warning: 1 },
+    status: "passing",
     ...changes,
   };
 }
@@ -142,7 +149,9 @@ describe("evaluate()", () => {
     const render: Render = ({ services, keys, nodes, datacenters }) =>
       JSON.stringify([
         services().map(({ name, tags, instances }) => [name, tags, instances.length]),
-        ...[keys("app/"), nodes(), datacenters()],
+        keys("app/"),
+        nodes(),
+        datacenters(),
       ]);
     const result = await resultOf(render, data(views));
     if (result.kind !== "rendered") throw new Error(JSON.stringify(result));
@@ -151,7 +160,9 @@ describe("evaluate()", () => {
         ["api", ["y"], 1],
         ["web", ["x"], 1],
       ],
-      ...[{ a: "é", b: "2" }, [node], ["dc1"]],
+      { a: "é", b: "2" },
+      [node],
+      ["dc1"],
     ]);
   });
 

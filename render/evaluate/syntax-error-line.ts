@@ -11,7 +11,10 @@ export function syntaxErrorLine(source: string): number | undefined {
   // Types become spaces, so lines keep their numbers.
   const input = stripTypeScriptTypes(source);
   const { stderr } = spawnSync(process.execPath, ["--check", "--input-type=module", "-"], {
-    ...{ input, encoding: "utf8", timeout: renderLimits.moduleTimeoutMs, killSignal: "SIGKILL" },
+    input,
+    encoding: "utf8",
+    timeout: renderLimits.moduleTimeoutMs,
+    killSignal: "SIGKILL",
   });
   const line = /^\[stdin\]:(\d+)$/m.exec(stderr)?.[1];
   return line === undefined ? undefined : Number(line);

@@ -28,7 +28,9 @@ function start() {
     json: async () => remote.datacenters as never,
   };
   const follower = new FabricFollower({
-    ...{ client, clock, onChange: (kind) => changes.push(kind) },
+    client,
+    clock,
+    onChange: (kind) => changes.push(kind),
     onFailure: (error) => error !== undefined && failures.push(error),
   });
   /** Sends events on the latest stream. */

@@ -141,7 +141,8 @@ test("says what to do about a missing directory", async () => {
 });
 
 test("of two renderers, neither installs the unchecked text of the other", async () => {
-  const [check, path] = ["grep -q good {}", at("a")];
+  const check = "grep -q good {}";
+  const path = at("a");
   const good = publishFiles({ [path]: "good" }, { check });
   const bad = publishFiles({ [path]: "bad" }, { check });
   expect(await Promise.allSettled([good, bad])).toMatchObject([

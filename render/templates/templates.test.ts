@@ -8,8 +8,17 @@ import { nginx } from "./nginx.ts";
 function instance(address: string, changes: Partial<Instance> = {}): Instance {
   const port = changes.port ?? 80;
   return {
-    ...{ id: address, service: "web", node: "n1", address, port, hostPort: `${address}:${port}` },
-    ...{ ports: {}, tags: [], meta: {}, status: "passing", weight: 1 },
+    id: address,
+    service: "web",
+    node: "n1",
+    address,
+    port,
+    hostPort: `${address}:${port}`,
+    ports: {},
+    tags: [],
+    meta: {},
+    status: "passing",
+    weight: 1,
     ...changes,
   };
 }
@@ -96,7 +105,8 @@ test("identifier() gives different services different names without special char
 });
 
 test("a service on two ports has one backend", async () => {
-  const [twice, fabric] = [parseFrontends(["web=80", "web=81"]), fabricOf([instance("10.0.0.1")])];
+  const twice = parseFrontends(["web=80", "web=81"]);
+  const fabric = fabricOf([instance("10.0.0.1")]);
   expect(await haproxy(twice, {}, () => undefined)(fabric)).toContain("bind *:80\n  bind *:81\n");
   expect(await nginx(twice, {})(fabric)).toContain(
     "listen 80 default_server;\n  listen 81 default_server;\n",

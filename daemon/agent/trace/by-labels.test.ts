@@ -4,7 +4,9 @@ import { type NetworkPolicy, peerGroupsOf } from "../../../policy/index.ts";
 import { byLabels, type LabelPolicies } from "./by-labels.ts";
 import type { PolicyParty } from "./policy.ts";
 
-const [web, db, other] = [parseIp("10.1.1.2"), parseIp("10.1.2.7"), parseIp("10.1.1.9")];
+const web = parseIp("10.1.1.2");
+const db = parseIp("10.1.2.7");
+const other = parseIp("10.1.1.9");
 const network = { name: "shop", policy: "isolated" } as const;
 const party = (ip: typeof web, node: string): PolicyParty => ({ kind: "container", ip, node, network });
 

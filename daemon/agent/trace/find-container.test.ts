@@ -3,14 +3,19 @@ import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import { facing, findContainer } from "./find-container.ts";
 
-const [web4, web6, admin4] = [parseIp("10.1.1.2"), parseIp("fd00::2"), parseIp("10.9.0.2")];
+const web4 = parseIp("10.1.1.2");
+const web6 = parseIp("fd00::2");
+const admin4 = parseIp("10.9.0.2");
 
 function endpoint(containerId: string, ifname: string, network: string, ips: readonly string[]): Endpoint {
   return {
     phase: "attached",
     createdAtMs: 0,
     request: {
-      ...{ containerId, ifname, network, addresses: [] },
+      containerId,
+      ifname,
+      network,
+      addresses: [],
       origin: { plugin: "cni", name: network },
       form: { kind: "interface", netns: `/run/netns/${containerId}` },
     },

@@ -4,7 +4,8 @@ import { readNft } from "../../../host/firewalls/filter/nft-rules.ts";
 import type { SideFacts } from "./facts.ts";
 import { type FilteredSide, filteredPackets, findDrops } from "./firewalls.ts";
 
-const [web, db] = [parseIp("10.1.1.2"), parseIp("10.1.2.7")];
+const web = parseIp("10.1.1.2");
+const db = parseIp("10.1.2.7");
 const facts: FilteredSide = {
   side: "receiver",
   own: { kind: "container", address: db, node: "n2", container: "db" },

@@ -75,7 +75,9 @@ function packetOf({ from, to, inLink, outLink, port, isUdp = false }: FilteredPa
   const icmp = familyOf(to) === 4 ? "icmp" : "ipv6-icmp";
   return {
     hook: outLink === undefined ? "input" : "forward",
-    ...{ from, to, inLink },
+    from,
+    to,
+    inLink,
     ...(outLink !== undefined && { outLink }),
     protocol: port === undefined ? icmp : isUdp ? "udp" : "tcp",
     port: port ?? 0,

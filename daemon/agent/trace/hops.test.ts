@@ -6,7 +6,9 @@ import { conclude, judgeHops } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
 import { hasAnswer } from "./live.ts";
 
-const [web, db, nodeAddress] = [parseIp("10.1.1.2"), parseIp("10.1.2.7"), parseIp("192.0.2.2")];
+const web = parseIp("10.1.1.2");
+const db = parseIp("10.1.2.7");
+const nodeAddress = parseIp("192.0.2.2");
 const route = "route 10.1.2.0/26 via 10.1.2.0 dev heddle0 proto 72 scope global metric 0 onlink";
 const path: PathFacts = {
   kind: "vxlan",

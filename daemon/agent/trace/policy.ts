@@ -44,7 +44,8 @@ const fix = "attach both containers to one network, or use networks with `--poli
 export const byNetworks: PolicyJudge = ({ side, from, to }) => {
   if (side === "receiver") return undefined;
   if (from.kind === "node") return to.network && { rule: "nodes reach every container" };
-  const [own, other] = [from.network, to.network];
+  const own = from.network;
+  const other = to.network;
   if (own && own.name === other?.name) return { rule: `containers of network ${own.name} reach each other` };
   if (own?.policy === "internal")
     return {

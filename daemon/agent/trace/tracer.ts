@@ -64,7 +64,9 @@ export class Tracer {
       other?.node === undefined
         ? undefined
         : await this.#receive(other.node, {
-            ...{ own: other, other: own, isSilent },
+            own: other,
+            other: own,
+            isSilent,
             ...(used !== undefined && { port: used }),
           });
     const all = [...hops, ...(received?.hops ?? []), ...probes];
@@ -99,7 +101,10 @@ export class Tracer {
     if (container && found)
       return {
         kind: "container",
-        ...{ address: found.address, node, container: container.name, network: found.own.network },
+        address: found.address,
+        node,
+        container: container.name,
+        network: found.own.network,
       };
     const known = nodeEnd(from, view());
     if (known) return known;

@@ -16,7 +16,8 @@ export const clock: Check<number> = {
   needsRoot: true,
   read: (host, { dataDir }) => {
     const path = join(dataDir, "identity", "identity.json");
-    const [text, writtenMs] = [host.read(path), host.writtenMs(path)];
+    const text = host.read(path);
+    const writtenMs = host.writtenMs(path);
     const [, pem] = /"chain":"(.+?-----END CERTIFICATE-----)/.exec(text ?? "") ?? [];
     if (pem === undefined || writtenMs === undefined) return undefined;
     const { validFrom } = new X509Certificate(pem.replaceAll("\\n", "\n"));

@@ -20,7 +20,9 @@ export interface RequiredFlow {
 }
 
 /** Examples of container interfaces and of a port; any other would do. */
-const [one, another, port] = [`${hostPrefix}0123456789ab`, `${hostPrefix}ba9876543210`, 8080];
+const one = `${hostPrefix}0123456789ab`;
+const another = `${hostPrefix}ba9876543210`;
+const port = 8080;
 /** Documentation addresses (RFC 5737, RFC 3849) that represent any external host. */
 const externalHosts: Readonly<Record<Family, Ip>> = { 4: parseIp("192.0.2.1"), 6: parseIp("2001:db8::1") };
 
@@ -39,7 +41,8 @@ function containerFlows(uses: HostUses, family: Family, uplink: string | undefin
   const pools = uses.pools.length > 0 ? uses.pools.map(({ cidr }) => cidr) : assumedPools;
   const pool = pools.find((cidr) => cidrFamily(cidr) === family);
   if (!pool) return [];
-  const [from, to] = [cidrNth(pool, 2), cidrNth(pool, 3)];
+  const from = cidrNth(pool, 2);
+  const to = cidrNth(pool, 3);
   const forwarded = { hook: "forward", protocol: "tcp", port, from, to } as const;
   const flows: RequiredFlow[] = [
     {

@@ -99,8 +99,11 @@ function header(
     word(at + 40, memory);
     word(at + 48, pageBytes);
   };
-  const [load, stack] = [1, 0x6474e551]; // PT_LOAD, PT_GNU_STACK
-  const [execute, write, read] = [1, 2, 4];
+  const load = 1; // PT_LOAD
+  const stack = 0x6474e551; // PT_GNU_STACK
+  const execute = 1;
+  const write = 2;
+  const read = 4;
   segment(0, load, read | execute, baseAddress, fileBytes, fileBytes);
   segment(1, load, read | write, memoryAddress, 0, memoryBytes);
   segment(2, stack, read | write, 0, 0, 0);

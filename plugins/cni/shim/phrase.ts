@@ -15,7 +15,8 @@ export function call(name: SyscallName, again: string): Instruction[] {
 
 /** Jumps to `otherwise` unless the string at arg0 begins with the constant. Overwrites temp0, temp1, arg1 and arg2. */
 export function unlessBeginsWith(constant: string, otherwise: string): Instruction[] {
-  const [compare, done] = [`compare ${constant}`, `begins with ${constant}`];
+  const compare = `compare ${constant}`;
+  const done = `begins with ${constant}`;
   return [
     { op: "copy", to: "arg1", from: "arg0" },
     { op: "address", to: "arg2", of: constant },

@@ -48,15 +48,23 @@ export interface CannedAnswers {
   readonly brokenInput: CannedAnswer;
 }
 
-const [stdin, stdout] = [0, 1];
-const [unixFamily, stream, closeOnExec] = [1, 1, 0x80000];
-const [socketLevel, receiveTimeout, sendTimeout] = [1, 20, 21];
-const [noSignal, sendingHalf] = [0x4000, 1];
+const stdin = 0;
+const stdout = 1;
+const unixFamily = 1;
+const stream = 1;
+const closeOnExec = 0x80000;
+const socketLevel = 1;
+const receiveTimeout = 20;
+const sendTimeout = 21;
+const noSignal = 0x4000;
+const sendingHalf = 1;
 /** ECONNRESET: the agent closed the connection without reading the whole request; its reply has arrived. */
 const connectionReset = -104;
 /** EACCES: the caller is not root. */
 const permissionDenied = -13;
-const [otherCall, versionCall, statusCall] = [0, 1, 2];
+const otherCall = 0;
+const versionCall = 1;
+const statusCall = 2;
 
 export function shimProgram(socketPath: string, protocol: Protocol, canned: CannedAnswers): Program {
   const address = Buffer.concat([Buffer.from([unixFamily, 0]), text(socketPath)]);

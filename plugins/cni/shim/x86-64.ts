@@ -71,15 +71,18 @@ function encode(instruction: Instruction, here: number, addressOf: (label: strin
     case "copy":
       return between(0x89, of(instruction.from), of(instruction.to)); // MOV
     case "loadByte": {
-      const [to, at] = [of(instruction.to), of(instruction.at)];
+      const to = of(instruction.to);
+      const at = of(instruction.at);
       return [rexW(to, at), 0x0f, 0xb6, ...memory(to, at)]; // MOVZX
     }
     case "loadWord": {
-      const [to, at] = [of(instruction.to), of(instruction.at)];
+      const to = of(instruction.to);
+      const at = of(instruction.at);
       return [rexW(to, at), 0x8b, ...memory(to, at)]; // MOV
     }
     case "storeByte": {
-      const [from, at] = [of(instruction.from), of(instruction.at)];
+      const from = of(instruction.from);
+      const at = of(instruction.at);
       return [rexW(from, at), 0x88, ...memory(from, at)]; // MOV
     }
     case "add":

@@ -48,7 +48,8 @@ export interface NetworkDriverOptions {
 /** Prefix of interface names in the container; Docker appends a number. */
 const ifnamePrefix = "eth";
 /** Route types of libnetwork: over a next hop, or on the interface itself. */
-const [nextHopRoute, connectedRoute] = [0, 1];
+const nextHopRoute = 0;
+const connectedRoute = 1;
 
 /** The key of a Docker endpoint's single interface in the endpoint service. */
 export function endpointRef(id: string): EndpointRef {

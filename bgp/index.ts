@@ -4,13 +4,13 @@
  */
 
 export { BirdProcess, birdPid } from "./bird-process.ts";
-export { type AnnouncedTable, birdProtocol, type SpeakerDesired } from "./configuration.ts";
+export { birdProtocol, type SpeakerDesired } from "./configuration.ts";
 export type { IgnoredRoute } from "./ignored-routes.ts";
 export { deleteLearned, isLearned, learnedRoutes } from "./learned-routes.ts";
 export { bgpLimits } from "./limits.ts";
 export { type BgpPeer, type BgpPeerSpec, definePeer, isPeerOf, peersPrefix } from "./peer.ts";
 export { PeerStore } from "./peer-store.ts";
-export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
+export { type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
 export { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";

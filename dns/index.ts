@@ -8,13 +8,9 @@ export {
   type ClientLocation,
   changeKey,
   DampedCatalog,
-  type DampingPolicy,
   dampingDefaults,
-  type FailingCheck,
   type FederatedCatalog,
   failbackDue,
-  type HealthPolicy,
-  type InstanceStatus,
   type KeyTree,
   type MaybePromise,
   type NodeAnswer,
@@ -24,17 +20,15 @@ export {
   type ReverseTarget,
   remoteChange,
   type ServiceInstance,
-  type SubsetPolicy,
 } from "./catalog/index.ts";
-export { type DnsQuery, type NameServer, queryDns } from "./client/index.ts";
+export { type NameServer, queryDns } from "./client/index.ts";
 export type { DnsStats } from "./counters.ts";
 export type { ExplainedInstance, ExplainQuestion, Explanation } from "./explain/index.ts";
 export { LoopWatch, parseForwardZone, parseNameServer } from "./forward/index.ts";
 export { knownNamingSchemes } from "./known-naming-schemes.ts";
 export { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
-export type { Endpoint } from "./listen/index.ts";
 export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/index.ts";
-export type { FabricServer, NamingCatalog, TtlPolicy } from "./naming/index.ts";
-export type { DnsServerOptions, ForwardOptions, LogLevel, NamingOptions, TlsOptions } from "./options.ts";
+export type { FabricServer, NamingCatalog } from "./naming/index.ts";
+export type { DnsServerOptions, ForwardOptions, NamingOptions, TlsOptions } from "./options.ts";
 export { type DnsServer, dnsServer } from "./server.ts";
-export { type DnsRecord, type Message, type Rdata, rcodeName, typeName, typeNumber } from "./wire/index.ts";
+export { type DnsRecord, rcodeName, typeNumber } from "./wire/index.ts";

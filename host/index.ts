@@ -6,7 +6,7 @@ import type { Examination, ExamineOptions } from "./doctor/examine.ts";
 
 export type { HostProblem } from "./doctor/check.ts";
 export { openFilesLimit } from "./doctor/checks/open-files.ts";
-export type { Examination, ExamineOptions } from "./doctor/examine.ts";
+export type { Examination } from "./doctor/examine.ts";
 export { plannedUndo, undoFixes } from "./doctor/fixes.ts";
 export { type HostView, systemHost } from "./doctor/host-view.ts";
 export { type CheckReport, inspect } from "./doctor/inspect.ts";

@@ -8,25 +8,14 @@ export {
   type ClaimBlockRequest,
   type ClaimStaticRequest,
   PoolAuthority,
-  type PoolAuthorityOptions,
   type PoolUse,
-  type ReclaimedNodeLease,
 } from "./authority/index.ts";
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
-export { type BootClock, type BootInstant, systemBootClock } from "./boot-clock.ts";
-export { type FenceStatus, marginDefaultMs, reclaimAfterDefaultMs } from "./fence.ts";
+export { type BootClock, systemBootClock } from "./boot-clock.ts";
 export { ipamLimits } from "./limits.ts";
-export {
-  type JournalChange,
-  type JournalRecord,
-  type LeaseJournal,
-  NodeIpam,
-  type NodeIpamOptions,
-  storeLeaseJournal,
-} from "./node/index.ts";
+export { type LeaseJournal, NodeIpam, storeLeaseJournal } from "./node/index.ts";
 export {
   type AddressLease,
-  type AllocateRequest,
   type BlockClaim,
   defineNetwork,
   drawPool,
@@ -39,22 +28,17 @@ export {
   type NetworkRecord,
   type NetworkSpec,
   type NodeLease,
-  type PoolRecord,
-  type PoolStatus,
   reservedRanges,
   type StaticClaim,
   type UsedRange,
   usesOf,
 } from "./plan/index.ts";
 export {
-  type Conflict,
   encodeInventory,
   gatheringMark,
   isGathering,
   type NodeInventory,
   peersAfter,
-  type Rebuilt,
   Recovery,
-  type RecoveryStatus,
   type ReportedInventory,
 } from "./recovery/index.ts";

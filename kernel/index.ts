@@ -2,20 +2,12 @@
 
 export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";
-export {
-  isFloodMac,
-  localTable,
-  mainTable,
-  normalRoute,
-  scopeHost,
-  scopeLink,
-  scopeUniverse,
-} from "./entries.ts";
+export { isFloodMac, localTable, mainTable, scopeHost, scopeLink, scopeUniverse } from "./entries.ts";
 export type * from "./kernel.ts";
 export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
 export { kernelLimits } from "./limits.ts";
-export { type OpenKernelOptions, openKernel } from "./netlink/index.ts";
+export { openKernel } from "./netlink/index.ts";
 export type * from "./objects.ts";
 export type * from "./operation.ts";
 export { echo, type ProbeOptions, type ProbeResult, tryConnect } from "./packets/index.ts";

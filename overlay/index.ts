@@ -20,15 +20,11 @@ export type {
 } from "./desired.ts";
 export {
   type AttachedEndpoint,
-  attachEndpoint,
   type ContainerRouting,
-  checkEndpoint,
   churnLimits,
   type DefaultRoute,
   type DetachTarget,
   type EndpointSpec,
-  type HandOver,
-  LinkReaper,
   type LinkReaperLimits,
   linkReaperDefaults,
   prefixOf,
@@ -40,7 +36,6 @@ export {
   announcedTable,
   containerMac,
   gateway4,
-  gateway6,
   gatewayOf,
   gatewaysMax,
   hostInterfaceName,
@@ -49,8 +44,6 @@ export {
   isHostEnd,
   localTable,
   mainTable,
-  nftFamily,
-  nftTableName,
   numberedGateway,
   peerInterfaceName,
   routeProtocol,
@@ -58,7 +51,7 @@ export {
 } from "./entry/index.ts";
 export { FlowSweeper, flowLimits, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
-export { kernelHasIpv6, type NodeObserved, observe } from "./observed/index.ts";
+export { kernelHasIpv6 } from "./observed/index.ts";
 export {
   type PathChoice,
   type PathReport,
@@ -66,7 +59,7 @@ export {
   pathDefaults,
   pathHistoryMax,
 } from "./path/index.ts";
-export { type EntryPath, type PathEntry, pathEntries, planNode } from "./plan/index.ts";
+export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
 export {
   type FilterInput,
   filterRetryMs,
@@ -74,7 +67,6 @@ export {
   indexGroups,
   type PolicyEndpoint,
   PolicyFilter,
-  type PolicyFilterStatus,
   policyTableName,
 } from "./policy/index.ts";
 export type { Problem } from "./problem.ts";
@@ -85,10 +77,8 @@ export {
   type NodePlan,
   type PaceLimits,
   paceDefaults,
-  type ReconcileReport,
   Reconciler,
   type ReconcilerLimits,
-  type ReconcilerOptions,
   type ReconcilerStatus,
   type RollbackTarget,
   reconcilerDefaults,
@@ -102,7 +92,6 @@ export {
   ServiceBalancer,
   type ServiceTarget,
   serviceSlots,
-  servicesTableName,
 } from "./service-addresses/index.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";

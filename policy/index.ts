@@ -2,7 +2,7 @@
  * Network policies: their model, their Kubernetes form, and the reference implementation of their meaning.
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
-export { allows, decide, type PolicyConnection, type PolicyDecision, type PolicyEnd } from "./allows.ts";
+export { allows, decide, type PolicyEnd } from "./allows.ts";
 export {
   assertNetworksExist,
   defaultPolicyNetwork,
@@ -29,7 +29,6 @@ export {
   nodesLabel,
   nodesNetwork,
   type PolicyPeer,
-  type PolicyProtocol,
   type PolicyRule,
   type PortRange,
 } from "./network-policy.ts";

@@ -16,7 +16,6 @@ export {
   cidrOverlaps,
   cidrPrefix,
   hostCidr,
-  type IpWithPrefix,
   parseCidr,
   parseIpWithPrefix,
   subnetAt,
@@ -44,7 +43,6 @@ export {
   parseIpv4,
   parseIpv6,
   parseZonedIp,
-  type ZonedIp,
 } from "./ip.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";

@@ -1,13 +1,6 @@
 /** File system functions shared by all modules that read or store files. */
 export { checkBounded } from "./bounded-check.ts";
-export {
-  type HclBody,
-  type HclEntry,
-  type HclOptions,
-  type HclValue,
-  isHclBody,
-  parseHcl,
-} from "./hcl.ts";
+export { type HclBody, type HclValue, isHclBody, parseHcl } from "./hcl.ts";
 export { tlsTrust } from "./host-authorities.ts";
 export { losslessBytes, losslessText } from "./lossless-text.ts";
 export { makeDirectory } from "./make-directory.ts";
@@ -28,4 +21,4 @@ export {
   withoutMark,
 } from "./text.ts";
 export { replaceFile, writeWhole } from "./write-whole.ts";
-export { parseYaml, type YamlDocument, yamlLimits } from "./yaml.ts";
+export { parseYaml, yamlLimits } from "./yaml.ts";

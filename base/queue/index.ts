@@ -1,3 +1,3 @@
 /** Queues of asynchronous tasks. */
-export { KeyedQueue, type KeyedQueueOptions } from "./keyed-queue.ts";
+export { KeyedQueue } from "./keyed-queue.ts";
 export { Quota } from "./quota.ts";

@@ -32,6 +32,6 @@ export {
   type Verdict,
 } from "./choose-instances.ts";
 export { DampedCatalog } from "./damped-catalog.ts";
-export { type DampingPolicy, dampingDefaults } from "./flap-damping.ts";
+export { dampingDefaults } from "./flap-damping.ts";
 export { type ClientLocation, nearestFirst } from "./proximity.ts";
 export { textHash } from "./stable-subset.ts";

@@ -4,7 +4,6 @@
 export { ClientView, CookieJar, type CookiePolicy, cookieBytes, isCookieLength } from "./cookie.ts";
 export { clientView } from "./edns-options.ts";
 export {
-  type AnswerStore,
   type ClientFacts,
   Exchange,
   type ExchangeOptions,
@@ -15,12 +14,5 @@ export {
 export { encodeShuffled, fixedOrder } from "./order.ts";
 export { type ExemptRange, exemptRanges, RateAdmission } from "./rate-admission.ts";
 export type { RateLimitOptions } from "./rate-limit.ts";
-export {
-  type ExtendedError,
-  extendedError,
-  plainUdpBytesMax,
-  type ReplyFacts,
-  replyBytesMax,
-  type Transport,
-} from "./reply.ts";
+export { type ExtendedError, extendedError, plainUdpBytesMax, replyBytesMax } from "./reply.ts";
 export { sipKeyBytes } from "./siphash.ts";

@@ -2,7 +2,7 @@
 import type { NamingSchemeFactory } from "../naming/index.ts";
 import { SkyDnsNaming } from "./skydns-naming.ts";
 
-export { type StubZone, StubZones } from "./stub-zones.ts";
+export { StubZones } from "./stub-zones.ts";
 
 export const skyDnsNaming: NamingSchemeFactory = {
   defaultDomain: "skydns.local",

@@ -11,7 +11,7 @@ export {
   messageBytesMax,
   type Question,
 } from "./message.ts";
-export { escapeLabel, isPlainName, lowerName, nameBytesMax, nameFromLabels, nameLabels } from "./name.ts";
+export { isPlainName, lowerName, nameBytesMax, nameFromLabels, nameLabels } from "./name.ts";
 export {
   classIn,
   clientSubnetOption,
@@ -23,18 +23,8 @@ export {
   paddingOption,
   rcodeName,
   rcodes,
-  type TypeName,
   typeName,
   typeNumber,
   typeNumbers,
 } from "./numbers.ts";
-export {
-  type KnownType,
-  knownTypes,
-  type Layout,
-  layouts,
-  type Rdata,
-  type RdataOf,
-  rdataType,
-  type UnknownRdata,
-} from "./rdata-layout.ts";
+export { type KnownType, knownTypes, type Layout, layouts, type Rdata } from "./rdata-layout.ts";

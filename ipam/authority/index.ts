@@ -2,7 +2,6 @@
 export type { ClaimBlockRequest } from "./block-claims.ts";
 export { networksMax } from "./network-plan.ts";
 export { retiredNodeLeasesMax } from "./node-leases.ts";
-export { PoolAuthority, type PoolAuthorityOptions } from "./pool-authority.ts";
+export { PoolAuthority } from "./pool-authority.ts";
 export type { PoolUse } from "./pool-use.ts";
-export type { ReclaimedNodeLease } from "./reclaim.ts";
 export type { ClaimStaticRequest } from "./static-claims.ts";

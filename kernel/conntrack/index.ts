@@ -1,3 +1,3 @@
 /** The flows that conntrack tracks. */
-export type { Flow, FlowFilter, FlowProtocol, FlowTuple } from "./flow.ts";
+export type { Flow, FlowFilter } from "./flow.ts";
 export { deleteFlows, filteredFlowsMin, flowFiltersMax, netfilterProtocol } from "./flows.ts";

@@ -1,2 +1,2 @@
 /** The contract implemented over netlink. */
-export { type OpenKernelOptions, openKernel } from "./open-kernel.ts";
+export { openKernel } from "./open-kernel.ts";

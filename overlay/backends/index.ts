@@ -14,7 +14,7 @@ import { direct } from "./direct.ts";
 import { vxlan } from "./vxlan.ts";
 import { wireguard } from "./wireguard.ts";
 
-export type { Backend, BackendContext, Device, DeviceLink } from "./backend.ts";
+export type { BackendContext, Device, DeviceLink } from "./backend.ts";
 export { segmentLinks } from "./bridge.ts";
 export { vxlanHop } from "./vxlan.ts";
 export { carryByWireguard } from "./wireguard-route.ts";

@@ -1,4 +1,4 @@
 /** Turns a node's desired state into kernel operations. Pure. */
 export { DesignCache } from "./design-cache.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./path-entries.ts";
-export { orphanLinks, planDesign, planNode } from "./plan.ts";
+export { orphanLinks, planDesign } from "./plan.ts";

@@ -1,11 +1,5 @@
 /** The packet filter of network policies. */
 export { type FilterInput, groupsOf, indexGroups, type PolicyEndpoint } from "./design-filter.ts";
 export { policyTableName } from "./filter-table.ts";
-export type { PolicyNetwork } from "./policy-chain.ts";
-export {
-  filterRetryMs,
-  PolicyFilter,
-  type PolicyFilterOptions,
-  type PolicyFilterStatus,
-} from "./policy-filter.ts";
+export { filterRetryMs, PolicyFilter } from "./policy-filter.ts";
 export { segmentFamily } from "./script.ts";

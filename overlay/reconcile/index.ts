@@ -4,10 +4,8 @@ export { floodPath } from "./flood-path.ts";
 export type { Comparison, NodePlan } from "./node-pass.ts";
 export { type PaceLimits, paceDefaults } from "./pace.ts";
 export {
-  type ReconcileReport,
   Reconciler,
   type ReconcilerLimits,
-  type ReconcilerOptions,
   type ReconcilerStatus,
   reconcilerDefaults,
 } from "./reconciler.ts";

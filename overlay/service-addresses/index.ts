@@ -1,13 +1,7 @@
 /** Service addresses: the kernel balances each over the healthy instances of its service. */
-export {
-  type BalancerChange,
-  type BalancerDesired,
-  type BalancerStatus,
-  ServiceBalancer,
-  type ServiceBalancerOptions,
-} from "./balancer.ts";
+export { type BalancerChange, type BalancerDesired, ServiceBalancer } from "./balancer.ts";
 export { readServiceTargets } from "./read-targets.ts";
-export { removalScript, servicesTableName } from "./script.ts";
+export { servicesTableName } from "./script.ts";
 export type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 export { readServiceRanges, serviceRoutes } from "./service-routes.ts";
 export { serviceSlots } from "./slots.ts";

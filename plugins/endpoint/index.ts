@@ -6,25 +6,11 @@ export type {
   Endpoint,
   EndpointAddress,
   EndpointForm,
-  EndpointOrigin,
   EndpointRef,
   PortRequest,
 } from "./endpoint.ts";
-export { showEndpoint } from "./endpoint.ts";
 export { hasLeases } from "./leases.ts";
 export { type OperationLimits, OperationQueue } from "./operation-queue.ts";
-export {
-  type EndpointChange,
-  type EndpointLimits,
-  type EndpointServiceOptions,
-  endpointLimits,
-} from "./options.ts";
-export type {
-  AddressSource,
-  EndpointFlows,
-  EndpointLinks,
-  Lease,
-  NetworkDirectory,
-  NetworkView,
-} from "./ports.ts";
+export { type EndpointLimits, endpointLimits } from "./options.ts";
+export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkDirectory, NetworkView } from "./ports.ts";
 export { EndpointService } from "./service.ts";

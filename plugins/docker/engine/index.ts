@@ -1,6 +1,6 @@
 /** The client for the Docker Engine: requests and events. */
-export { EngineClient, type EngineClientOptions } from "./engine-client.ts";
+export { EngineClient } from "./engine-client.ts";
 export { type EngineEvent, parseEvent } from "./event.ts";
 export { type EngineLimits, engineLimits } from "./limits.ts";
 export { lines } from "./lines.ts";
-export { type EngineNetwork, parseNetwork } from "./network.ts";
+export type { EngineNetwork } from "./network.ts";

@@ -1,2 +1,2 @@
 /** Starts containers again that the engine gave up on because Heddle had no network for them yet. */
-export { type RestartEngine, Restarter, type RestarterStatus, restarterLimits } from "./restarter.ts";
+export { Restarter, type RestarterStatus, restarterLimits } from "./restarter.ts";

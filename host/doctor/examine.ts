@@ -1,3 +1,4 @@
+/** Runs all checks on this host, with or without a running Heddle, and applies fixes on request. */
 import { type AppliedFix, applyFixes } from "./fixes.ts";
 import { systemHost } from "./host-view.ts";
 import { inspect } from "./inspect.ts";

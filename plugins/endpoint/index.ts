@@ -12,5 +12,12 @@ export type {
 export { hasLeases } from "./leases.ts";
 export { type OperationLimits, OperationQueue } from "./operation-queue.ts";
 export { type EndpointLimits, endpointLimits } from "./options.ts";
-export type { AddressSource, EndpointFlows, EndpointLinks, Lease, NetworkDirectory, NetworkView } from "./ports.ts";
+export type {
+  AddressSource,
+  EndpointFlows,
+  EndpointLinks,
+  Lease,
+  NetworkDirectory,
+  NetworkView,
+} from "./ports.ts";
 export { EndpointService } from "./service.ts";

@@ -1,4 +1,4 @@
-/** A node of a large fabric for benchmarks: its own namespace, an underlay whose router nobody answers behind, and as many remote nodes as asked. */
+/** A node of a large fabric for benchmarks: its own namespace, an underlay with nothing behind its router, and any number of remote nodes. */
 import { cidrFromIp, ipAdd, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { type HostState, type NodeDesired, Reconciler, type RemoteNode } from "../../overlay/index.ts";

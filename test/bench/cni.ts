@@ -50,7 +50,8 @@ export async function measureCni(options: CniBenchOptions = {}): Promise<BenchRe
     await agent.stop();
     rmSync(directory, { recursive: true });
   }
-  const [ours, theirs] = [sides.heddle, sides.peer];
+  const ours = sides.heddle;
+  const theirs = sides.peer;
   const counted = (values: readonly number[]) => values.slice(warmupRounds);
   return {
     bench: "cni",

@@ -56,7 +56,8 @@ const consul = (program: string): DnsPeer => ({
     const first = parseIp("10.0.0.0");
     const instances = instancesOf[type];
     const entries = Array.from({ length: names * instances }, (_, i) => {
-      const [service, node] = [Math.floor(i / instances), Math.floor(i / instances) + (i % instances)];
+      const service = Math.floor(i / instances);
+      const node = Math.floor(i / instances) + (i % instances);
       const Service = { ID: `s${service}`, Service: `s${service}`, Port: 80 };
       return JSON.stringify({ Node: `n${node}`, Address: ipAdd(first, node), Service });
     });
@@ -145,6 +146,28 @@ local-zone: "consul." static`;
   ...(corednsProgram !== undefined && { coredns: coredns(corednsProgram) }),
   ...(consulProgram !== undefined && { consul: consul(consulProgram) }),
 };
+
+/** Returns a line for each peer that Debian lacks and whose variable is unset. It says how to add the peer. */
+export function missingPeerHints(): string[] {
+  const optional = [
+    {
+      name: "Consul",
+      variable: "HEDDLE_BENCH_CONSUL",
+      source: "https://developer.hashicorp.com/consul/install",
+    },
+    {
+      name: "CoreDNS",
+      variable: "HEDDLE_BENCH_COREDNS",
+      source: "https://github.com/coredns/coredns/releases",
+    },
+  ];
+  return optional
+    .filter(({ variable }) => process.env[variable] === undefined)
+    .map(
+      ({ name, variable, source }) =>
+        `To compare with ${name}, set ${variable} to the path of its binary (${source}).`,
+    );
+}
 
 function writeZone(path: string, data: DnsBenchData): Promise<void> {
   return write(path, function* () {

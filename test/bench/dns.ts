@@ -13,7 +13,14 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { queryDns } from "../../dns/index.ts";
-import { type DnsBenchData, type DnsBenchType, type DnsPeer, dnsPeers, instancesOf } from "./dns-peers.ts";
+import {
+  type DnsBenchData,
+  type DnsBenchType,
+  type DnsPeer,
+  dnsPeers,
+  instancesOf,
+  missingPeerHints,
+} from "./dns-peers.ts";
 import { type BenchResult, type BenchRow, benchRow, machine, type RowSpec } from "./result.ts";
 
 export type DnsBenchLoad = "each" | "uniform" | "zipf";
@@ -81,6 +88,7 @@ const startMsMax = 60_000;
 /** @returns rows of CPU and of rates; takes about `24 × seconds` for each type and count of names, and the servers' start */
 export async function measureDns(options: DnsBenchOptions = {}): Promise<BenchResult> {
   const { names = [1000, 100_000], types = ["A", "SRV"], load = "each", seconds = 1 } = options;
+  for (const hint of missingPeerHints()) process.stderr.write(`${hint}\n`);
   const rows: BenchRow[] = [];
   for (const count of names)
     for (const type of types) rows.push(...(await measureData({ type, names: count }, load, seconds)));

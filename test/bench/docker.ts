@@ -44,7 +44,10 @@ async function measure(lab: DockerFabric, rounds: number, warmupRounds: number):
   const names: Record<Driver, string> = { heddle: "heddle", bridge: "own-bridge", overlay: "own-overlay" };
   const api = engineApi(lab.engine(host).socketPath);
 
-  const [connect, disconnect, start, stop] = [times(), times(), times(), times()];
+  const connect = times();
+  const disconnect = times();
+  const start = times();
+  const stop = times();
   const idle = await api.create("idle", "bridge");
   await api.start(idle);
   for (let round = 0; round < warmupRounds + rounds / 4; round++) {

@@ -20,7 +20,7 @@ const budgetMs = 100;
 const pauseMs = 300;
 const giveUpMs = 10_000;
 
-/** What somebody does to the rows of the first remote node, to the device and to the host. */
+/** Changes by another program to the entries of the first remote node, to the device and to the host. */
 const losses: Readonly<Record<string, string>> = {
   route: "ip -n NETNS route delete 10.0.0.0/26",
   neighbour: "ip -n NETNS neigh delete 100.64.0.1 dev heddle0",

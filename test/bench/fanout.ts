@@ -57,7 +57,9 @@ export function parseFanoutOptions(texts: Readonly<Record<string, string | undef
 
 const agentsPerCrowd = 2500;
 const instancesPerService = 100;
-const [timeoutMs, idleMs, settleMs] = [120_000, 10_000, 200];
+const timeoutMs = 120_000;
+const idleMs = 10_000;
+const settleMs = 200;
 export const limitMs = 15 * 60_000;
 const log = (text: string) => process.stderr.write(`${new Date().toISOString()} ${text}\n`);
 
@@ -95,7 +97,8 @@ export async function measureFanout({
     const spread = { instances: Math.floor(instances / agents), services, ...(joinBy && { joinBy }) };
     await Promise.all(
       crowds.map((crowd, i) => {
-        const [first, count] = [sum(counts.slice(0, i)), counts[i] ?? 0];
+        const first = sum(counts.slice(0, i));
+        const count = counts[i] ?? 0;
         return crowd.tell({ kind: "join", server: serverAddress, first, count, ...spread });
       }),
     );
@@ -121,7 +124,8 @@ export async function measureFanout({
 
     let registered = 0;
     const rounds = async (name: string, count: number) => {
-      const [lastMs, eachMs]: number[][] = [[], []];
+      const lastMs: number[] = [];
+      const eachMs: number[] = [];
       const followers = name === "own" ? 1 : agents;
       for (let i = 0; i < count; i++) {
         const id = `fresh-${registered++}`;
@@ -142,7 +146,8 @@ export async function measureFanout({
     };
     await rounds("common", 2);
     const busyMs = nowMs();
-    const [busyCpu, busyGeneratorCpu] = [cpuSecondsOf(server.pid), generatorCpu()];
+    const busyCpu = cpuSecondsOf(server.pid);
+    const busyGeneratorCpu = generatorCpu();
     const common = await rounds("common", registrations);
     const busyS = (nowMs() - busyMs) / 1000;
     const usedS = cpuSecondsOf(server.pid) - busyCpu;

@@ -1,6 +1,6 @@
 /**
  * Linked datacenters behind NAT, without added delay. Reads of dc2 alternate with the same reads of dc1, on one
- * connection. Each time runs from the start of an action until DNS in dc1, asked every millisecond, has the new address.
+ * connection. Each time runs from the start of an action until DNS in dc1, queried every millisecond, has the new address.
  */
 import { join } from "node:path";
 import { Clouds } from "../lab/clouds.ts";
@@ -68,10 +68,13 @@ async function reads([dc1, dc2]: Three): Promise<BenchRow[]> {
 }
 
 async function failovers(clouds: Clouds, [dc1, dc2, dc3]: Three): Promise<BenchRow[]> {
-  const [change, failover, partition]: [number[], number[], number[]] = [[], [], []];
+  const change: number[] = [];
+  const failover: number[] = [];
+  const partition: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const service = `web${round}`;
-    const [plain, remote] = [`${service}.service.consul`, `${service}.service.dc2.consul`];
+    const plain = `${service}.service.consul`;
+    const remote = `${service}.service.dc2.consul`;
     await dc1.register(service, "10.1.0.1", { Meta: { "heddle-failover": "dc2,dc3" } });
     await dc3.register(service, "10.3.0.1");
     change.push(await timeUntil(dc1, remote, "10.2.0.1", () => dc2.register(service, "10.2.0.1")));

@@ -69,7 +69,8 @@ async function withServers<Name extends string, T>(
 }
 
 async function startHeddle(directory: string): Promise<KvServer<"heddle">> {
-  const [port, program] = [8500, join(projectRoot, "cli/heddle")];
+  const port = 8500;
+  const program = join(projectRoot, "cli/heddle");
   const places = ["--run-dir", join(directory, "run"), "--data-dir", join(directory, "heddle")];
   const process = pinned([program, "server", ...places, "--json"]);
   return ready({ name: "heddle", port, process }, "/v1/status/leader");
@@ -113,7 +114,7 @@ async function ready<Name extends string>(server: KvServer<Name>, path: string):
 }
 
 export interface Loaded extends LoadResult {
-  /** Of the server, user and system, per answer. */
+  /** The server's user and system time per response. */
   readonly cpuMicros: number;
 }
 

@@ -15,7 +15,8 @@ export interface KvBenchOptions {
 type Request = Pick<LoadSpec, "method" | "path" | "body">;
 
 const keys = 1000;
-const [many, one] = [16, 1];
+const many = 16;
+const one = 1;
 
 const instances = 10;
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- NAME [--json]`: measures Heddle beside its peers, in alternation, inside of a world. Ends with
+ * `npm run bench -- NAME [--json]`: measures Heddle beside its peers, in alternation, in a sandbox. Ends with
  * status 0 when it measured, whether a budget was met or not; with --json the last line is one object.
  */
 import { parseArgs } from "node:util";

@@ -18,18 +18,19 @@ import {
 import { run } from "../lab/command.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
-const [wholeBudgetMs, changeBudgetMs] = [300, 20];
+const wholeBudgetMs = 300;
+const changeBudgetMs = 20;
 const peersEach = 10;
 const netns = "bench-policy";
 const networks = [{ name: "web", pools: [parseCidr("10.1.0.0/16")] }];
 
-/** What is measured, in this order: everything, then one change of each kind. */
+/** The measured steps, in this order: everything, then one change of each kind. */
 const steps = ["whole", "policy", "endpoint", "peer"] as const;
 type Step = (typeof steps)[number];
 
 interface Cost {
   readonly wallMs: number;
-  /** Of this process and of nft. The kernel counts in steps of 10 ms, so only the mean of some rounds says something. */
+  /** CPU time of this process and of nft. The kernel counts in steps of 10 ms, so only a mean is meaningful. */
   readonly cpuMs: number;
 }
 
@@ -39,7 +40,8 @@ export async function measurePolicy({ count = 1000, rounds = 15 } = {}): Promise
   const members = Array.from({ length: peersEach }, (_, i) => ipAdd(parseIp("10.1.128.1"), i));
   const joined = [...members, parseIp("10.1.200.1")];
   const joinedGroup = clientsOf(3);
-  const [ours, byHand] = [newCosts(), newCosts()];
+  const ours = newCosts();
+  const byHand = newCosts();
   for (let round = 0; round < rounds; round++) {
     const policies = Array.from({ length: count }, (_, i) => policy(i, 80));
     const endpoints = Array.from({ length: count }, (_, i) => endpoint(i));
@@ -163,7 +165,8 @@ function nft(input: string): void {
 }
 
 async function costOf(work: () => Promise<unknown>): Promise<Cost> {
-  const [startCpuMs, startMs] = [cpuMs(), performance.now()];
+  const startCpuMs = cpuMs();
+  const startMs = performance.now();
   await work();
   return { wallMs: performance.now() - startMs, cpuMs: cpuMs() - startCpuMs };
 }

@@ -1,6 +1,6 @@
 /**
  * The time from the call that registers an instance on one node until the DNS of another node answers with it: three nodes and a
- * server as processes of their own, on a lab's underlay. Both other nodes are asked each millisecond. Then the time that 1,000
+ * server as processes of their own, on a lab's underlay. Both other nodes are queried each millisecond. Then the time that 1,000
  * registrations take.
  */
 import { type ChildProcess, spawn } from "node:child_process";
@@ -36,7 +36,8 @@ async function measureUntilNamed({ registrations = 200 }: RegisterBenchOptions):
     const api = new ApiClient({ kind: "unix", path: join(h1.runDir, "api.sock") });
     const tookMs: number[] = [];
     for (let i = -warmUps; i < registrations; i++) {
-      const [name, address] = [`fresh-${i + warmUps}`, `10.99.${(i + warmUps) >> 8}.${(i + warmUps) & 255}`];
+      const name = `fresh-${i + warmUps}`;
+      const address = `10.99.${(i + warmUps) >> 8}.${(i + warmUps) & 255}`;
       await Promise.all(watchers.map((watcher) => watcher.begin(`${name}.service.consul`, address)));
       await sleep(settleMs);
       const startMs = performance.timeOrigin + performance.now();

@@ -12,8 +12,11 @@ import { requireSandbox } from "../world.ts";
 import { consulCommand, consulProgram, consulReady } from "./consul-agent.ts";
 import { type BenchRow, benchRow } from "./result.ts";
 
-const [services, inFlight, rounds] = [1000, 8, 5];
-const [serverCore, clientCore] = ["0", "1"];
+const services = 1000;
+const inFlight = 8;
+const rounds = 5;
+const serverCore = "0";
+const clientCore = "1";
 const ports = { heddle: 8500, consul: 25_403 } as const;
 
 export async function measureRegistrations(): Promise<BenchRow> {

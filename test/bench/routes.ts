@@ -1,12 +1,11 @@
 /**
- * The rows of 10,000 remote nodes (a neighbour, a forwarding row and a route each) beside `ip -batch` and
- * `bridge -batch` with the very same rows, metrics included, each side in a namespace of its own and taking
- * turns. `program_ms` is kernel against kernel door: the operations that a plan answered. `reconcile_ms` is
- * what a starting agent pays: a first pass that also asks for 10,000 paths, reads the tables, plans, and
- * loads nftables. `remove_ms` takes all rows away again by a pass.
+ * Programs the entries of 10,000 remote nodes (a neighbour, an FDB entry and a route each) beside `ip -batch` and
+ * `bridge -batch` with the same entries, metrics included. Each side has its own namespace, and they take turns.
+ * `program_ms` covers only the kernel operations of a plan. `reconcile_ms` is the first pass of a starting agent, which
+ * also looks up 10,000 paths, reads the tables, plans, and loads nftables. `remove_ms` is a pass that removes all entries.
  *
- * The `drift_…` rows have no peer: time from a change made by somebody to its repair, on a node of 100 and one of
- * 10,000 remotes; their budget is milliseconds.
+ * The `drift_…` rows have no peer. They measure the time from another program's change to its repair, on a node with 100
+ * and with 10,000 remote nodes. Their budget is in milliseconds.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,7 +69,7 @@ interface Rig {
 
 async function measureRound(remotes: number, rig: Rig, figures: Figures): Promise<void> {
   const { ours, theirs } = rig;
-  // The device stands before: what is measured is rows.
+  // The device exists already, so only the entries are measured.
   const alone = ours.openReconciler();
   alone.setDesired(fabricOf(1));
   await alone.reconcileNow();
@@ -105,7 +104,7 @@ function removed(operation: KernelOperation): KernelOperation {
   if (operation.op === "neighbour.put") return { ...operation, op: "neighbour.delete" };
   if (operation.op === "fdb.put") return { ...operation, op: "fdb.delete" };
   if (operation.op === "route.put") return { ...operation, op: "route.delete" };
-  throw new Error(`${operation.op} is no row of a remote node`);
+  throw new Error(`${operation.op} is not an entry of a remote node`);
 }
 
 /** Lines of ip(8) and bridge(8), each program once. */
@@ -118,15 +117,16 @@ async function batch({ theirs, directory }: Rig, lines: readonly string[]): Prom
   }
 }
 
-/** So many routes, neighbours and forwarding rows stand. */
+/** Checks the number of routes, neighbours and FDB entries. */
 async function expectRows({ kernel }: BigNode, count: number): Promise<void> {
   const link = (await kernel.link(device))?.index ?? 0;
   const routes = (await kernel.routes({ protocol: 72, family: 4 })).filter(
     (route) => route.type === "unicast",
   );
   const neighbours = (await kernel.neighbours(link)).filter((entry) => entry.permanent);
-  const counts = [routes, neighbours, await kernel.fdb(link)].map((rows) => rows.length);
-  if (counts.some((each) => each !== count)) throw new Error(`${counts.join(", ")} rows instead of ${count}`);
+  const counts = [routes, neighbours, await kernel.fdb(link)].map((entries) => entries.length);
+  if (counts.some((each) => each !== count))
+    throw new Error(`${counts.join(", ")} entries instead of ${count}`);
 }
 
 function expectDone(outcomes: readonly unknown[]): void {

@@ -22,16 +22,21 @@ const answers = { fail: "ECONNREFUSED", pass: "web" } as const;
 export async function measureServices(): Promise<BenchResult> {
   const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
   try {
-    const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+    const h1 = cluster.host("h1");
+    const h2 = cluster.host("h2");
     // The client sees a refusal by ICMP, which Linux would send only once a second.
     h1.run(["sysctl", "-qw", "net.ipv4.icmp_ratemask=0"]);
-    const [client, instance] = [await cluster.attach(h1), await cluster.attach(h2)];
+    const client = await cluster.attach(h1);
+    const instance = await cluster.attach(h2);
     instance.container.start([...who, "serve", answers.pass, `${port}`]);
     const api = new ApiClient({ kind: "unix", path: join(h2.runDir, "api.sock") });
     const names = Array.from({ length: serviceCount }, (_, i) => `web${i}`);
     for (const name of names) {
       const service = {
-        ...{ Name: name, Address: instance.ipv4, Port: port, Meta: { "heddle-virtual": "true" } },
+        Name: name,
+        Address: instance.ipv4,
+        Port: port,
+        Meta: { "heddle-virtual": "true" },
         Check: { CheckID: name, TTL: "24h", Status: "passing" },
       };
       await api.send("PUT", "/v1/agent/service/register", JSON.stringify(service));

@@ -14,8 +14,11 @@ import { cpuSecondsOf, memoryOf } from "./fanout/processes.ts";
 import { type BenchResult, benchRow, machine, type RowSpec } from "./result.ts";
 
 const heddle = join(projectRoot, "cli/heddle");
-const [idleMs, timeoutMs] = [2000, 60_000];
-const [grpc, serverGrpc, serverHttp] = ["127.0.0.1:8502", "127.0.0.1:8512", "127.0.0.1:8510"];
+const idleMs = 2000;
+const timeoutMs = 60_000;
+const grpc = "127.0.0.1:8502";
+const serverGrpc = "127.0.0.1:8512";
+const serverHttp = "127.0.0.1:8510";
 
 interface Subject {
   readonly name: string;
@@ -55,8 +58,12 @@ function ours(name: string, args: readonly string[]): Subject {
 }
 
 const places = (directory: string) => [
-  ...["--run-dir", join(directory, "run"), "--data-dir", join(directory, "data")],
-  ...["--log-level", "error"],
+  "--run-dir",
+  join(directory, "run"),
+  "--data-dir",
+  join(directory, "data"),
+  "--log-level",
+  "error",
 ];
 
 export async function measureStart({ rounds = 10 } = {}): Promise<BenchResult> {

@@ -17,7 +17,8 @@ export async function startUpNode(network: string, pool: string): Promise<UpNode
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-up-"));
   const heddle = join(projectRoot, "cli/heddle");
   const runDir = join(directory, "run");
-  const [binDir, confDir] = [join(directory, "bin"), join(directory, "net.d")];
+  const binDir = join(directory, "bin");
+  const confDir = join(directory, "net.d");
   const node = new Background([
     heddle,
     "up",

@@ -69,7 +69,7 @@ async function watched(
   { name, port }: KvServer<"heddle" | "etcd">,
   watchers: number,
 ): Promise<WatchersResult> {
-  const spec: WatchersSpec = { port, dialect: name, watchers, rounds: 5, unrelatedWrites: 50 };
+  const spec: WatchersSpec = { port, protocol: name, watchers, rounds: 5, unrelatedWrites: 50 };
   const { stdout, stderr } = await runAsync(program(spec), { timeoutMs: 120_000 });
   if (stdout === "") throw new Error(`watchers of ${name}: ${stderr}`);
   return JSON.parse(stdout) as WatchersResult;
@@ -80,7 +80,7 @@ async function weighIdle(
   { name, port, process }: KvServer<"heddle" | "etcd">,
   count: number,
 ): Promise<number> {
-  const spec: WatchersSpec = { port, dialect: name, watchers: count, rounds: 0, unrelatedWrites: 0 };
+  const spec: WatchersSpec = { port, protocol: name, watchers: count, rounds: 0, unrelatedWrites: 0 };
   const idle = new Background(program({ ...spec, idle: true }));
   try {
     await waitFor(`${count} watchers of ${name}`, () => idle.stdout.includes("idle") || undefined, 60_000);

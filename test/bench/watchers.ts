@@ -1,9 +1,9 @@
 /**
  * Many who watch one key, each on a connection of its own, and one who writes. Runs as a process of its own:
  *
- *   node test/bench/watchers.ts '{"port": 8500, "dialect": "heddle", …}'      prints one JSON object
+ *   node test/bench/watchers.ts '{"port": 8500, "protocol": "heddle", …}'      prints one JSON object
  *
- * Heddle is asked by blocking queries, each asked again when it is answered; etcd streams to each of them.
+ * Heddle gets blocking queries, each repeated after its response; etcd streams to each of them.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 export interface WatchersSpec {
   readonly port: number;
-  readonly dialect: "heddle" | "etcd";
+  readonly protocol: "heddle" | "etcd";
   readonly watchers: number;
   readonly rounds: number;
   /** Before the rounds, to other keys. */
@@ -24,18 +24,19 @@ export interface WatchersResult {
   /** From the write until a watcher hears of it, of all watchers and rounds. */
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Answers and events that came of the unrelated writes. */
+  /** Responses and events that the unrelated writes caused. */
   readonly unrelatedWakes: number;
 }
 
 const key = "bench/watched";
-const [settleMs, patienceMs] = [400, 20_000];
+const settleMs = 400;
+const timeoutMs = 20_000;
 
-interface Dialect {
+interface Protocol {
   /** Text of the request with which a watcher begins to wait for what comes after `index`. */
   watch(index: string): string;
   /** Whether these bytes tell of a change; the index to wait on from then, where one has to ask again. */
-  heard(text: string): { readonly index?: string } | undefined;
+  notification(text: string): { readonly index?: string } | undefined;
   write(key: string, value: string): string;
 }
 
@@ -45,10 +46,10 @@ function request(method: string, path: string, body: string): string {
   return `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 }
 
-const dialects: Readonly<Record<WatchersSpec["dialect"], Dialect>> = {
+const protocols: Readonly<Record<WatchersSpec["protocol"], Protocol>> = {
   heddle: {
     watch: (index) => `GET /v1/kv/${key}?index=${index}&wait=5m HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`,
-    heard: (text) => {
+    notification: (text) => {
       const index = /X-Consul-Index: (\d+)/.exec(text)?.[1];
       return index === undefined ? undefined : { index };
     },
@@ -56,35 +57,35 @@ const dialects: Readonly<Record<WatchersSpec["dialect"], Dialect>> = {
   },
   etcd: {
     watch: () => request("POST", "/v3/watch", JSON.stringify({ create_request: { key: base64(key) } })),
-    heard: (text) => (text.includes('"events"') ? {} : undefined),
+    notification: (text) => (text.includes('"events"') ? {} : undefined),
     write: (to, value) =>
       request("POST", "/v3/kv/put", JSON.stringify({ key: base64(to), value: base64(value) })),
   },
 };
 
 async function measure(spec: WatchersSpec): Promise<WatchersResult> {
-  const dialect = dialects[spec.dialect];
+  const protocol = protocols[spec.protocol];
   const writer = await open(spec.port);
   const write = async (to: string, value: string) => {
     const answered = once(writer, "data");
-    writer.write(dialect.write(to, value));
+    writer.write(protocol.write(to, value));
     const [answer] = (await answered) as [Buffer];
     if (!answer.toString("latin1").startsWith("HTTP/1.1 200")) throw new Error(`write: ${answer.toString()}`);
   };
   await write(key, "first");
-  const heardMs: number[] = [];
+  const notifiedMs: number[] = [];
   const sockets: Socket[] = [];
-  const first = spec.dialect === "heddle" ? await indexNow(spec.port) : "";
+  const first = spec.protocol === "heddle" ? await indexNow(spec.port) : "";
   for (let i = 0; i < spec.watchers; i++) {
     const socket = await open(spec.port);
     sockets.push(socket);
     socket.on("data", (bytes) => {
-      const heard = dialect.heard(bytes.toString("latin1"));
-      if (!heard) return;
-      heardMs.push(performance.now());
-      if (heard.index !== undefined) socket.write(dialect.watch(heard.index));
+      const notification = protocol.notification(bytes.toString("latin1"));
+      if (!notification) return;
+      notifiedMs.push(performance.now());
+      if (notification.index !== undefined) socket.write(protocol.watch(notification.index));
     });
-    socket.write(dialect.watch(first));
+    socket.write(protocol.watch(first));
   }
   await sleep(settleMs);
   if (spec.idle) {
@@ -93,17 +94,17 @@ async function measure(spec: WatchersSpec): Promise<WatchersResult> {
   }
   for (let i = 0; i < spec.unrelatedWrites; i++) await write(`bench/other-${i}`, `${i}`);
   await sleep(settleMs);
-  const unrelatedWakes = heardMs.length;
+  const unrelatedWakes = notifiedMs.length;
   const tookMs: number[] = [];
   for (let round = 0; round < spec.rounds; round++) {
-    heardMs.length = 0;
+    notifiedMs.length = 0;
     const startMs = performance.now();
     await write(key, `round ${round}`);
-    const endMs = startMs + patienceMs;
-    while (heardMs.length < spec.watchers && performance.now() < endMs) await sleep(5);
-    if (heardMs.length !== spec.watchers)
-      throw new Error(`${heardMs.length} of ${spec.watchers} watchers heard of a write`);
-    tookMs.push(...heardMs.map((atMs) => atMs - startMs));
+    const endMs = startMs + timeoutMs;
+    while (notifiedMs.length < spec.watchers && performance.now() < endMs) await sleep(5);
+    if (notifiedMs.length !== spec.watchers)
+      throw new Error(`${notifiedMs.length} of ${spec.watchers} watchers were notified of a write`);
+    tookMs.push(...notifiedMs.map((atMs) => atMs - startMs));
     await sleep(settleMs);
   }
   for (const socket of [writer, ...sockets]) socket.destroy();

@@ -162,7 +162,7 @@ test("an entry with a trimmed index is refused, and the lagging server loads the
   const limits = { ...consulLimits, snapshotEntries: 1e9 };
   const api = new ConsulApi({ addresses: [server.address] }, limits);
   const logKeys = new LogKeys(prefix);
-  const held = { seq: 0, state: restoreState(1, [], []) };
+  const current = { seq: 0, state: restoreState(1, [], []) };
   let jumps = 0;
   const hub = new WatchHub(defaultStoreLimits, 1, true);
   const onJump = () => void jumps++;
@@ -170,7 +170,7 @@ test("an entry with a trimmed index is refused, and the lagging server loads the
   const recordIndex = (await api.together([logKeys.store])).get(logKeys.store)?.index;
   const lagging = new Replica(
     { api, keys: logKeys, recordIndex, hub, onEntry: ignore, onJump, onRolledBack: ignore },
-    held,
+    current,
   );
   // The second snapshot trims the entries that the first one covers.
   for (

@@ -15,10 +15,8 @@ beforeAll(async () => {
 afterAll(() => etcd?.dispose());
 
 test("is restored on one server and wakes blocking queries on the other once, with all of its data", async () => {
-  const [one, other] = [
-    await startApi({ store: await etcd.open("snapshot/") }),
-    await startApi({ store: await etcd.open("snapshot/") }),
-  ];
+  const one = await startApi({ store: await etcd.open("snapshot/") });
+  const other = await startApi({ store: await etcd.open("snapshot/") });
   for (let at = 0; at < count; at++) await one.writer.kvPut(`k/${at}`, Buffer.from("old"));
   const { body: archive } = await one.client.exchange("GET", "/v1/snapshot");
   for (let at = 0; at < count - 50; at++) await one.writer.kvPut(`k/${at}`, Buffer.from("new"));

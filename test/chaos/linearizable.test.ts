@@ -99,13 +99,14 @@ describe("judge()", () => {
         let value: Value;
         const history = steps.map(({ kind, before, after, expected }, index): Operation => {
           const atMs = index * 10 + 100;
-          const [invokedMs, returnedMs] = [atMs - before, atMs + after];
+          const invokedMs = atMs - before;
+          const returnedMs = atMs + after;
           if (kind === "read") return { kind, value, invokedMs, returnedMs };
           if (kind === "cas") {
-            const wanted = expected < 3 ? value : `${expected}`;
-            const swapped = wanted === value;
+            const compared = expected < 3 ? value : `${expected}`;
+            const swapped = compared === value;
             if (swapped) value = `${index}`;
-            return { kind, expected: wanted, value: `${index}`, swapped, invokedMs, returnedMs };
+            return { kind, expected: compared, value: `${index}`, swapped, invokedMs, returnedMs };
           }
           if (kind === "write" || expected < 3) value = `${index}`;
           return {

@@ -1,4 +1,4 @@
-/** Details of Consul's answers that its clients rely on, asked of a running node. */
+/** Details of Consul's answers that its clients rely on, checked on a running node. */
 import { Resolver } from "node:dns/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";

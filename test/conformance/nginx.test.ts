@@ -50,11 +50,11 @@ async function ask(): Promise<string> {
 }
 
 /** Waits until the most recent responses come from exactly these instances. */
-function answers(what: string, wanted: readonly string[]): Promise<void> {
+function answers(what: string, expected: readonly string[]): Promise<void> {
   return node.until(what, nginx, async () => {
     const seen = new Set<string>();
     for (let i = 0; i < 10; i++) seen.add(await ask());
-    return [...seen].toSorted().join() === wanted.join();
+    return [...seen].toSorted().join() === expected.join();
   });
 }
 

@@ -20,7 +20,8 @@ import { endpointRig } from "../lab/endpoint-rig.ts";
 
 type Create = (at: number) => Promise<unknown>;
 
-const [lastPlaces, surplus] = [5, 20];
+const lastPlaces = 5;
+const surplus = 20;
 const timeout = 120_000;
 
 async function refusals(count: number, create: Create): Promise<unknown[]> {

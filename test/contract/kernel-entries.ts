@@ -156,11 +156,11 @@ export function entryContract(name: string, open: OpenKernels): void {
         host,
         withLink.map((route) => ({ op: "route.put", route })),
       );
-      const wanted = routes.map((route) => (route.type === "unicast" ? { ...route, linkIndex } : route));
+      const expected = routes.map((route) => (route.type === "unicast" ? { ...route, linkIndex } : route));
       const byText = (a: object, b: object) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1);
       const sorted = (entries: readonly object[]) =>
         entries.map((entry) => Object.fromEntries(Object.entries(entry).sort(byText))).sort(byText);
-      expect(sorted(await oursOf(host))).toEqual(sorted(wanted));
+      expect(sorted(await oursOf(host))).toEqual(sorted(expected));
       expect(await host.routes({ table: 7272, family: 4 })).toHaveLength(1);
       expect(await host.routes({ table: 4242 })).toEqual([]);
     });
@@ -269,7 +269,8 @@ export function entryContract(name: string, open: OpenKernels): void {
     });
 
     test("the FDB of a VXLAN link has one destination per MAC, and many for flooding", async () => {
-      const [a, b] = [parseIp("192.0.2.1"), parseIp("192.0.2.2")] as const;
+      const a = parseIp("192.0.2.1");
+      const b = parseIp("192.0.2.2");
       const flood = "00:00:00:00:00:00" as typeof mac;
       const link = "vx9";
       const local = parseIp("127.0.0.1");

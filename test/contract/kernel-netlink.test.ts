@@ -8,7 +8,8 @@ let made = 0;
 
 kernelContract("netlink", async () => {
   requireSandbox();
-  const [hostName, guestName] = [`host${++made}`, `guest${made}`];
+  const hostName = `host${++made}`;
+  const guestName = `guest${made}`;
   const ip = (...args: string[]) => execFileSync("ip", args);
   ip("netns", "add", hostName);
   ip("netns", "add", guestName);

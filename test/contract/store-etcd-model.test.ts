@@ -68,7 +68,8 @@ test("etcd and memory return the same results for any history", async () => {
           const seen = await outcome(etcd, make(leases[1]), by);
           expect(named(seen, leases[1])).toEqual(named(expected, leases[0]));
         }
-        const [left, right] = [await memory.range(""), moved(await etcd.range(""), -by)];
+        const left = await memory.range("");
+        const right = moved(await etcd.range(""), -by);
         expect(named(right, leases[1])).toEqual(named(left, leases[0]));
         const changes = left.revision - 1;
         if (changes === 0) return;

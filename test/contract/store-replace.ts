@@ -16,10 +16,10 @@ export function replaceContract(name: string, make: MakeStore): void {
       const items = Array.from({ length: 700 }, (_, at) => item(at));
       const done = await store.replace({ items, replaces: ({ key }) => !key.startsWith("keep/") });
       expect(done).toBeGreaterThan(revision);
-      const held = await store.range("");
-      expect([held.revision, held.items.length]).toEqual([done, 701]);
-      expect(held.items.find(({ key }) => key === "new/000001")?.modRevision).toBe(revision);
-      expect(held.items.some(({ key }) => key === "old/a")).toBe(false);
+      const stored = await store.range("");
+      expect([stored.revision, stored.items.length]).toEqual([done, 701]);
+      expect(stored.items.find(({ key }) => key === "new/000001")?.modRevision).toBe(revision);
+      expect(stored.items.some(({ key }) => key === "old/a")).toBe(false);
       const [batch] = await batches;
       expect(batch?.revision).toBe(done);
       expect(batch?.events).toHaveLength(700);
@@ -52,10 +52,10 @@ export function replaceContract(name: string, make: MakeStore): void {
       const large = Uint8Array.from({ length: 200_000 }, (_, at) => at);
       const items = ["a", "b", "c", "d", "e"].map((key) => ({ key, value: large }));
       await store.replace({ items: [...items, { key: "empty", value: bytes("") }], replaces: () => true });
-      const held = (await store.range("")).items;
-      expect(held.map(({ key }) => key)).toEqual(["a", "b", "c", "d", "e", "empty"]);
-      expect(held.slice(0, 5).every(({ value }) => Buffer.compare(value, large) === 0)).toBe(true);
-      expect(text(held[5])).toBe("");
+      const stored = (await store.range("")).items;
+      expect(stored.map(({ key }) => key)).toEqual(["a", "b", "c", "d", "e", "empty"]);
+      expect(stored.slice(0, 5).every(({ value }) => Buffer.compare(value, large) === 0)).toBe(true);
+      expect(text(stored[5])).toBe("");
     });
 
     test("with an item above the limit changes nothing", async () => {

@@ -132,7 +132,7 @@ export function transactionContract(name: string, make: MakeStore): void {
     test("runs `success` if all comparisons hold, otherwise `failure`", async () => {
       const { store } = await open();
       const { revision } = await write(store, put("k", "1"));
-      const held = [
+      const trueComparisons = [
         [{ key: "k", exists: true }],
         [{ key: "none", exists: false }],
         [{ key: "k", modRevision: revision }],
@@ -155,7 +155,7 @@ export function transactionContract(name: string, make: MakeStore): void {
         ],
       ];
       const branches = { success: [{ op: "get", key: "k" }], failure: [] } as const;
-      for (const compare of held) {
+      for (const compare of trueComparisons) {
         expect(await store.txn({ compare, ...branches })).toMatchObject({
           succeeded: true,
           results: [{ op: "get" }],

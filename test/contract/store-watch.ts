@@ -197,7 +197,8 @@ export function watchContract(name: string, make: MakeStore): void {
 
     test("releases a key that is deleted, or written without it or with another lease", async () => {
       const { store } = await open();
-      const [first, second] = [await store.grantLease(600_000), await store.grantLease(600_000)];
+      const first = await store.grantLease(600_000);
+      const second = await store.grantLease(600_000);
       await write(
         store,
         put("freed", "1", first.id),

@@ -114,7 +114,8 @@ export function storeContract(
     });
 
     test("has a unique id", async () => {
-      const [one, other] = [await open(), await open()];
+      const one = await open();
+      const other = await open();
       expect(one.store.id).not.toBe(other.store.id);
       expect(one.store.id).toMatch(/^[0-9a-f-]{36}$/);
     });

@@ -13,8 +13,10 @@ import { run, tryRun, waitFor } from "../lab/command.ts";
 
 const name = "wg-contract";
 const own = newKeyPair();
-const [first, second] = [newKeyPair().publicKey, newKeyPair().publicKey];
-const [block4, block6] = [parseCidr("10.1.0.0/24"), parseCidr("fd01::/64")];
+const first = newKeyPair().publicKey;
+const second = newKeyPair().publicKey;
+const block4 = parseCidr("10.1.0.0/24");
+const block6 = parseCidr("fd01::/64");
 const settings: LinkSettings = {
   name,
   mtu: 1420,

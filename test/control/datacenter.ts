@@ -45,10 +45,13 @@ export class TestDatacenter {
 
   /** Starts a server, which ends with the test. Like every new fabric, each datacenter calls itself dc1. */
   async server({ listen = "127.0.0.1:0", limits, acl: policy }: ServerSpec = {}) {
-    const [store, clock, datacenter] = [this.store, this.#clock, "dc1"];
+    const store = this.store;
+    const clock = this.#clock;
+    const datacenter = "dc1";
     const registry = await Registry.open({ store, clock, datacenter });
     const parts = { store, registry, clock };
-    const [writer, issuer] = [new RegistryWriter(parts), new CertificateIssuer(parts)];
+    const writer = new RegistryWriter(parts);
+    const issuer = new CertificateIssuer(parts);
     const federation = await Federation.open({
       ...parts,
       issuer,
@@ -58,7 +61,12 @@ export class TestDatacenter {
       log: () => undefined,
     });
     const control = new ControlServer({
-      ...{ ...parts, writer, federation, name: "s", version: "test", trust: issuer },
+      ...parts,
+      writer,
+      federation,
+      name: "s",
+      version: "test",
+      trust: issuer,
       pools: new PoolAuthority(store, clock),
       http: async () => ({ status: 200, headers: [], body: new Uint8Array() }),
       httpStream: async ({ body }) => ({ status: 200, headers: [], body }),
@@ -95,7 +103,11 @@ export class TestDatacenter {
     };
     onTestFinished(close);
     return {
-      ...{ federation, issuer, http, close, linkStore: federation.linkStore },
+      federation,
+      issuer,
+      http,
+      close,
+      linkStore: federation.linkStore,
       address: await control.listen(listen),
       token: async (name = "reader") => (await issuer.createToken(linkTokenSpec(name, {}))).text,
       /** Registers an instance on the node `n`, with its address as its id. */

@@ -27,8 +27,10 @@ async function link(from: DatacenterServer, to: DatacenterServer, name = "dc2", 
 
 /** `there` exports `web`, but not `secret`. */
 async function unlinked(spec?: Parameters<TestDatacenter["server"]>[0]) {
-  const [dc1, dc2] = [new TestDatacenter(), new TestDatacenter()];
-  const [here, there] = [await dc1.server(spec), await dc2.server()];
+  const dc1 = new TestDatacenter();
+  const dc2 = new TestDatacenter();
+  const here = await dc1.server(spec);
+  const there = await dc2.server();
   await there.register(
     "web",
     "10.2.0.1",

@@ -27,7 +27,8 @@ export async function playDemo(json: boolean): Promise<boolean> {
   const script = new Script(json);
   const www = mkdtempSync(join(tmpdir(), "heddle-www-"));
   const lab = new Lab();
-  const [h1, h2] = [lab.addHost("h1", 1), lab.addHost("h2", 2)];
+  const h1 = lab.addHost("h1", 1);
+  const h2 = lab.addHost("h2", 2);
   const hosts = [h1, h2];
   const before = hosts.map((host) => host.snapshot());
   const fabric = new Fabric(h1);
@@ -143,7 +144,8 @@ async function attach(host: Host, runtimes: ReadonlyMap<Host, CniRuntime>): Prom
   const container = host.addContainer(`c${Math.random().toString(36).slice(2, 8)}`);
   const result = await runtimes.get(host)?.add({ containerId: container.id, netns: container.netns });
   const addresses = (result?.ips ?? []).map(({ address }) => address.split("/")[0] ?? "");
-  const [ipv4, ipv6] = [addresses.find((ip) => ip.includes(".")), addresses.find((ip) => ip.includes(":"))];
+  const ipv4 = addresses.find((ip) => ip.includes("."));
+  const ipv6 = addresses.find((ip) => ip.includes(":"));
   if (!ipv4 || !ipv6) throw new Error(`expected an address of each family, got ${addresses.join(", ")}`);
   return { host, container, ipv4, ipv6 };
 }

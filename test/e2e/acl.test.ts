@@ -13,7 +13,8 @@ const bearing = (path: string, token: string) => `${path}${path.includes("?") ? 
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   await cluster.registered(h2, { ID: "web", Name: "web", Address: "10.1.1.1", Port: 80 });
   await cluster.resolves("web.service.consul", ["10.1.1.1"]);
   await restartServer();

@@ -15,8 +15,10 @@ let [near, far]: [Member, Member] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
-  [near, far] = [await cluster.attach(h1), await cluster.attach(h2)];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  near = await cluster.attach(h1);
+  far = await cluster.attach(h2);
 });
 afterAll(() => cluster?.dispose());
 
@@ -80,7 +82,8 @@ function newToken(): string {
 }
 
 describe("a host with two uplinks", () => {
-  const [second, gateway] = ["10.77.3.99", "10.77.3.1"];
+  const second = "10.77.3.99";
+  const gateway = "10.77.3.1";
 
   test("is reached by the other one when its default route moves there", async () => {
     // Makes the segment.
@@ -191,7 +194,8 @@ longDescribe("a machine that was cloned", () => {
     const enter = ["unshare", "--mount", "--uts", "sh", "-c", booted, "sh"];
     await ready(startAgent(clone, ["--join-token", newToken()], enter));
     await waitFor("the clone to join", () => partOf(clone, "server")?.state === "ok" || undefined);
-    const [one, other] = [identityOf(h2), identityOf(clone)];
+    const one = identityOf(h2);
+    const other = identityOf(clone);
     expect([one.name, other.name]).toEqual(["h2", "web9"]);
     expect([one.id === other.id, one.vtepMac === other.vtepMac]).toEqual([false, false]);
     expect(cluster.fabric.ask(clone, "ipam", "show")).toBeDefined();
@@ -200,11 +204,11 @@ longDescribe("a machine that was cloned", () => {
   });
 
   test("is refused if it cannot be told apart from the original", async () => {
-    const twin = cluster.lab.addHost("twin", 1);
-    cpSync(h2.dataDir, twin.dataDir, { recursive: true });
-    await ready(startAgent(twin));
+    const copy = cluster.lab.addHost("copy", 1);
+    cpSync(h2.dataDir, copy.dataDir, { recursive: true });
+    await ready(startAgent(copy));
     const refused = () =>
-      partOf(twin, "server")?.summary.includes("another machine uses the identity of this node");
+      partOf(copy, "server")?.summary.includes("another machine uses the identity of this node");
     await waitFor("the refusal", () => refused() || undefined);
     expect(partOf(h2, "server")?.state).toBe("ok");
     await reaches(near, far);

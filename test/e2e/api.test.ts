@@ -11,7 +11,8 @@ let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
 });
 afterAll(() => cluster?.dispose());
 

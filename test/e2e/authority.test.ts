@@ -21,7 +21,8 @@ beforeAll(async () => {
     hosts: { h1: 1, h2: 1 },
     agent: (host) => (host.name === "h2" ? ["--https", `${host.address}:8501`] : []),
   });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
 });
 afterAll(() => cluster?.dispose());
 
@@ -73,7 +74,8 @@ test("is rotated while agents are connected; HTTPS clients that trust the previo
 longTest(
   "is reset after it was lost: nodes rejoin with one token, with their containers and addresses",
   async () => {
-    const [near, far] = [await cluster.attach(h1), await cluster.attach(h2)];
+    const near = await cluster.attach(h1);
+    const far = await cluster.attach(h2);
     const refused = h1.tryRun(h1.heddle("ca", "reset"));
     expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining("--force")]);
     const elsewhere = h2.tryRun(h2.heddle("ca", "reset", "--force"));

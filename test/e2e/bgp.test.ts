@@ -34,11 +34,9 @@ let [first, second, near, far]: [Member, Member, Member, Member] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 } });
-  [h1, h2, client] = [
-    cluster.host("h1"),
-    cluster.host("h2"),
-    cluster.lab.addOutsider("client", "10.99.0.0/24"),
-  ];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  client = cluster.lab.addOutsider("client", "10.99.0.0/24");
   cluster.lab.router.run(["ip", "address", "add", "fd99::1/64", "dev", "p-client", "nodad"]);
   client.run(["ip", "address", "add", "fd99::2/64", "dev", "eth0", "nodad"]);
   client.run(["ip", "-6", "route", "add", "default", "via", "fd99::1"]);
@@ -63,8 +61,10 @@ beforeAll(async () => {
   const pools = ["10.95.0.0/16", "fd95::/64"];
   cluster.fabric.ask(h1, "network", "create", "shop", "--pool", ...pools, "--advertise");
   cluster.fabric.ask(h1, "network", "create", "flat", "--pool", "10.96.0.0/16", "--backend", "bgp");
-  [first, second] = [await attach(h1, "shop"), await attach(h2, "shop")];
-  [near, far] = [await attach(h1, "flat"), await attach(h2, "flat")];
+  first = await attach(h1, "shop");
+  second = await attach(h2, "shop");
+  near = await attach(h1, "flat");
+  far = await attach(h2, "flat");
 });
 afterAll(async () => {
   // BIRD survives the agents, so it must be stopped on purpose.
@@ -143,12 +143,23 @@ describe("a top-of-rack router", () => {
     const add = (name: string, ...options: readonly string[]) =>
       cluster.fabric.ask(
         h1,
-        ...["bgp", "peer", "add", name, "--address", routerAddress, "--as", "65000"],
+        "bgp",
+        "peer",
+        "add",
+        name,
+        "--address",
+        routerAddress,
+        "--as",
+        "65000",
         ...options,
       );
     const peer = add("tor1", "--node", "h1", "--password-file", file) as BgpPeerShape;
     expect(peer).toEqual({
-      ...{ name: "tor1", address: routerAddress, as: 65_000, localAs: 64_512, nodes: ["h1"] },
+      name: "tor1",
+      address: routerAddress,
+      as: 65_000,
+      localAs: 64_512,
+      nodes: ["h1"],
       hasPassword: true,
     });
     add("tor2", "--node", "h2", "--bfd");

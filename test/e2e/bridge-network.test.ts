@@ -18,7 +18,8 @@ interface Member {
 }
 
 const lab = new DockerFabric(2);
-const [h1, h2] = [lab.host(0), lab.host(1)];
+const h1 = lab.host(0);
+const h2 = lab.host(1);
 const before = new Map<Host, readonly string[]>();
 const runtimes = new Map<Host, CniRuntime>();
 let [cni1, docker1, cni2, docker2]: [Member, Member, Member, Member] = [] as never;

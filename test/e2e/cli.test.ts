@@ -12,56 +12,54 @@ import { longTest } from "../suite.ts";
 import { joined } from "./conditions.ts";
 
 const commands = [
-  ...[
-    "up",
-    "server",
-    "agent",
-    "down",
-    "status",
-    "network create",
-    "network update",
-    "network ls",
-    "network rm",
-    "ipam show",
-  ],
-  ...["policy apply", "policy ls", "policy rm"],
-  ...[
-    "node ls",
-    "node forget",
-    "node revoke",
-    "ca show",
-    "ca status",
-    "ca rotate",
-    "ca reset",
-    "token create",
-    "token ls",
-    "token rm",
-    "kv get",
-    "kv put",
-    "kv ls",
-    "kv rm",
-    "kv export",
-    "kv import",
-    "service ls",
-    "render",
-    "service register",
-    "service deregister",
-    "service maintenance",
-    "node maintenance",
-    "event fire",
-    "event ls",
-    "watch",
-    "lock",
-    "acl bootstrap",
-    "acl token create",
-    "acl token ls",
-    "acl policy create",
-    "acl policy ls",
-    "dns",
-    "trace",
-    "cni install",
-    "cni uninstall",
-  ],
+  "up",
+  "server",
+  "agent",
+  "down",
+  "status",
+  "network create",
+  "network update",
+  "network ls",
+  "network rm",
+  "ipam show",
+  "policy apply",
+  "policy ls",
+  "policy rm",
+  "node ls",
+  "node forget",
+  "node revoke",
+  "ca show",
+  "ca status",
+  "ca rotate",
+  "ca reset",
+  "token create",
+  "token ls",
+  "token rm",
+  "kv get",
+  "kv put",
+  "kv ls",
+  "kv rm",
+  "kv export",
+  "kv import",
+  "service ls",
+  "render",
+  "service register",
+  "service deregister",
+  "service maintenance",
+  "node maintenance",
+  "event fire",
+  "event ls",
+  "watch",
+  "lock",
+  "acl bootstrap",
+  "acl token create",
+  "acl token ls",
+  "acl policy create",
+  "acl policy ls",
+  "dns",
+  "trace",
+  "cni install",
+  "cni uninstall",
 ].map((command) => command.split(" "));
 const endlessTimers = { NODE_OPTIONS: `--import=${new URL("endless-timers.ts", import.meta.url)}` };
 
@@ -215,7 +213,7 @@ describe("heddle up", () => {
       readyMs: expect.any(Number),
     });
     expect(heddle("kv", "put", "greeting", "hello", "--json").status).toBe(0);
-    const asked = [
+    const queries = [
       "status",
       "network ls",
       "ipam show",
@@ -225,7 +223,7 @@ describe("heddle up", () => {
       "service ls",
       "dns h1.node.consul",
     ];
-    for (const command of asked) {
+    for (const command of queries) {
       const { status, stdout } = heddle(...command.split(" "), "--json");
       expect({ command, status }).toEqual({ command, status: 0 });
       expect(() => JSON.parse(stdout) as unknown, command).not.toThrow();
@@ -260,10 +258,10 @@ describe("heddle up", () => {
   test("down --dry-run changes nothing; --purge leaves the host as it was, and can be repeated", async () => {
     const process = await up();
     await joined(host);
-    const held = host.snapshot();
+    const whileRunning = host.snapshot();
     const plan = running("down", "--purge", "--dry-run");
     expect(plan).toMatchObject({ status: 0, stdout: expect.stringContaining("stop heddle up") });
-    expect(difference(held, host.snapshot())).toEqual([]);
+    expect(difference(whileRunning, host.snapshot())).toEqual([]);
     expect(process.running).toBe(true);
 
     expect(running("down", "--purge", "--json").status).toBe(0);

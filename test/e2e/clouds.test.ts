@@ -240,7 +240,8 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
   });
 
   test("never sends an encrypted network in plain text, even without its device and with a plain route", async () => {
-    const [from, to] = [on(a2, "secret"), on(a1, "secret")];
+    const from = on(a2, "secret");
+    const to = on(a1, "secret");
     const sniffer = await Sniffer.start(a2.netns, "eth0", "icmp or udp port 4789");
     await allPairsTalk([from, to, on(a1)]);
     await fabric.killAgent(a2);

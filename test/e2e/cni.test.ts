@@ -151,7 +151,8 @@ describe("CHECK", () => {
 
 describe("GC", () => {
   test("removes unlisted attachments and keeps listed ones", async () => {
-    const [kept, stale] = [cluster.container(h1), cluster.container(h1)];
+    const kept = cluster.container(h1);
+    const stale = cluster.container(h1);
     await cni.add(kept.attachment);
     await cni.add(stale.attachment);
     await cni.gc([kept.attachment]);
@@ -209,7 +210,7 @@ describe("as the IPAM plugin of another plugin", () => {
   test.each<PluginConf>([{ type: "bridge", bridge: "br-plain", isGateway: true }, { type: "ptp" }])(
     "$type gets its addresses from the fabric, and releases them",
     async (conf) => {
-      const held = (await cluster.leases(h1)).length;
+      const leaseCount = (await cluster.leases(h1)).length;
       const runtime = cluster.cniWith(h1, delegating(conf), [debian]);
       const containers = [cluster.container(h1), cluster.container(h1)];
       const results = [];
@@ -227,7 +228,7 @@ describe("as the IPAM plugin of another plugin", () => {
         await runtime.del(attachment);
       }
       // The node keeps one address as the gateway.
-      expect((await cluster.leases(h1)).length - held).toBeLessThanOrEqual(1);
+      expect((await cluster.leases(h1)).length - leaseCount).toBeLessThanOrEqual(1);
       const kept = (await cluster.leases(h1)).filter(({ owner }) =>
         containers.some(({ id }) => id === owner.containerId),
       );

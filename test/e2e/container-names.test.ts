@@ -89,8 +89,18 @@ beforeAll(async () => {
   const run = (host: Host, name: string, network: string, ...more: readonly string[]) =>
     docker(
       host,
-      ...["run", "-d", "--name", name, "--network", network, "--stop-timeout", "1"],
-      ...[...more, image, "/bin/sleep", "3600"],
+      "run",
+      "-d",
+      "--name",
+      name,
+      "--network",
+      network,
+      "--stop-timeout",
+      "1",
+      ...more,
+      image,
+      "/bin/sleep",
+      "3600",
     );
   run(h1, "web1", "shop", "--network-alias", "web", "-l", "heddle.service=web", "--expose", "80");
   run(
@@ -156,7 +166,8 @@ describe("inside a container", () => {
   });
 
   test("an alias resolves on every host; a shared one gives the local container by short name, and both by full name", () => {
-    const [own1, own2] = [addressOf(h1, "web1", "shop"), addressOf(h2, "web2", "shop")];
+    const own1 = addressOf(h1, "web1", "shop");
+    const own2 = addressOf(h2, "web2", "shop");
     for (const [host, asker, own] of [
       [h1, "asker", own1],
       [h2, "asker2", own2],

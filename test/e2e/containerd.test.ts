@@ -17,7 +17,8 @@ let cri: CriClient;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  outside = cluster.host("h2");
   containerd = await Containerd.start(h1);
   cri = containerd.cri;
 });

@@ -167,7 +167,8 @@ test("two commands share a semaphore, and their children end with a signal or th
     const line = `(trap 'echo ended > ${file}; exit' TERM; (echo held > ${file}; exec sleep 600) & wait); true`;
     return host.start(wrapper("lock", "-n", "2", "locks/two", "--", line));
   };
-  const [first, second] = [hold("first"), hold("second")];
+  const first = hold("first");
+  const second = hold("second");
   await waitFor("both slots", () => (contentOf("first") && contentOf("second")) || undefined);
   first.kill("SIGTERM");
   expect([await first.ended, contentOf("first")]).toEqual([143, "ended\n"]);

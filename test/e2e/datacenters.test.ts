@@ -68,7 +68,8 @@ test("leaves out a colliding address and names it in the status, until the insta
 });
 
 test("renders the services of all datacenters, and follows them", async () => {
-  const [module, file] = [join(agent.dataDir, "all.ts"), join(agent.dataDir, "all.txt")];
+  const module = join(agent.dataDir, "all.ts");
+  const file = join(agent.dataDir, "all.txt");
   writeFileSync(
     module,
     `export default ({ datacenters, services }) => datacenters()

@@ -19,9 +19,13 @@ let [own, sibling, near, remote]: [Member, Member, Member, Member] = [] as never
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 } });
-  [h1, h2, far] = [cluster.host("h1"), cluster.host("h2"), cluster.host("far")];
-  [own, sibling] = [await cluster.attach(h1), await cluster.attach(h1)];
-  [near, remote] = [await cluster.attach(h2), await cluster.attach(far)];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  far = cluster.host("far");
+  own = await cluster.attach(h1);
+  sibling = await cluster.attach(h1);
+  near = await cluster.attach(h2);
+  remote = await cluster.attach(far);
 });
 afterAll(() => cluster?.dispose());
 
@@ -38,7 +42,7 @@ function ipv6Of({ result }: Member): string {
 }
 
 /** The route that a host takes to an address. */
-function way(host: Host, address: string): string {
+function routeTo(host: Host, address: string): string {
   return host.run(["ip", "-o", "route", "get", address]);
 }
 
@@ -46,7 +50,7 @@ function way(host: Host, address: string): string {
 async function goes(host: Host, address: string, by: string): Promise<void> {
   await waitFor(
     `${host.name} to reach ${address} ${by}`,
-    () => way(host, address).includes(by) || undefined,
+    () => routeTo(host, address).includes(by) || undefined,
     120_000,
   );
 }
@@ -63,8 +67,8 @@ describe("paths", () => {
     await goes(h1, near.ipv4, `via ${h2.address} dev eth0`);
     await goes(h2, own.ipv4, `via ${h1.address} dev eth0`);
     await goes(h1, ipv6Of(near), "dev eth0");
-    expect(way(h1, remote.ipv4)).toContain("dev heddle0");
-    expect(way(far, own.ipv4)).toContain("dev heddle0");
+    expect(routeTo(h1, remote.ipv4)).toContain("dev heddle0");
+    expect(routeTo(far, own.ipv4)).toContain("dev heddle0");
   });
 
   test("packets between hosts of one segment are not encapsulated, and keep their source", async () => {
@@ -77,7 +81,7 @@ describe("paths", () => {
     await sniffer.stop();
   });
 
-  test(`every container has the MTU that the longest way takes, ${mtu}, and packets of that size arrive`, async () => {
+  test(`every container has the MTU that the longest path allows, ${mtu}, and packets of that size arrive`, async () => {
     for (const { container } of [own, near, remote])
       expect(container.run(["ip", "-o", "link", "show", "eth0"])).toContain(`mtu ${mtu}`);
     const payload = mtu - 28;
@@ -107,7 +111,7 @@ describe("the external network", () => {
   });
 
   test("may have addresses of the pool: the host reaches them as without Heddle", () => {
-    expect(way(h1, "10.90.255.254")).toContain(`via ${router} dev eth0`);
+    expect(routeTo(h1, "10.90.255.254")).toContain(`via ${router} dev eth0`);
   });
 });
 
@@ -120,7 +124,7 @@ describe("the host itself", () => {
     ["IPv6", () => ipv6Of(remote)],
   ])("reaches containers behind the tunnel over %s, and their answers come back in it", async (_, ip) => {
     const source = await waitFor("the host to have an address in the fabric", () => {
-      const [, src = "none"] = / src (\S+)/.exec(way(h1, ip())) ?? [];
+      const [, src = "none"] = / src (\S+)/.exec(routeTo(h1, ip())) ?? [];
       return ownAddresses().includes(` ${src}/`) ? src : undefined;
     });
     const sniffer = await Sniffer.start(cluster.lab.path("core"), "s1", "icmp or icmp6 or udp port 4789");

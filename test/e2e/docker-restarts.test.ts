@@ -11,7 +11,8 @@ import { restartMatrix } from "../lab/restart-matrix.ts";
 import { longDescribe } from "../suite.ts";
 
 const lab = new DockerFabric(2);
-const [h1, h2] = [lab.host(0), lab.host(1)];
+const h1 = lab.host(0);
+const h2 = lab.host(1);
 
 restartMatrix(lab, {
   "killed agent": {
@@ -62,8 +63,17 @@ longDescribe("without a server", () => {
     lab.run(h1, "demo", "warm");
     lab.docker(
       h1,
-      ...["network", "create", "-d", "heddle", "--ipam-driver", "heddle"],
-      ...["--subnet", "10.93.0.0/16", "--ip-range", "10.93.7.0/24", "ranged"],
+      "network",
+      "create",
+      "-d",
+      "heddle",
+      "--ipam-driver",
+      "heddle",
+      "--subnet",
+      "10.93.0.0/16",
+      "--ip-range",
+      "10.93.7.0/24",
+      "ranged",
     );
     lab.run(h1, "ranged", "warm2");
     lab.fabric.server.kill("SIGSTOP");

@@ -6,7 +6,8 @@ import { image } from "../lab/engine.ts";
 import { longDescribe, longTest } from "../suite.ts";
 
 const lab = new DockerFabric(2);
-const [h1, h2] = [lab.host(0), lab.host(1)];
+const h1 = lab.host(0);
+const h2 = lab.host(1);
 const dual = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64", "-o", "heddle.network=demo"];
 
 beforeAll(async () => {
@@ -267,7 +268,8 @@ longDescribe("networks are isolated", () => {
 
   test("an internal one has no external access, not even with a manual route, and its ports are not published", async () => {
     lab.createNetwork("inner", "--internal", "--subnet", "10.91.0.0/16");
-    const [one, two] = [lab.run(h1, "inner", "c1", "-p", "8083:80"), lab.run(h2, "inner", "c2")];
+    const one = lab.run(h1, "inner", "c1", "-p", "8083:80");
+    const two = lab.run(h2, "inner", "c2");
     const other = lab.run(h1, "demo", "c3");
     addDefaultRoute(h1, "c1");
     await lab.reaches(one, two.ipv4);
@@ -313,8 +315,8 @@ longDescribe("networks are isolated", () => {
     expect(across).toEqual([]);
     for (const { host, name } of [apart, open1, open2]) {
       expect(lab.pings({ host, name }, "10.77.1.1")).toBe(true);
-      const asked = asking("10.77.1.10", 8084);
-      expect(lab.docker(host, "exec", name, "/bin/sh", "-c", asked)).toContain("hello from web3");
+      const request = asking("10.77.1.10", 8084);
+      expect(lab.docker(host, "exec", name, "/bin/sh", "-c", request)).toContain("hello from web3");
     }
     await lab.removeContainers();
     for (const host of lab.hosts)

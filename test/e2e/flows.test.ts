@@ -335,7 +335,7 @@ describe("a container that inherits an address", () => {
 
     if (isDown) await cluster.fabric.agent(h2).stop();
     await remove(friend);
-    const heir = await attach(hostOf(), `app=stranger;IP=${friend.ipv4}`);
+    const heir = await attach(hostOf(), `app=other;IP=${friend.ipv4}`);
     if (isDown) await cluster.startAgent(h2);
     // Its own node has deleted the flows before the interface exists.
     if (hostOf() === h2)

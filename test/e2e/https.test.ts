@@ -8,7 +8,8 @@ import { type Finished, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
-const [serverPort, agentPort] = [8511, 8501];
+const serverPort = 8511;
+const agentPort = 8501;
 let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 let bundle: string;
@@ -19,7 +20,8 @@ beforeAll(async () => {
     server: ["--https", `0.0.0.0:${serverPort}`, "--http-host", "api.example"],
     agent: (host) => (host.name === "h2" ? ["--https", `${host.address}:${agentPort}`] : []),
   });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   const directory = mkdtempSync(join(tmpdir(), "heddle-https-"));
   bundle = join(directory, "ca.pem");
   writeFileSync(bundle, h2.run(h2.heddle("ca", "show")));
@@ -59,8 +61,18 @@ test("an agent and a server are reached from other hosts by address and by the n
 test("openssl sees TLS 1.2 and HTTP/1.1, verified", () => {
   const { status, stdout } = h1.tryRun(
     [
-      ...["openssl", "s_client", "-connect", `${h2.address}:${agentPort}`, "-CAfile", bundle],
-      ...["-verify_return_error", "-verify_ip", h2.address, "-tls1_2", "-alpn", "h2,http/1.1"],
+      "openssl",
+      "s_client",
+      "-connect",
+      `${h2.address}:${agentPort}`,
+      "-CAfile",
+      bundle,
+      "-verify_return_error",
+      "-verify_ip",
+      h2.address,
+      "-tls1_2",
+      "-alpn",
+      "h2,http/1.1",
     ],
     { input: "" },
   );
@@ -119,14 +131,19 @@ describe("a certificate of the operator's own", () => {
     writeFileSync(clients, people.certificate);
     const ca = join(directory, "ca.pem");
     writeFileSync(ca, authority.certificate);
-    const [mine, mineKey] = [join(directory, "me.pem"), join(directory, "me-key.pem")];
+    const mine = join(directory, "me.pem");
+    const mineKey = join(directory, "me-key.pem");
     const me = await people.identify("me");
     writeFileSync(mine, me.cert);
     writeFileSync(mineKey, me.key);
     await cluster.fabric.agent(h2).stop();
     const agent = await cluster.fabric.startAgent(
       h2,
-      ...["--https", `${h2.address}:${agentPort}`, ...files, "--https-client-ca", clients],
+      "--https",
+      `${h2.address}:${agentPort}`,
+      ...files,
+      "--https-client-ca",
+      clients,
     );
     const url = `https://own.example:${agentPort}/v1/agent/self`;
     const at = ["--resolve", `own.example:${agentPort}:${h2.address}`, "--cacert", ca];
@@ -149,7 +166,11 @@ describe("a certificate of the operator's own", () => {
   const server = (...options: readonly string[]) =>
     h1.tryRun([
       ...h1.heddle("server", "--store", "memory", "--http", "127.0.0.1:8599", "--grpc", "127.0.0.1:8598"),
-      ...["--data-dir", directory, "--run-dir", directory, ...options],
+      "--data-dir",
+      directory,
+      "--run-dir",
+      directory,
+      ...options,
     ]);
 
   test.each([
@@ -173,9 +194,18 @@ describe("a certificate of the operator's own", () => {
 
   test("is refused where the process may not read it", () => {
     const { status, stderr } = h1.tryRun([
-      ...["setpriv", "--reuid", "65534", "--clear-groups"],
+      "setpriv",
+      "--reuid",
+      "65534",
+      "--clear-groups",
       ...h1.heddle("server", "--store", "memory", "--http", "127.0.0.1:8599", "--grpc", "127.0.0.1:8598"),
-      ...["--data-dir", "/tmp", "--run-dir", mkdtempSync("/tmp/nobody-"), "--https", ":8597", ...files],
+      "--data-dir",
+      "/tmp",
+      "--run-dir",
+      mkdtempSync("/tmp/nobody-"),
+      "--https",
+      ":8597",
+      ...files,
     ]);
     expect([status, stderr]).toEqual([expect.any(Number), expect.stringMatching(/permission denied/)]);
   });
@@ -192,7 +222,13 @@ describe("a certificate of the operator's own", () => {
         "--data-dir",
         directory,
       ),
-      ...["--run-dir", directory, "--http", "127.0.0.1:8599", "--dns", "127.0.0.1:8596", "--no-docker"],
+      "--run-dir",
+      directory,
+      "--http",
+      "127.0.0.1:8599",
+      "--dns",
+      "127.0.0.1:8596",
+      "--no-docker",
     ]);
     expect([status, stderr]).toEqual([2, expect.stringMatching(/add --https-cert/)]);
   });

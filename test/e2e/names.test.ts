@@ -5,8 +5,9 @@ import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 import { longDescribe } from "../suite.ts";
 
-/** TTL of a node lease, and the time allowed from its expiry until the node is critical. */
-const [leaseTtlMs, removalMs] = [10_000, 3000];
+const leaseTtlMs = 10_000;
+/** Time allowed from the expiry of a node lease until the node is critical. */
+const removalMs = 3000;
 const router = "10.77.1.1";
 
 let cluster: TestCluster;
@@ -17,30 +18,29 @@ let upstream: Background;
 
 beforeAll(async () => {
   const agent = ({ name, address }: Host) => [
-    ...["--upstream", router],
+    "--upstream",
+    router,
     // An address that external clients can query.
     ...(name === "open" ? ["--dns", `${address}:8600`] : []),
   ];
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2, open: 1 }, agent });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   both = [h1, h2];
   upstream = new Background([
-    ...[
-      "nsenter",
-      `--net=${cluster.lab.path("core")}`,
-      "dnsmasq",
-      "--no-daemon",
-      "--no-resolv",
-      "--no-hosts",
-    ],
-    ...[
-      "--user=root",
-      "--bind-interfaces",
-      `--listen-address=${router}`,
-      "--address=/example.test/198.51.100.7",
-    ],
+    "nsenter",
+    `--net=${cluster.lab.path("core")}`,
+    "dnsmasq",
+    "--no-daemon",
+    "--no-resolv",
+    "--no-hosts",
+    "--user=root",
+    "--bind-interfaces",
+    `--listen-address=${router}`,
+    "--address=/example.test/198.51.100.7",
   ]);
-  [first, second] = [await cluster.attach(h1), await cluster.attach(h2)];
+  first = await cluster.attach(h1);
+  second = await cluster.attach(h2);
   for (const [{ host, ipv4 }, tags] of [
     [first, ["blue"]],
     [second, ["green"]],
@@ -187,7 +187,8 @@ describe("a registration", () => {
 
   test("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {
-      const [name, address] = [`fresh-${i}.service.consul`, `10.99.2.${i + 1}`];
+      const name = `fresh-${i}.service.consul`;
+      const address = `10.99.2.${i + 1}`;
       expect(cluster.digWhole(h2, name).stdout).toContain("status: NXDOMAIN");
       await cluster.registered(h1, { ID: `fresh-${i}`, Name: `fresh-${i}`, Address: address, Port: 80 });
       // Ends before any periodic repair: anti-entropy runs once per minute, and a view in use is never reopened.

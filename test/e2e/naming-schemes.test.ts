@@ -15,7 +15,8 @@ beforeAll(async () => {
     agent,
     server: ["--naming", "mesos"],
   });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
 });
 afterAll(() => cluster?.dispose());
 

@@ -19,7 +19,8 @@ let [h1, outside]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  outside = cluster.host("h2");
   cluster.fabric.ask(h1, "network", "create", "blue", "--pool", "10.94.0.0/24");
 });
 afterAll(() => cluster?.dispose());
@@ -57,15 +58,18 @@ describe("behind Heddle", () => {
       "tbf",
     ],
     ["firewall", { type: "firewall" }, () => h1.run(["iptables", "-S"]), "CNI-FORWARD"],
-  ])("%s does its work, the container has connectivity and CHECK passes", async (_, plugin, look, sign) => {
-    const runtime = chain(heddle, plugin);
-    const container = cluster.container(h1);
-    const ip = ipv4Of(await runtime.add(container.attachment));
-    expect(look(container)).toContain(sign);
-    expect(talks(container, ip)).toEqual([true, true]);
-    await runtime.check(container.attachment);
-    await runtime.del(container.attachment);
-  });
+  ])(
+    "%s does its work, the container has connectivity and CHECK passes",
+    async (_, plugin, observe, sign) => {
+      const runtime = chain(heddle, plugin);
+      const container = cluster.container(h1);
+      const ip = ipv4Of(await runtime.add(container.attachment));
+      expect(observe(container)).toContain(sign);
+      expect(talks(container, ip)).toEqual([true, true]);
+      await runtime.check(container.attachment);
+      await runtime.del(container.attachment);
+    },
+  );
 
   test("portmap publishes a port that Heddle publishes as well", async () => {
     const capabilities = { portMappings: true };
@@ -118,7 +122,8 @@ describe("with Heddle as IPAM", () => {
 
 test("another plugin can use the interface's name as soon as DEL has returned", async () => {
   const container = cluster.container(h1);
-  const [first, second] = [chain(heddle), chain({ type: "ptp", ipam: { type: "heddle", network: "blue" } })];
+  const first = chain(heddle);
+  const second = chain({ type: "ptp", ipam: { type: "heddle", network: "blue" } });
   for (let round = 0; round < 3; round++) {
     await first.add(container.attachment);
     await first.del(container.attachment);

@@ -14,12 +14,22 @@ let podman: Podman;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, outside] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  outside = cluster.host("h2");
   cluster.fabric.ask(h1, "network", "create", "blue", "--pool", "10.93.0.0/24");
   const { binDir, confDir } = h1;
   cluster.fabric.ask(
     h1,
-    ...["cni", "install", "--network", "demo", "--bin-dir", binDir, "--conf-dir", confDir, "--also", "blue"],
+    "cni",
+    "install",
+    "--network",
+    "demo",
+    "--bin-dir",
+    binDir,
+    "--conf-dir",
+    confDir,
+    "--also",
+    "blue",
   );
   podman = new Podman(h1, "demo");
 });

@@ -21,7 +21,8 @@ let log: Background;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   database = await attach(h1, "app=db");
   log = database.container.start([process.execPath, program, "listen", `${port}`]);
 });
@@ -53,7 +54,8 @@ async function arrives(name: string): Promise<void> {
 /** Resolves when no packet of `name` arrives while 20 of `other` do. */
 async function stops(name: string, other: string): Promise<void> {
   await waitFor(`${name} to be closed out`, async () => {
-    const [before, from] = [arrived(name).length, arrived(other).length];
+    const before = arrived(name).length;
+    const from = arrived(other).length;
     await waitFor(`packets of ${other}`, () => arrived(other).length > from + 20 || undefined);
     return arrived(name).length === before || undefined;
   });
@@ -79,22 +81,24 @@ function apply(...rules: readonly string[]): void {
 const fromWeb = "from: [{podSelector: {matchLabels: {app: web}}}]";
 
 test("a policy admits the containers that it names, on every host, and nobody else", async () => {
-  const [near, far] = [await attach(h1, "app=web"), await attach(h2, "app=web")];
-  const [stranger, guest] = [await attach(h1, "app=other"), await attach(h2, "")];
-  for (const [name, { container }] of Object.entries({ near, far, stranger, guest })) send(container, name);
-  for (const name of ["near", "far", "stranger", "guest"]) await arrives(name);
+  const near = await attach(h1, "app=web");
+  const far = await attach(h2, "app=web");
+  const outsider = await attach(h1, "app=other");
+  const guest = await attach(h2, "");
+  for (const [name, { container }] of Object.entries({ near, far, outsider, guest })) send(container, name);
+  for (const name of ["near", "far", "outsider", "guest"]) await arrives(name);
   apply(fromWeb);
   // A sender that pauses would look like one that is closed out.
   await waitFor("the table", () => h1.run(["nft", "list", "tables"]).includes("heddle_policy"));
   await arrives("far");
-  await stops("stranger", "far");
+  await stops("outsider", "far");
   await stops("guest", "far");
   await arrives("near");
 });
 
 /** Lets the agents do something meanwhile, and fails if a packet of an admitted container is lost or another one gets through. */
 async function nothingChanges(meanwhile: () => Promise<void>): Promise<void> {
-  const refused = () => [arrived("stranger").length, arrived("guest").length];
+  const refused = () => [arrived("outsider").length, arrived("guest").length];
   const before = refused();
   const from = { near: arrived("near").at(-1) ?? 0, far: arrived("far").at(-1) ?? 0 };
   await meanwhile();
@@ -186,7 +190,7 @@ test("a changed policy applies at once, and without it everybody gets through ag
     return log.stdout === before || undefined;
   });
   cluster.fabric.ask(h1, "policy", "rm", "demo/db");
-  for (const name of ["far", "stranger", "guest"]) await arrives(name);
+  for (const name of ["far", "outsider", "guest"]) await arrives(name);
   await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 

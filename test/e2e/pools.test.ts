@@ -13,7 +13,8 @@ const lab = new Lab();
 let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(() => {
-  [h1, h2] = [lab.addHost("h1", 1), lab.addHost("h2", 2)];
+  h1 = lab.addHost("h1", 1);
+  h2 = lab.addHost("h2", 2);
   run(["nsenter", `--net=${lab.path("core")}`, "ip", "address", "add", `${client}/32`, "dev", "lo"]);
 });
 afterAll(() => lab.dispose());

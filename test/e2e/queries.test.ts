@@ -12,7 +12,8 @@ let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   for (const host of [h1, h2]) await cluster.registered(host, { ID: "web", Name: "web", Port: 80 });
 });
 afterAll(() => cluster?.dispose());
@@ -24,7 +25,7 @@ async function json(host: Host, method: string, path: string, body?: object) {
 }
 
 /** In the order of the answer. */
-const asked = (host: Host, name: string) =>
+const resolve = (host: Host, name: string) =>
   cluster.digWhole(host, name).stdout.match(/(?<=\sIN\sA\s)\S+/g) ?? [];
 
 test("a template made on one host answers names on the other, until it is gone", async () => {
@@ -34,8 +35,8 @@ test("a template made on one host answers names on the other, until it is gone",
     Service: { Service: "${name.suffix}" },
     DNS: { TTL: "17s" },
   });
-  await waitFor("the query's name", async () => asked(h2, "of-web.query.consul").length === 2 || undefined);
-  expect(asked(h2, "of-web.query.consul").toSorted()).toEqual([h1.address, h2.address].toSorted());
+  await waitFor("the query's name", async () => resolve(h2, "of-web.query.consul").length === 2 || undefined);
+  expect(resolve(h2, "of-web.query.consul").toSorted()).toEqual([h1.address, h2.address].toSorted());
   expect(cluster.digWhole(h2, "of-web.query.consul").stdout).toMatch(/of-web\.query\.consul\.\s+17\s+IN/);
   expect(cluster.digWhole(h2, "of-none.query.consul").stdout).toContain("status: NXDOMAIN");
   await json(h1, "DELETE", `/v1/query/${ID}`);
@@ -63,8 +64,8 @@ test("_agent is the host where the question was asked, in HTTP and in DNS", asyn
     expect(nodes.map((one: { Node: { Address: string } }) => one.Node.Address)).toEqual(order);
     const { Nodes } = await json(host, "GET", "/v1/query/near/execute");
     expect(Nodes.map((one: { Node: { Address: string } }) => one.Node.Address)).toEqual(order);
-    await waitFor("the name", async () => asked(host, "near.query.consul").length === 2 || undefined);
-    for (let turn = 0; turn < 5; turn++) expect(asked(host, "near.query.consul")).toEqual(order);
+    await waitFor("the name", async () => resolve(host, "near.query.consul").length === 2 || undefined);
+    for (let turn = 0; turn < 5; turn++) expect(resolve(host, "near.query.consul")).toEqual(order);
   }
 });
 
@@ -78,10 +79,10 @@ test("an alias follows a service of another host", async () => {
     Port: 2,
     Check: { CheckID: "alias", ...alias },
   });
-  const status = (wanted: string) =>
-    waitFor(`the alias to be ${wanted}`, async () => {
+  const status = (expected: string) =>
+    waitFor(`the alias to be ${expected}`, async () => {
       const checks = await json(h2, "GET", "/v1/agent/checks");
-      return checks.alias?.Status === wanted || undefined;
+      return checks.alias?.Status === expected || undefined;
     });
   await status("passing");
   await json(h1, "PUT", "/v1/agent/check/fail/beat");

@@ -110,7 +110,8 @@ class Etcd {
   }
 
   async start(): Promise<void> {
-    const [client, peer] = ["http://127.0.0.1:2379", "http://127.0.0.1:2380"];
+    const client = "http://127.0.0.1:2379";
+    const peer = "http://127.0.0.1:2380";
     const listen = [
       "--listen-client-urls",
       client,
@@ -172,7 +173,7 @@ async function expectWhole(
   await leased(lab, hosts);
 }
 
-async function openStage(): Promise<TestCluster> {
+async function openCluster(): Promise<TestCluster> {
   return TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     // Blocks of four, so that each node needs several.
@@ -186,8 +187,9 @@ describe("a store that is lost without a backup", () => {
   let members: Member[] = [];
 
   beforeAll(async () => {
-    lab = await openStage();
-    [h1, h2] = [lab.host("h1"), lab.host("h2")];
+    lab = await openCluster();
+    h1 = lab.host("h1");
+    h2 = lab.host("h2");
     for (const host of [h1, h2, h1, h2, h1, h2, h1, h2, h1, h2, h1, h2])
       members = [...members, await lab.attach(host)];
   });
@@ -241,7 +243,8 @@ describe("a store that is lost without a backup", () => {
     lab.fabric.ask(h1, "recover", "finish");
     await lab.connected([h1, h2]);
     expect(await leased(lab, [h1])).toEqual(before);
-    const [fresh, far] = [await lab.attach(h1), members[1] as Member];
+    const fresh = await lab.attach(h1);
+    const far = members[1] as Member;
     await reaches(fresh, far);
   });
 });
@@ -252,8 +255,9 @@ describe("a store that is lost with a backup", () => {
   let members: Member[] = [];
 
   beforeAll(async () => {
-    lab = await openStage();
-    [h1, h2] = [lab.host("h1"), lab.host("h2")];
+    lab = await openCluster();
+    h1 = lab.host("h1");
+    h2 = lab.host("h2");
     for (const host of [h1, h2, h1, h2]) members = [...members, await lab.attach(host)];
   });
   afterAll(() => lab?.dispose());
@@ -336,8 +340,9 @@ longDescribe("an etcd that is restored in place under a running server", () => {
   let members: Member[] = [];
 
   beforeAll(async () => {
-    lab = await openStage();
-    [h1, h2] = [lab.host("h1"), lab.host("h2")];
+    lab = await openCluster();
+    h1 = lab.host("h1");
+    h2 = lab.host("h2");
     // The same fabric over etcd: moved by a backup, as an operator would.
     const archive = join(h1.dataDir, "move.heddle");
     h1.run(h1.heddle("snapshot", "save", archive, "--all"));

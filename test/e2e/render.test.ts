@@ -235,7 +235,8 @@ test("wrong registrations are left out and logged by the ready modules and the e
 
 test("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
   const latin1 = Buffer.from("# caf\xe9\r\n", "latin1");
-  const [value, copy] = [node.path("value"), node.path("copy")];
+  const value = node.path("value");
+  const copy = node.path("copy");
   writeFileSync(value, latin1);
   run([...heddleCommand("kv", "put", "latin1", `@${value}`), "--run-dir", node.path("run/")]);
   run(render(node.path("copy.ts", 'export default ({ key }) => key("latin1");'), "--once", "--output", copy));
@@ -310,7 +311,8 @@ export default render;
 
   test("has several files checked in their final places, and replaced together", () => {
     const command = nginxCommand().join(" ");
-    const [site, types] = [`${node.path("conf.d/")}site.conf`, node.path("types")];
+    const site = `${node.path("conf.d/")}site.conf`;
+    const types = node.path("types");
     writeFileSync(types, "map $host $kind { default good; }\n");
     const motto = `a "b" \\ ; } #`;
     const write = (value: string) =>
@@ -335,7 +337,8 @@ export default render;
 
 test("completes a rendering after kill -9 during its check and before its reload", async () => {
   const folder = node.path("killed/");
-  const [file, reloaded] = [node.path("killed/a", "old"), node.path("reloaded")];
+  const file = node.path("killed/a", "old");
+  const reloaded = node.path("reloaded");
   const module = node.path("new.ts", 'export default () => "new";');
   const once = (...flags: readonly string[]) =>
     node.run(render(module, "--once", "--output", file, ...flags)).ended;

@@ -8,7 +8,8 @@ import { Lab } from "../lab/lab.ts";
 import { joined } from "./conditions.ts";
 
 const lab = new Lab();
-const [h1, h2] = [lab.addHost("h1", 1), lab.addHost("h2", 1)];
+const h1 = lab.addHost("h1", 1);
+const h2 = lab.addHost("h2", 1);
 const root = "5c1f0d52-7c1e-4b0a-9a55-0123456789ab";
 let up: Background;
 let agent: Background;

@@ -140,32 +140,24 @@ describe("two servers over one etcd", () => {
     expect((await status()).filter(({ details }) => details.reclaims)).toHaveLength(1);
   });
 
-  longTest(
-    "lose no registration when one dies: the agent moves, what is registered meanwhile arrives",
-    async () => {
-      await put(`${agentHttp}/v1/agent/service/register`, { Name: "web", Port: 80 });
-      await waitFor(
-        "web at the second server",
-        async () => (await passing(second, "web")) === 1 || undefined,
-      );
-      await first.process.killHard();
-      const startMs = performance.now();
-      await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
-      await arrivesWhileAlive("late");
-      process.stdout.write(
-        `agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`,
-      );
-      await waitFor(
-        "the second server to do the work of both",
-        async () => (await storeStatus(second)).details.reclaims || undefined,
-        40_000,
-      );
-      await waitFor(
-        "the dead server to leave",
-        async () => (await passing(second, "consul")) === 1 || undefined,
-      );
-    },
-  );
+  test("lose no registration when one dies: the agent moves, what is registered meanwhile arrives", async () => {
+    await put(`${agentHttp}/v1/agent/service/register`, { Name: "web", Port: 80 });
+    await waitFor("web at the second server", async () => (await passing(second, "web")) === 1 || undefined);
+    await first.process.killHard();
+    const startMs = performance.now();
+    await put(`${agentHttp}/v1/agent/service/register`, { Name: "late", Port: 81 });
+    await arrivesWhileAlive("late");
+    process.stdout.write(`agent moved and registered after ${Math.round(performance.now() - startMs)} ms\n`);
+    await waitFor(
+      "the second server to do the work of both",
+      async () => (await storeStatus(second)).details.reclaims || undefined,
+      40_000,
+    );
+    await waitFor(
+      "the dead server to leave",
+      async () => (await passing(second, "consul")) === 1 || undefined,
+    );
+  });
 
   test("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {
     const index = (await fetch(`${second.http}/v1/kv/parked`)).headers.get("x-consul-index") ?? "1";

@@ -16,9 +16,14 @@ let address = "";
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 } });
-  [h1, h2, far] = [cluster.host("h1"), cluster.host("h2"), cluster.host("far")];
-  [one, two, three] = [await cluster.attach(h1), await cluster.attach(h2), await cluster.attach(far)];
-  [near, remote] = [await cluster.attach(h1), await cluster.attach(far)];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  far = cluster.host("far");
+  one = await cluster.attach(h1);
+  two = await cluster.attach(h2);
+  three = await cluster.attach(far);
+  near = await cluster.attach(h1);
+  remote = await cluster.attach(far);
   for (const [name, member] of Object.entries({ one, two, three })) {
     const server = member.container.start([...program, "serve", name, `${instancePort}`]);
     await waitFor(`${name} to serve`, () => server.stdout.includes("ready") || undefined);
@@ -32,7 +37,10 @@ afterAll(() => cluster?.dispose());
 function register(service: string, name: string, { host, ipv4, result }: Member, meta = {}): Promise<void> {
   const ipv6 = result.ips?.map((ip) => ip.address.split("/")[0] ?? "").find((ip) => ip.includes(":"));
   return cluster.registered(host, {
-    ...{ Name: service, ID: `${service}-${name}`, Address: ipv4, Port: instancePort },
+    Name: service,
+    ID: `${service}-${name}`,
+    Address: ipv4,
+    Port: instancePort,
     TaggedAddresses: { lan_ipv6: { Address: ipv6, Port: instancePort } },
     Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80", ...meta },
     Check: { CheckID: `${service}-${name}`, TTL: "24h", Status: "passing" },

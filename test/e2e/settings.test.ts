@@ -117,7 +117,12 @@ test("a name that DNS cannot carry does not resolve, and services are listed onc
     ["web", "b\u001b[2J"],
   ])
     host.run([
-      ...["curl", "-sf", "-X", "PUT", "-d", JSON.stringify({ Name, ID })],
+      "curl",
+      "-sf",
+      "-X",
+      "PUT",
+      "-d",
+      JSON.stringify({ Name, ID }),
       "http://127.0.0.1:8500/v1/agent/service/register",
     ]);
   const lines = () => heddle("service", "ls").stdout.trim().split("\n");

@@ -1,4 +1,4 @@
-/** The ways into a node with real agents: one walk over the source table, and the node's tables as others see them. */
+/** The paths into a node with real agents: one walk over the source table, and the node's tables as others see them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";

@@ -16,8 +16,10 @@ let [left, right]: [Member, Member] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
-  [left, right] = [await cluster.attach(h1), await cluster.attach(h2)];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  left = await cluster.attach(h1);
+  right = await cluster.attach(h2);
   await reaches(left, right);
 });
 afterAll(() => cluster?.dispose());

@@ -22,12 +22,17 @@ let files: string;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
-  [web, db] = [await cluster.attach(h1), await cluster.attach(h2)];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  web = await cluster.attach(h1);
+  db = await cluster.attach(h2);
   files = mkdtempSync(join(tmpdir(), "heddle-trace-"));
   db.container.serveHttp(port, files);
   await cluster.registered(h2, {
-    ...{ ID: "db-1", Name: "db", Address: db.ipv4, Port: port },
+    ID: "db-1",
+    Name: "db",
+    Address: db.ipv4,
+    Port: port,
     Check: { CheckID: "db-alive", Name: "alive", TTL: "10m", Status: "passing" },
   });
   await cluster.resolves(service, [db.ipv4]);
@@ -123,7 +128,9 @@ describe("a connection that works", () => {
 
   test("follows a published port of a node to its container", async () => {
     const runtime = cluster.cniWith(h2, {
-      ...{ type: "heddle", network: "demo", capabilities: { portMappings: true } },
+      type: "heddle",
+      network: "demo",
+      capabilities: { portMappings: true },
     });
     const container = cluster.container(h2);
     const portMappings = [{ hostPort: 8088, containerPort: port, protocol: "tcp" }];
@@ -134,7 +141,8 @@ describe("a connection that works", () => {
     const { hops } = await trace(web.container.id, "h2:8088");
     expect(hops).toContainEqual(
       expect.objectContaining({
-        ...{ node: "h2", hop: "nat" },
+        node: "h2",
+        hop: "nat",
         text: `port 8088 leads to container port ${address}:${port}`,
       }),
     );
@@ -184,7 +192,8 @@ describe("the first broken hop is named when", () => {
     writeFileSync(
       file,
       JSON.stringify({
-        ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
+        apiVersion: "networking.k8s.io/v1",
+        kind: "NetworkPolicy",
         metadata: { name: "safe", namespace: "demo" },
         spec: { podSelector: { matchLabels: { app: "safe" } }, policyTypes: ["Ingress"] },
       }),
@@ -301,10 +310,12 @@ describe("the first broken hop is named when", () => {
     h2.run(["nft", "add chain inet office guard { type filter hook forward priority 0 ; }"]);
     h2.run(["nft", `add rule inet office guard tcp dport ${port} drop`]);
     const { broken } = await names({
-      ...{ hop: "firewall", node: "h2", to: () => service },
+      hop: "firewall",
+      node: "h2",
+      to: () => service,
       text: "chain guard of table inet office drops",
     });
-    // The cure is a command that works.
+    // The fix is a command that works.
     h2.run(["sh", "-c", /`(nft [^`]+)`/.exec(broken?.cure ?? "")?.[1] ?? "false"]);
     await works();
     h2.run(["nft", "delete table inet office"]);

@@ -12,7 +12,8 @@ let [h1, h2]: [Host, Host] = [] as never;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
 });
 afterAll(() => cluster?.dispose());
 
@@ -63,7 +64,10 @@ test("a revoked node loses access immediately, and rejoins with its own token", 
 test("a malformed token is refused before anything starts", () => {
   const { status, stderr } = h2.tryRun([
     ...h2.heddle("agent", "--server", "10.77.1.10:8502", "--join-token", "hunter2"),
-    ...["--data-dir", `${h2.dataDir}-other`, "--run-dir", `${h2.dataDir}-run`],
+    "--data-dir",
+    `${h2.dataDir}-other`,
+    "--run-dir",
+    `${h2.dataDir}-run`,
   ]);
   expect([status, stderr]).toEqual([1, expect.stringContaining("CONTROL_TOKEN_INVALID")]);
   expect(stderr).not.toContain("hunter2");

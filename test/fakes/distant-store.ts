@@ -6,29 +6,29 @@ export class DistantStore {
   readonly store: Store;
   /** Number of reads so far. */
   ranges = 0;
-  #cut: PromiseWithResolvers<void> | undefined;
+  #partition: PromiseWithResolvers<void> | undefined;
 
   constructor(shared: Store) {
     const arrival = async () => {
       await new Promise((resolve) => setImmediate(resolve));
-      await this.#cut?.promise;
+      await this.#partition?.promise;
     };
     this.store = gated(shared, {
-      beforeTxn: async () => this.#cut?.promise,
+      beforeTxn: async () => this.#partition?.promise,
       beforeBatch: arrival,
       beforeRange: async () => {
         this.ranges++;
-        await this.#cut?.promise;
+        await this.#partition?.promise;
       },
     });
   }
 
   cut(): void {
-    this.#cut = Promise.withResolvers();
+    this.#partition = Promise.withResolvers();
   }
 
   join(): void {
-    this.#cut?.resolve();
-    this.#cut = undefined;
+    this.#partition?.resolve();
+    this.#partition = undefined;
   }
 }

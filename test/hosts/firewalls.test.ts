@@ -1,4 +1,4 @@
-/** Hosts with a firewall: `heddle doctor` names it and cures it, and `heddle down --purge` leaves it as it was. */
+/** Hosts with a firewall: `heddle doctor` names it and fixes it, and `heddle down --purge` leaves it as it was. */
 import { afterEach, describe, expect, test } from "vitest";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
@@ -48,7 +48,7 @@ describe("a host with a firewall", () => {
   afterEach(() => trial?.dispose());
 
   test.each(casesOfSuite(kinds))(
-    "$name: doctor cures it, everything works, it is left as it was",
+    "$name: doctor fixes it, everything works, it is left as it was",
     async ({ name, start }) => {
       trial = new Trial();
       const { own } = trial;
@@ -73,7 +73,7 @@ describe("a host with a firewall", () => {
     },
   );
 
-  longTest("firewalld: the cure lasts when its rules are loaded again", async () => {
+  longTest("firewalld: the fix lasts when its rules are loaded again", async () => {
     trial = new Trial();
     const { own } = trial;
     await startFirewalld(own);

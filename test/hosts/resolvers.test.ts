@@ -114,7 +114,7 @@ describe("a host that resolves through", () => {
     }
   });
 
-  test("dnsmasq on all addresses: doctor names it, and containers have DNS after the cure", async () => {
+  test("dnsmasq on all addresses: doctor names it, and containers have DNS after the fix", async () => {
     trial = new Trial();
     const { own } = trial;
     own.run(["mkdir", "-p", "/etc/dnsmasq.d"]);

@@ -21,7 +21,8 @@ export interface Doctored {
   readonly obstacles: readonly { readonly check: string; readonly summary: string; readonly cure: string }[];
 }
 
-const [webPort, sshPort] = [8080, 22];
+const webPort = 8080;
+const sshPort = 22;
 
 export interface TrialOptions {
   /** The client's network. Its first address is the router's. */
@@ -84,7 +85,8 @@ export class Trial {
 
   /** The second host joins. */
   async join(): Promise<void> {
-    const [server, host] = [this.#server, this.#joining];
+    const server = this.#server;
+    const host = this.#joining;
     const { token } = JSON.parse(server.run(server.heddle("token", "create", "--json"))) as { token: string };
     const where = ["--server", `${server.address}:8502`, "--join-token", token, "--node", host.name];
     this.#agent = host.start(host.heddle("agent", "--data-dir", host.dataDir, "--json", ...where));

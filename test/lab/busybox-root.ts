@@ -13,7 +13,8 @@ export const greeting = "hello from a container";
 
 /** Writes `root.tar` in the directory and returns its path. */
 export function busyboxRoot(directory: string): string {
-  const [root, tar] = [join(directory, "root"), join(directory, "root.tar")];
+  const root = join(directory, "root");
+  const tar = join(directory, "root.tar");
   for (const each of ["bin", "etc", "proc", "sys", "tmp", "run", "dev"])
     mkdirSync(join(root, each), { recursive: true });
   run(["cp", "/bin/busybox", join(root, "bin/busybox")]);

@@ -47,7 +47,8 @@ export class Clouds {
   /** Silently drops all packets between two clouds, or between one cloud and all others. */
   cut(cloud: Cloud, from?: Cloud): void {
     for (const other of from ? [from] : this.#clouds.filter((one) => one !== cloud)) {
-      const [a, b] = [cloud.publicAddress, other.publicAddress];
+      const a = cloud.publicAddress;
+      const b = other.publicAddress;
       this.internet.run(["nft", `add element ip cuts pairs { ${a} . ${b}, ${b} . ${a} }`]);
     }
   }

@@ -34,7 +34,8 @@ export async function startCniAgent(network: NetworkSpec): Promise<CniAgent> {
   requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-cni-agent-"));
   const socketPath = join(directory, "run", "cni.sock");
-  const [binDir, confDir] = [join(directory, "bin"), join(directory, "net.d")];
+  const binDir = join(directory, "bin");
+  const confDir = join(directory, "net.d");
 
   const authority = new PoolAuthority(new MemoryStore(), systemClock);
   const networks = new Map([[network.name, await authority.createNetwork(network)]]);

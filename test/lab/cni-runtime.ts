@@ -137,7 +137,8 @@ export class CniRuntime {
     return new Promise((resolve, reject) => {
       const env = { PATH: process.env["PATH"] ?? "", CNI_PATH: binDirs.join(":"), ...variables };
       const child = spawn(command[0] ?? path, command.slice(1), { env, timeout: timeoutMs });
-      let [stdout, stderr] = ["", ""];
+      let stdout = "";
+      let stderr = "";
       child.stdout.on("data", (data) => (stdout += data));
       child.stderr.on("data", (data) => (stderr += data));
       child.on("error", reject);

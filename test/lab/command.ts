@@ -5,8 +5,9 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { OutputFile } from "./output-file.ts";
 
-/** Both are generous for busy machines; neither is a limit under test. */
-const [programMs, waitMaxMs] = [60_000, 60_000];
+// Both are generous for busy machines; neither is a limit under test.
+const programMs = 60_000;
+const waitMaxMs = 60_000;
 
 export interface Finished {
   readonly status: number;
@@ -120,7 +121,8 @@ export class Background {
 }
 
 /** Pause between probes. It grows after a slow probe, so that polling uses at most half a core. */
-const [pauseMinMs, pauseMaxMs] = [5, 250];
+const pauseMinMs = 5;
+const pauseMaxMs = 250;
 
 /** Polls until `probe` returns a value. On timeout, throws with the description and the last error. */
 export async function waitFor<T>(

@@ -29,7 +29,8 @@ export interface ConsulApiServer {
 export async function consulApiServer(): Promise<ConsulApiServer> {
   requireSandbox();
   const directory = mkdtempSync(join(tmpdir(), "heddle-consul-"));
-  const [data, backup] = [join(directory, "data"), join(directory, "backup")];
+  const data = join(directory, "data");
+  const backup = join(directory, "backup");
   mkdirSync(data);
   const client = new Consul({ host: "127.0.0.1", port });
   const command = program === undefined ? heddle(data, join(directory, "run")) : consul(program, data);

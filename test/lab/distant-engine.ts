@@ -1,4 +1,4 @@
-/** A real etcd or Consul API, with a second way to it: a TCP relay that a test can cut, delay or throttle. */
+/** A real etcd or Consul API, with a second path to it: a TCP relay that a test can cut, delay or throttle. */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,9 +9,9 @@ import { EtcdCluster } from "./etcd-cluster.ts";
 
 export const engines = ["etcd", "consul"] as const;
 
-export interface Way {
+export interface NetworkPath {
   /** Nothing passes until this resolves, and no connection closes. */
-  cut: Promise<void> | undefined;
+  partition: Promise<void> | undefined;
   /** Added to each reply. */
   latencyMs: number;
   bytesPerSecond: number;
@@ -23,8 +23,8 @@ export interface Way {
 export async function distantEngine(engine: (typeof engines)[number]) {
   const running = engine === "etcd" ? await EtcdCluster.start({ size: 1 }) : await consulApiServer();
   const address = "address" in running ? running.address : (running.addresses[0] ?? "");
-  const way: Way = {
-    cut: undefined,
+  const path: NetworkPath = {
+    partition: undefined,
     latencyMs: 0,
     bytesPerSecond: Number.POSITIVE_INFINITY,
     isSwallowing: false,
@@ -33,18 +33,18 @@ export async function distantEngine(engine: (typeof engines)[number]) {
   const clients: Socket[] = [];
   const relay = createServer((client) => {
     clients.push(client.on("error", () => undefined));
-    if (way.isSwallowing) {
-      way.swallowed++;
+    if (path.isSwallowing) {
+      path.swallowed++;
       return;
     }
     const { hostname, port } = new URL(`http://${address}`);
     const server = connect(Number(port), hostname);
-    pass(client, server, () => way.cut);
+    pass(client, server, () => path.partition);
     pass(server, client, async (bytes, arrivedMs) => {
       const delayMs =
-        Math.max(0, arrivedMs + way.latencyMs - performance.now()) + (1000 * bytes) / way.bytesPerSecond;
+        Math.max(0, arrivedMs + path.latencyMs - performance.now()) + (1000 * bytes) / path.bytesPerSecond;
       if (delayMs >= 1) await sleep(delayMs);
-      await way.cut;
+      await path.partition;
     });
   });
   await once(relay.listen(0, "127.0.0.1"), "listening");
@@ -64,7 +64,7 @@ export async function distantEngine(engine: (typeof engines)[number]) {
     return store;
   };
   return {
-    way,
+    path,
     disconnect,
     near: () => open(address),
     far: (host = "127.0.0.1") => open(`${host}:${(relay.address() as AddressInfo).port}`),

@@ -123,9 +123,9 @@ export class DockerFabric {
    * failure takes 2 s.
    */
   async answered(
-    ...ways: readonly (readonly [from: Pick<Running, "host" | "name">, ip: string])[]
+    ...paths: readonly (readonly [from: Pick<Running, "host" | "name">, ip: string])[]
   ): Promise<readonly string[]> {
-    const tried = ways.map(async ([{ host, name }, ip]) => {
+    const tried = paths.map(async ([{ host, name }, ip]) => {
       const { status } = await this.engine(host).dockerAsync("exec", name, "/bin/sh", "-c", pingOf(ip));
       return status === 0 ? [`${name} → ${ip}`] : [];
     });

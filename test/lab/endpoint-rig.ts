@@ -23,49 +23,49 @@ export const rigNetns = "/run/netns/c1";
 
 /** Allocates .1 to .6 of the pool, lowest first, without quarantine. */
 export class CountingAddresses implements AddressSource {
-  readonly #held = new Map<string, Lease>();
+  readonly #leases = new Map<string, Lease>();
 
   async allocate({
     network,
     owner,
     addresses = [],
   }: Parameters<AddressSource["allocate"]>[0]): Promise<Lease[]> {
-    const held = this.#held.get(key(owner));
-    if (held) return [held];
+    const existing = this.#leases.get(key(owner));
+    if (existing) return [existing];
     this.assertCanAllocate(network);
-    const taken = new Set(Iterator.from(this.#held.values()).map(({ ip }) => ip));
-    const [wanted] = addresses;
-    if (wanted && taken.has(wanted))
-      throw new FabricError("IPAM_ADDRESS_IN_USE", `allocate ${wanted}: it is in use`);
-    const ip = wanted ?? usable.find((each) => !taken.has(each)) ?? parseIp("0.0.0.0");
+    const taken = new Set(Iterator.from(this.#leases.values()).map(({ ip }) => ip));
+    const [requested] = addresses;
+    if (requested && taken.has(requested))
+      throw new FabricError("IPAM_ADDRESS_IN_USE", `allocate ${requested}: it is in use`);
+    const ip = requested ?? usable.find((each) => !taken.has(each)) ?? parseIp("0.0.0.0");
     const lease = { network, ip, pool: rigPool };
-    this.#held.set(key(owner), lease);
+    this.#leases.set(key(owner), lease);
     return [lease];
   }
 
   async release(_network: string | undefined, owner: EndpointRef): Promise<Lease[]> {
-    const lease = this.#held.get(key(owner));
-    this.#held.delete(key(owner));
+    const lease = this.#leases.get(key(owner));
+    this.#leases.delete(key(owner));
     return lease ? [lease] : [];
   }
 
   leasesOf(owner: EndpointRef): Lease[] {
-    return [this.#held.get(key(owner)) ?? []].flat();
+    return [this.#leases.get(key(owner)) ?? []].flat();
   }
 
   leaseAt(ip: Ip): Lease | undefined {
-    return Iterator.from(this.#held.values()).find((lease) => lease.ip === ip);
+    return Iterator.from(this.#leases.values()).find((lease) => lease.ip === ip);
   }
 
   assertCanAllocate(network: string): void {
     if (network !== "default" && network !== "web")
       throw new FabricError("IPAM_NETWORK_NOT_FOUND", `use network ${network}: there is none of that name`);
-    if (this.#held.size >= usable.length)
+    if (this.#leases.size >= usable.length)
       throw new FabricError("IPAM_POOL_EXHAUSTED", `pool ${rigPool} is full: 6 of 6 in use`);
   }
 
   get size(): number {
-    return this.#held.size;
+    return this.#leases.size;
   }
 }
 

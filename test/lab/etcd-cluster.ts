@@ -130,7 +130,8 @@ export class EtcdCluster {
   async restoreInPlace(file: string, flags: readonly string[] = []): Promise<void> {
     for (const index of this.#hosts.keys()) await this.kill(index);
     for (const [index, host] of this.#hosts.entries()) {
-      const [name, restored] = [`m${index}`, join(this.directory, `m${index}-restored`)];
+      const name = `m${index}`;
+      const restored = join(this.directory, `m${index}-restored`);
       const places = ["--name", name, "--data-dir", restored, ...this.#identity(host)];
       const utility = join(dirname(program), "etcdutl");
       const restore = [existsSync(utility) ? utility : "etcdctl", "snapshot", "restore", file];

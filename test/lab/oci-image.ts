@@ -14,7 +14,8 @@ export function ociImage(
   entrypoint: readonly string[],
   directory: string,
 ): string {
-  const [layout, archive] = [join(directory, "layout"), join(directory, "image.tar")];
+  const layout = join(directory, "layout");
+  const archive = join(directory, "image.tar");
   mkdirSync(join(layout, "blobs/sha256"), { recursive: true });
   const add = (mediaType: string, content: Uint8Array) => {
     const hash = createHash("sha256").update(content).digest("hex");

@@ -36,7 +36,8 @@ const network = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64", 
 
 /** Starts the fabric and defines tests that churn containers on its first host. */
 export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string, Victim>>): void {
-  const [h1, h2] = [lab.host(0), lab.host(1)];
+  const h1 = lab.host(0);
+  const h2 = lab.host(1);
   let count = 0;
 
   beforeAll(async () => {
@@ -70,13 +71,13 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
   const run = (host: Host, name: string, ...options: readonly string[]) =>
     lab.run(host, "demo", name, ...brief, ...options);
 
-  async function nothingTwice(): Promise<void> {
+  async function expectUniqueAddresses(): Promise<void> {
     const all = addresses();
     expect(new Set(all).size).toBe(all.length);
   }
 
   /** Restarts the container if its engine stopped it. */
-  function standing(host: Host, name: string): Running {
+  function ensureRunning(host: Host, name: string): Running {
     if (lab.docker(host, "inspect", "-f", "{{.State.Running}}", name) !== "true")
       lab.docker(host, "start", name);
     return lab.inspect(host, "demo", name);
@@ -98,17 +99,17 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
           ? lab.engine(h1).dockerAsync("rm", "-f", name)
           : lab
               .engine(h1)
-              .dockerAsync(...["run", "-d", "--network", "demo", "--name", name, ...brief], ...forever);
+              .dockerAsync("run", "-d", "--network", "demo", "--name", name, ...brief, ...forever);
         await waitFor(method, () => calls(method) > before || undefined);
         await kill();
         await start();
         // Docker waits some seconds before it retries a call to an agent that was down. Other containers
         // start meanwhile.
         const next = run(h1, `x${name}`);
-        await nothingTwice();
+        await expectUniqueAddresses();
         await command;
-        await nothingTwice();
-        await lab.reaches(next, standing(h2, `n${name}`).ipv4);
+        await expectUniqueAddresses();
+        await lab.reaches(next, ensureRunning(h2, `n${name}`).ipv4);
         await lab.clear();
       },
     );
@@ -121,12 +122,12 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
         await lab.reaches(one, other.ipv4);
         await kill();
         await start();
-        await nothingTwice();
-        const neighbour = standing(h2, `n${name}`);
+        await expectUniqueAddresses();
+        const neighbour = ensureRunning(h2, `n${name}`);
         const isRunning = lab.docker(h1, "inspect", "-f", "{{.State.Running}}", name) === "true";
         if (isRunning) expect(lab.pings(one, neighbour.ipv4)).toBe(true);
         lab.docker(h1, "restart", "-t", "0", name);
-        await nothingTwice();
+        await expectUniqueAddresses();
         await lab.reaches(lab.inspect(h1, "demo", name), neighbour.ipv6);
         await lab.clear();
       });
@@ -146,7 +147,7 @@ export function restartMatrix(lab: DockerFabric, victims: Readonly<Record<string
           () => lab.engine(h1).tryDocker("start", name).status === 0 || undefined,
         );
         expect(lab.inspect(h1, "demo", name).ipv4).toBe(ip);
-        await nothingTwice();
+        await expectUniqueAddresses();
         await lab.clear();
       });
   });

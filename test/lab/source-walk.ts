@@ -297,7 +297,7 @@ export interface WalkStep {
 }
 
 /** Each row with one backend and family, or with all to which it applies. */
-export function sourceWalk(extent: "short" | "whole"): WalkStep[] {
+export function sourceWalk(extent: "short" | "full"): WalkStep[] {
   const count = extent === "short" ? 1 : undefined;
   return Object.entries(steps).flatMap(([row, { backends, families = [4, 6] as const, run }]) =>
     backends.slice(0, count).flatMap((backend) =>

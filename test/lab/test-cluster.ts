@@ -11,7 +11,7 @@ import { Fabric } from "./fabric.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
 
-export interface StageSpec {
+export interface ClusterSpec {
   /** Name of each host → its segment. The first one has the server too. */
   readonly hosts: Readonly<Record<string, number>>;
   /** Pools of the network `demo`. */
@@ -55,7 +55,7 @@ export class TestCluster {
   readonly #agentOptions: (host: Host) => readonly string[];
   #members = 0;
 
-  static async open(spec: StageSpec): Promise<TestCluster> {
+  static async open(spec: ClusterSpec): Promise<TestCluster> {
     const cluster = new TestCluster(spec);
     try {
       await cluster.fabric.startServer(...(spec.server ?? []));
@@ -74,7 +74,7 @@ export class TestCluster {
     }
   }
 
-  private constructor({ hosts, agent = () => [] }: StageSpec) {
+  private constructor({ hosts, agent = () => [] }: ClusterSpec) {
     this.lab = new Lab();
     this.#agentOptions = agent;
     for (const [name, segment] of Object.entries(hosts))
@@ -193,11 +193,11 @@ export class TestCluster {
     hosts: readonly Host[] = this.hosts,
     timeoutMs = 60_000,
   ): Promise<void> {
-    const wanted = addresses.toSorted().join(" ");
+    const expected = addresses.toSorted().join(" ");
     for (const host of hosts)
       await waitFor(
-        `${name} on ${host.name} to be "${wanted}"`,
-        () => this.dig(host, name).join(" ") === wanted || undefined,
+        `${name} on ${host.name} to be "${expected}"`,
+        () => this.dig(host, name).join(" ") === expected || undefined,
         timeoutMs,
       );
   }

@@ -12,7 +12,8 @@ import { connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Interval between a client's packets. */
-const [packetMs, answerMs] = [10, 3000];
+const packetMs = 10;
+const answerMs = 3000;
 /** Keeps a minute of a stream's output within the mebibyte that output-file.ts retains. */
 const connectionPauseMs = 2;
 

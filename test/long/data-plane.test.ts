@@ -35,7 +35,8 @@ const members = {} as Record<(typeof backends)[number], Members>;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   const client = ({ name, address }: Host) =>
     `protocol bgp ${name} {
       local ${reflector} as 64512; neighbor ${address} as 64512; rr client;
@@ -62,12 +63,16 @@ beforeAll(async () => {
     cluster.fabric.ask(h1, "network", "create", name, "--pool", ...pools[name], "--backend", name);
     applyPolicy(name, "db", { ingress: [{ from: [app("web")] }] });
     const db = await attach(h2, name, "app=db");
-    const [web, nearWeb] = [await attach(h1, name, "app=web"), await attach(h2, name, "app=web")];
-    const [guest, nearGuest] = [await attach(h1, name, "app=guest"), await attach(h2, name, "app=guest")];
+    const web = await attach(h1, name, "app=web");
+    const nearWeb = await attach(h2, name, "app=web");
+    const guest = await attach(h1, name, "app=guest");
+    const nearGuest = await attach(h2, name, "app=guest");
     members[name] = { db, web, nearWeb, guest, nearGuest };
     db.container.start([...who, "serve", "db", `${port}`]);
     await cluster.registered(h2, {
-      ...{ Name: name, Address: db.ipv4, Port: port },
+      Name: name,
+      Address: db.ipv4,
+      Port: port,
       Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80" },
       Check: { CheckID: name, TTL: "24h", Status: "passing" },
     });

@@ -10,13 +10,14 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { reaches } from "../e2e/conditions.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
-import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
 import { requireSandbox } from "../world.ts";
 
 const timeoutMs = 120_000;
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle", network: "demo" });
 
-let [serverDisk, agentDisk] = ["", ""];
+let serverDisk = "";
+let agentDisk = "";
 let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;
 
@@ -41,13 +42,15 @@ const serverStore = () => ["--store", `sqlite:${join(serverDisk, "store.sqlite")
 
 beforeAll(async () => {
   requireSandbox();
-  [serverDisk, agentDisk] = [smallDisk(), smallDisk()];
+  serverDisk = smallDisk();
+  agentDisk = smallDisk();
   cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     server: serverStore(),
     agent: ({ name }) => (name === "h2" ? ["--data-dir", agentDisk] : []),
   });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
 }, timeoutMs);
 afterAll(async () => {
   await cluster?.dispose();
@@ -80,7 +83,8 @@ describe("an agent on a full disk", () => {
   test("refuses ADD with a clear error, keeps containers connected, and recovers when space is freed", {
     timeout: timeoutMs,
   }, async () => {
-    const [left, right]: [Member, Member] = [await cluster.attach(h1), await cluster.attach(h2)];
+    const left = await cluster.attach(h1);
+    const right = await cluster.attach(h2);
     const ends = await cluster.attach(h2);
     await reaches(left, right);
     await waitFor("the node's own address", async () =>
@@ -98,8 +102,8 @@ describe("an agent on a full disk", () => {
     expect(components.find(({ name }) => name === "cni")).toMatchObject({ state: "degraded" });
     await cluster.cni(h2).del(ends.container.attachment);
     expect(ends.container.run(["ip", "-o", "link"])).not.toContain("eth0");
-    const held = await leases(h2);
-    expect(new Set(held).size).toBe(held.length);
+    const leased = await leases(h2);
+    expect(new Set(leased).size).toBe(leased.length);
     free();
     const again = await add(h2);
     expect([again.status, again.text]).toEqual([0, expect.stringContaining("10.90.")]);
@@ -108,7 +112,9 @@ describe("an agent on a full disk", () => {
       return !(await leases(h2)).includes(ends.ipv4) || undefined;
     });
     const before = await leases(h2);
-    const stays = held.filter((ip) => !ends.result.ips?.some(({ address }) => address.startsWith(`${ip}/`)));
+    const stays = leased.filter(
+      (ip) => !ends.result.ips?.some(({ address }) => address.startsWith(`${ip}/`)),
+    );
     expect(before).toEqual(expect.arrayContaining(stays));
     await cluster.fabric.agent(h2).killHard();
     await cluster.startAgent(h2);

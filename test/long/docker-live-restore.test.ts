@@ -9,7 +9,8 @@ import type { Engine } from "../lab/engine.ts";
 import { image } from "../lab/engine.ts";
 
 const lab = new DockerFabric(2, ["--live-restore"]);
-const [h1, h2] = [lab.host(0), lab.host(1)];
+const h1 = lab.host(0);
+const h2 = lab.host(1);
 const subnets = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64"];
 const answers = "while true; do printf 'HTTP/1.0 200 OK\\r\\n\\r\\nhello' | /bin/busybox nc -l -p 80; done";
 

@@ -106,12 +106,12 @@ class Reader {
   }
 
   async #watch(store: EtcdStore, from: number): Promise<void> {
-    const held = new Map(old.map((_, at) => [`k/${at}`, "old"]));
+    const current = new Map(old.map((_, at) => [`k/${at}`, "old"]));
     for await (const { events } of store.watch("k/", from, this.#ending.signal)) {
       for (const event of events)
-        if (event.kind === "put") held.set(event.item.key, text(event.item) ?? "");
-        else held.delete(event.key);
-      this.#note([...held.values()]);
+        if (event.kind === "put") current.set(event.item.key, text(event.item) ?? "");
+        else current.delete(event.key);
+      this.#note([...current.values()]);
     }
   }
 

@@ -33,7 +33,7 @@ async function put(value: string): Promise<void> {
   await beside.writer.kvPut("k", Buffer.from(value));
 }
 
-const held = () => Buffer.from(behind.registry.kv("k")?.value ?? []).toString();
+const storedValue = () => Buffer.from(behind.registry.kv("k")?.value ?? []).toString();
 
 /** The member that `behind` tries first and that serves its watch. */
 let first = 0;
@@ -46,7 +46,7 @@ beforeEach(async () => {
   behind = await server([cluster.addresses[first] ?? "", ...others]);
   beside = await server(others);
   await put("old");
-  await waitFor("the first write", () => held() === "old" || undefined);
+  await waitFor("the first write", () => storedValue() === "old" || undefined);
 });
 
 afterEach(async () => {
@@ -67,7 +67,7 @@ describe.each(silences)("a server whose etcd member is %s", (_, begin, end) => {
     begin();
     await put("new");
     await behind.registry.barrier();
-    expect(held()).toBe("new");
+    expect(storedValue()).toBe("new");
     end();
   });
 
@@ -75,7 +75,11 @@ describe.each(silences)("a server whose etcd member is %s", (_, begin, end) => {
     begin();
     await put("new");
     const startMs = performance.now();
-    await waitFor("the watch to be repaired", () => held() === "new" || undefined, repairMaxMs + slackMs);
+    await waitFor(
+      "the watch to be repaired",
+      () => storedValue() === "new" || undefined,
+      repairMaxMs + slackMs,
+    );
     process.stdout.write(`repaired after ${Math.round(performance.now() - startMs)} ms\n`);
     end();
   });
@@ -92,7 +96,7 @@ test("a server that reaches no member reports since when, refuses consistent rea
   await refused;
   const { lastContactMs } = behind.registry.contact();
   await waitFor("time to pass", () => behind.registry.contact().lastContactMs > lastContactMs || undefined);
-  expect(held()).toBe("old");
+  expect(storedValue()).toBe("old");
   for (const index of [0, 1, 2]) cluster.signal(index, "SIGCONT");
   await waitFor("the server to follow", () => behind.registry.contact().following || undefined);
   await waitFor("the others to write", () =>
@@ -102,5 +106,5 @@ test("a server that reaches no member reports since when, refuses consistent rea
     ),
   );
   await behind.registry.barrier();
-  expect(held()).toBe("new");
+  expect(storedValue()).toBe("new");
 });

@@ -12,8 +12,10 @@ import type { Host } from "../lab/host.ts";
 import { ipv4Of, TestCluster } from "../lab/test-cluster.ts";
 
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle", network: "demo" });
-/** Design limits: the TTL of a node lease, and how long the catalog may take to follow. */
-const [liveTtlMs, followMs] = [10_000, 3000];
+/** TTL of a node lease. */
+const liveTtlMs = 10_000;
+/** Time allowed for the catalog to follow. */
+const followMs = 3000;
 
 let cluster: TestCluster;
 let [h2, h3]: [Host, Host] = [] as never;
@@ -21,7 +23,8 @@ let h3KilledAtMs = 0;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 1 } });
-  [h2, h3] = [cluster.host("h2"), cluster.host("h3")];
+  h2 = cluster.host("h2");
+  h3 = cluster.host("h3");
   await cluster.registered(h3, { ID: "web-3", Name: "web", Port: 80 });
   await cluster.resolves("web.service.consul", [h3.address], [h2]);
   await cluster.fabric.agent(h3).killHard();
@@ -80,11 +83,11 @@ test("an agent killed repeatedly during ADD and DEL keeps acknowledged results, 
   ending = true;
   await Promise.all(churn);
 
-  const held = new Map(
+  const leaseByContainer = new Map(
     (await cluster.leases(h2)).filter(({ ip }) => ip.includes(".")).map((l) => [l.owner.containerId, l.ip]),
   );
   for (const [container, ip] of answered) {
-    expect(held.get(container.attachment.containerId)).toBe(ip);
+    expect(leaseByContainer.get(container.attachment.containerId)).toBe(ip);
     expect(container.run(["ip", "-o", "addr"])).toContain(`${ip}/32`);
   }
   for (const container of containers) await deleted(h2, container);

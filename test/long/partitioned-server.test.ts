@@ -1,4 +1,4 @@
-/** The reads of two servers over a real store, one of which loses its way to it without an error. */
+/** The reads of two servers over a real store, one of which loses its connection to it without an error. */
 import { expect, onTestFinished, test } from "vitest";
 import { startApi } from "../fixtures/api.ts";
 import { waitFor } from "../lab/command.ts";
@@ -8,7 +8,7 @@ import { EtcdCluster } from "../lab/etcd-cluster.ts";
 test.each(engines)(
   "a server over %s answers current reads, or fails them while it is cut off",
   async (engine) => {
-    const { way, near, far } = await distantEngine(engine);
+    const { path, near, far } = await distantEngine(engine);
     const writing = await startApi({ store: await near(), shared: true });
     const reading = await startApi({ store: await far(), shared: true });
     const read = (query: string) => reading.client.exchange("GET", `/v1/kv/k?raw&${query}`);
@@ -19,9 +19,9 @@ test.each(engines)(
 
     const waiting = read(`index=${reading.registry.kv("k")?.modifyIndex}&wait=10m`);
     await waitFor("the read to wait", () => reading.registry.status().waiters === 1 || undefined);
-    const cut = Promise.withResolvers<void>();
-    onTestFinished(() => cut.resolve());
-    way.cut = cut.promise;
+    const partition = Promise.withResolvers<void>();
+    onTestFinished(() => partition.resolve());
+    path.partition = partition.promise;
     await writing.client.kvPut("k", "new");
     const writtenMs = performance.now();
     for (const { status, body } of await Promise.all([waiting, read(""), read("consistent")]))
@@ -31,7 +31,7 @@ test.each(engines)(
     expect([stale.body.toString(), stale.headers["x-consul-knownleader"]]).toEqual(["49", "false"]);
     expect(Number(stale.headers["x-consul-lastcontact"])).toBeGreaterThanOrEqual(ageMs);
 
-    cut.resolve();
+    partition.resolve();
     const answered = await waitFor("a read to succeed", async () => {
       const response = await read("");
       return response.status === 200 ? response : undefined;

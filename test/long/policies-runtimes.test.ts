@@ -23,7 +23,8 @@ beforeAll(async () => {
       return ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
     },
   });
-  [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
   await engine.start();
   engine.loadImage();
   const subnets = ["--ipv6", "--subnet", "10.90.0.0/16", "--subnet", "fd90::/64"];
@@ -77,7 +78,7 @@ test("a policy selects Docker containers by their labels, and podman containers 
   serve("other");
   for (const name of ["web", "other"]) podman.serve(name);
   const [far = ""] = podman.addressesOf("web", "eth0");
-  const asked = () => ({
+  const reachability = () => ({
     web: fromDocker("web", db),
     other: fromDocker("other", db),
     podmanWeb: fromPodman("web", db),
@@ -86,16 +87,20 @@ test("a policy selects Docker containers by their labels, and podman containers 
     toPodmanFromOther: fromDocker("other", far),
   });
   const open = { web: true, other: true, podmanWeb: true, podmanOther: true };
-  await expect.poll(asked).toEqual({ ...open, toPodman: true, toPodmanFromOther: true });
+  await expect.poll(reachability).toEqual({ ...open, toPodman: true, toPodmanFromOther: true });
   apply("db", {
     ...selects({ app: "db" }),
     ingress: [{ from: [selects({ app: "web" }), selects({ K8S_POD_NAME: "web" })], ports: [{ port: 80 }] }],
   });
   apply("podman", { ...selects({ K8S_POD_NAME: "web" }), ingress: [{ from: [selects({ app: "web" })] }] });
   await waitFor("both policies", () => {
-    expect(asked()).toEqual({
-      ...{ web: true, other: false, podmanWeb: true, podmanOther: false },
-      ...{ toPodman: true, toPodmanFromOther: false },
+    expect(reachability()).toEqual({
+      web: true,
+      other: false,
+      podmanWeb: true,
+      podmanOther: false,
+      toPodman: true,
+      toPodmanFromOther: false,
     });
     return true;
   });

@@ -1,4 +1,4 @@
-/** A way to the store that works, but more slowly than the time limit of an attempt allows. */
+/** A path to the store that works, but more slowly than the time limit of an attempt allows. */
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,12 +9,12 @@ import { waitFor } from "../lab/command.ts";
 import { distantEngine, engines } from "../lab/distant-engine.ts";
 
 test("a member of etcd is reached again although the first attempt to connect hangs forever", async () => {
-  const { way, far, disconnect } = await distantEngine("etcd");
+  const { path, far, disconnect } = await distantEngine("etcd");
   const store = await far();
-  way.isSwallowing = true;
+  path.isSwallowing = true;
   disconnect();
-  await waitFor("a connection to hang", () => way.swallowed > 0 || undefined);
-  way.isSwallowing = false;
+  await waitFor("a connection to hang", () => path.swallowed > 0 || undefined);
+  path.isSwallowing = false;
   await waitFor("a read to succeed", () => store.range("k"));
   expect((await store.txn({ success: [put("k", "1")] })).succeeded).toBe(true);
 });
@@ -37,16 +37,16 @@ describe.each(engines)("a store in %s", (engine) => {
   });
 
   test("opens although a round trip takes longer than the first attempt to connect may", async () => {
-    const { way, far } = await distantEngine(engine);
-    way.latencyMs = etcdLimits.connectTimeoutMs + 200;
+    const { path, far } = await distantEngine(engine);
+    path.latencyMs = etcdLimits.connectTimeoutMs + 200;
     expect((await (await far()).txn({ success: [put("k", "1")] })).succeeded).toBe(true);
   });
 
   test("is read although the reply takes longer than an attempt may", async () => {
-    const { way, near, far } = await distantEngine(engine);
+    const { path, near, far } = await distantEngine(engine);
     const value = "x".repeat(250_000);
     await (await near()).txn({ success: [put("k", value)] });
-    way.bytesPerSecond = engine === "etcd" ? 60_000 : 100_000;
+    path.bytesPerSecond = engine === "etcd" ? 60_000 : 100_000;
     const { items } = await (await far()).range("k");
     expect(items.map((item) => item.value.length)).toEqual([value.length]);
   });

@@ -11,13 +11,13 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.dispose());
 
-test.each(sourceWalk("whole"))(title, ({ run }) => run(lab));
+test.each(sourceWalk("full"))(title, ({ run }) => run(lab));
 
 describe("after the agent was killed", () => {
   beforeAll(() => lab.cluster.fabric.agent(lab.h2).killHard());
 
   // The other nodes leave a direct path of `auto` when their probes get no answer.
-  test.each(sourceWalk("whole").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
+  test.each(sourceWalk("full").filter(({ row, backend }) => row !== "direct" || backend !== "auto"))(
     title,
     ({ run }) => run(lab),
   );

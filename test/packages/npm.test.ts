@@ -16,8 +16,13 @@ const host = lab.addHost("h1", 1);
 const directory = mkdtempSync(join(tmpdir(), "heddle-npm-"));
 const program = join(directory, "node_modules/.bin/heddle");
 const bare = (...command: readonly string[]) => [
-  ...["env", "-i", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", `HOME=${directory}`],
-  ...[`HEDDLE_RUN_DIR=${host.runDir}`, `HEDDLE_DATA_DIR=${host.dataDir}`, ...command],
+  "env",
+  "-i",
+  "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+  `HOME=${directory}`,
+  `HEDDLE_RUN_DIR=${host.runDir}`,
+  `HEDDLE_DATA_DIR=${host.dataDir}`,
+  ...command,
 ];
 let installed: string;
 

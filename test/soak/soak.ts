@@ -18,7 +18,8 @@ interface Sampled {
   readonly samples: Usage[];
 }
 
-const [sampleCount, samplesPerLine] = [300, 10];
+const sampleCount = 300;
+const samplesPerLine = 10;
 const memoryGrowthShareMax = 0.05;
 const descriptorGrowthMax = 3;
 

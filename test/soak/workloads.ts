@@ -54,11 +54,9 @@ function registrations(cluster: TestCluster): Workload {
     intervalMs: 1000,
     async round(number) {
       const [host, other] = hostsOf(cluster, number);
-      const [ID, Name, Address] = [
-        `web-${number}`,
-        `web${number % serviceNames}`,
-        `192.0.2.${1 + (number % 250)}`,
-      ];
+      const ID = `web-${number}`;
+      const Name = `web${number % serviceNames}`;
+      const Address = `192.0.2.${1 + (number % 250)}`;
       const resolvesTo = (answer: string) =>
         waitFor(
           `${Name} to be "${answer}" on ${other.name}`,
@@ -104,7 +102,8 @@ function keys(cluster: TestCluster): Workload {
     intervalMs: 200,
     async round(number) {
       const [host, other] = hostsOf(cluster, number);
-      const [writer, reader] = [apiOf(host), apiOf(other)];
+      const writer = apiOf(host);
+      const reader = apiOf(other);
       const folder = `soak/${number}/`;
       const path = `/v1/kv/${folder}?recurse`;
       const Value = btoa(`${number}`.padEnd(200, "."));
@@ -131,7 +130,8 @@ function keys(cluster: TestCluster): Workload {
 }
 
 function hostsOf(cluster: TestCluster, round: number): readonly [acting: Host, other: Host] {
-  const [first, second] = [cluster.host("h1"), cluster.host("h2")];
+  const first = cluster.host("h1");
+  const second = cluster.host("h2");
   return round % 2 === 0 ? [first, second] : [second, first];
 }
 

@@ -26,8 +26,14 @@ const network = {
 function nodeOf(number: number, key: KeyPair) {
   return {
     ...key,
-    ...{ name: `n${number}`, epoch: number, zone: "", port: 51_873, isRelay: false },
-    ...{ vni: parseVni(7272), vxlanPort: 4789, vtepMac: parseMac(`02:00:00:00:00:0${number}`) },
+    name: `n${number}`,
+    epoch: number,
+    zone: "",
+    port: 51_873,
+    isRelay: false,
+    vni: parseVni(7272),
+    vxlanPort: 4789,
+    vtepMac: parseMac(`02:00:00:00:00:0${number}`),
     underlay: [parseIp(`192.0.2.${number}`)],
     fabric: [parseIp(`10.9.${number}.1`)],
     prefixes: [parseCidr(`10.9.${number}.0/24`)],
@@ -52,7 +58,10 @@ async function join(self: Node, other: Node) {
     reconciler.setDesired({ self: { ...self, wireguard }, networks: [network], remotes, endpoints: [] });
   };
   const mesh = await openMesh({
-    ...{ kernel, clock: systemClock, node: self.name, onChange },
+    kernel,
+    clock: systemClock,
+    node: self.name,
+    onChange,
     link: { name: link, port: self.port, allowsWireguardGo: false },
     onPath: () => undefined,
     onProblem: ({ message }) => process.stdout.write(`${message}\n`),
@@ -63,7 +72,8 @@ async function join(self: Node, other: Node) {
 }
 
 async function twoMembers(): Promise<void> {
-  const [first, second] = [nodeOf(1, newKeyPair()), nodeOf(2, newKeyPair())];
+  const first = nodeOf(1, newKeyPair());
+  const second = nodeOf(2, newKeyPair());
   run(["ip", "-batch", "-"], { input: "netns add n2\nlink add eth0 type veth peer name eth0 netns n2\n" });
   const other = new Background([
     "busybox",

@@ -75,9 +75,9 @@ async function subscribe({ common, own, services }: CrowdCommand & { kind: "subs
   const [first] = agents;
   first?.subscribe("fabric");
   if (own !== undefined) first?.subscribe(own);
-  await until(() => first?.held("fabric") !== undefined, 120_000);
+  await until(() => first?.currentView("fabric") !== undefined, 120_000);
   for (const [i, agent] of agents.entries()) {
-    if (agent !== first) agent.subscribe("fabric", first?.held("fabric"));
+    if (agent !== first) agent.subscribe("fabric", first?.currentView("fabric"));
     agent.subscribe(common);
     agent.subscribe(`service/svc-${i % services}`);
     if (i % joinsAtOnce === 0) await until(() => agent.inStepAtMs !== undefined, 60_000);

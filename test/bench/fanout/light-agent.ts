@@ -95,22 +95,22 @@ export class LightAgent {
     for (const { id, name } of names)
       this.#services.push(service(this.node.name, id, { name, address: this.node.address }));
     for (const listener of this.#listeners) listener();
-    const isHeld = () =>
+    const hasView = () =>
       this.#sync.flush().then(
         () => true,
         () => false,
       );
-    while (!(await isHeld())) await systemClock.sleep(retryMs);
+    while (!(await hasView())) await systemClock.sleep(retryMs);
   }
 
-  /** `held` is the agent's previous state of the view. */
-  subscribe(view: string, held?: HeldView): void {
-    this.#views.set(view, held);
+  /** `previous` is the agent's previous state of the view. */
+  subscribe(view: string, previous?: HeldView): void {
+    this.#views.set(view, previous);
     this.inStepAtMs = undefined;
     this.#ask(view);
   }
 
-  held(view: string): HeldView | undefined {
+  currentView(view: string): HeldView | undefined {
     return this.#waiting.has(view) ? undefined : this.#views.get(view);
   }
 

@@ -11,7 +11,9 @@ import { projectRoot } from "../../rules/source-files.ts";
 import type { CrowdCommand } from "./crowd.ts";
 
 const heddle = join(projectRoot, "cli/heddle");
-const [port, httpPort, agentHttpPort] = [8502, 8500, 8501];
+const port = 8502;
+const httpPort = 8500;
+const agentHttpPort = 8501;
 export const serverAddress = `127.0.0.1:${port}`;
 const startTimeoutMs = 60_000;
 
@@ -41,8 +43,16 @@ export async function startServer({ directory, tls, profileDir }: ServerSetting)
   ];
   const command = [
     ...(isPinned ? ["taskset", "-c", "0"] : []),
-    ...[heddle, "server", ...listens, "--log-level", "error", "--json"],
-    ...["--run-dir", join(directory, "run"), "--data-dir", join(directory, "data")],
+    heddle,
+    "server",
+    ...listens,
+    "--log-level",
+    "error",
+    "--json",
+    "--run-dir",
+    join(directory, "run"),
+    "--data-dir",
+    join(directory, "data"),
   ];
   const server = new Background(command, profile);
   await started("heddle server", server);
@@ -59,11 +69,27 @@ export function createToken(directory: string, uses: number): string {
 /** `heddle agent` as users start it. */
 export async function startAgent(directory: string, token: string | undefined): Promise<Background> {
   const agent = new Background([
-    ...[heddle, "agent", "--server", serverAddress, "--json"],
+    heddle,
+    "agent",
+    "--server",
+    serverAddress,
+    "--json",
     ...(token === undefined ? ["--insecure"] : ["--join-token", token]),
-    ...["--node", "real", "--advertise", "127.0.0.1", "--no-docker", "--upstream", "127.0.0.1:9"],
-    ...["--http", `127.0.0.1:${agentHttpPort}`, "--log-level", "error"],
-    ...["--run-dir", join(directory, "agent-run"), "--data-dir", join(directory, "agent-data")],
+    "--node",
+    "real",
+    "--advertise",
+    "127.0.0.1",
+    "--no-docker",
+    "--upstream",
+    "127.0.0.1:9",
+    "--http",
+    `127.0.0.1:${agentHttpPort}`,
+    "--log-level",
+    "error",
+    "--run-dir",
+    join(directory, "agent-run"),
+    "--data-dir",
+    join(directory, "agent-data"),
   ]);
   await started("heddle agent", agent);
   return agent;

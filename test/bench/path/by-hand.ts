@@ -39,7 +39,8 @@ export function byHand(
   mtu = containerMtu,
 ): Ends {
   const lab = cleanup.adopt(new Lab(), (each) => each.dispose());
-  const [first, second] = [addNode(lab, 1, mtu), addNode(lab, 2, mtu)];
+  const first = addNode(lab, 1, mtu);
+  const second = addNode(lab, 2, mtu);
   connect(first, second);
   connect(second, first);
   return { sender: first.container, receiver: second.container, address: second.address };

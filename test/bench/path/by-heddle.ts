@@ -21,10 +21,12 @@ export async function byHeddle(cleanup: AsyncDisposableStack, side: HeddleSide):
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
     await cluster.dispose();
   });
-  const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  const h1 = cluster.host("h1");
+  const h2 = cluster.host("h2");
   cluster.fabric.ask(h1, "network", "create", "bench", "--pool", "10.60.0.0/16", ...side.network);
   for (const command of side.commands ?? []) cluster.fabric.ask(h1, ...command);
-  const [from, to] = [await attach(cluster, h1), await attach(cluster, h2)];
+  const from = await attach(cluster, h1);
+  const to = await attach(cluster, h2);
   const usesPath = (host: Host, address: string) =>
     side.route.test(host.run(["ip", "route", "get", address]));
   await waitFor(

@@ -12,7 +12,8 @@ import { ipv4Of, TestCluster } from "../../lab/test-cluster.ts";
 import type { BenchPath, Ends } from "./bench-path.ts";
 import { addNode, type HandNode, routeContainer, runLines } from "./by-hand.ts";
 
-const [mtu, port] = [1420, 51_820];
+const mtu = 1420;
+const port = 51_820;
 
 export const wireguard = benchPath(false);
 export const relay = benchPath(true);
@@ -35,7 +36,8 @@ async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Prom
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
     await cluster.dispose();
   });
-  const [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+  const h1 = cluster.host("h1");
+  const h2 = cluster.host("h2");
   if (isRelayed)
     runLines(
       cluster.lab.router,
@@ -49,7 +51,8 @@ async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Prom
     const runtime = cluster.cniWith(host, { ...plugin, type: "heddle", network: "bench" });
     return { container, address: ipv4Of(await runtime.add(container.attachment)) };
   };
-  const [{ container: sender }, { container: receiver, address }] = [await attach(h1), await attach(h2)];
+  const { container: sender } = await attach(h1);
+  const { container: receiver, address } = await attach(h2);
   await waitFor("the MTU of the path", () => h1.run(["ip", "route", "get", address]).includes(`mtu ${mtu}`));
   return { sender, receiver, address, tunnelCpuMs: () => wireguardGoCpuMs("heddlewg") };
 }
@@ -57,7 +60,8 @@ async function byHeddle(cleanup: AsyncDisposableStack, isRelayed: boolean): Prom
 function byHand(cleanup: AsyncDisposableStack, isRelayed: boolean): Ends {
   const lab = cleanup.adopt(new Lab(), (each) => each.dispose());
   const add = (number: number) => addDevice(cleanup, addNode(lab, number, mtu));
-  const [first, second] = [add(1), add(2)];
+  const first = add(1);
+  const second = add(2);
   const hub = isRelayed ? add(3) : undefined;
   for (const [self, other] of [
     [first, second],
@@ -82,7 +86,8 @@ interface KeyedNode extends HandNode {
 function addDevice(cleanup: AsyncDisposableStack, node: HandNode): KeyedNode {
   const { host } = node;
   const { privateKey, publicKey } = newKeyPair();
-  const [link, keyFile] = [`hand-${host.name}`, join(host.dataDir, "key")];
+  const link = `hand-${host.name}`;
+  const keyFile = join(host.dataDir, "key");
   writeFileSync(keyFile, privateKey, { mode: 0o600 });
   routeContainer(node);
   // Linux shares the processor among sessions, and Heddle's wireguard-go has its own.

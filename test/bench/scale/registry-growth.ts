@@ -5,7 +5,8 @@ import { cpuMsOf, growthRow, httpPort, idle, peakMb, resetPeak, withDaemon } fro
 
 /** Writes keys of 1 KB, 50 per transaction, and reads them all with `?recurse`. */
 export function measureKeys(): Promise<BenchRow[]> {
-  const [perTxn, Value] = [50, Buffer.alloc(1000, "v").toString("base64")];
+  const perTxn = 50;
+  const Value = Buffer.alloc(1000, "v").toString("base64");
   const txn = (at: number) =>
     Array.from({ length: perTxn }, (_, i) => ({ KV: { Verb: "set", Key: `k/${at}/${i}`, Value } }));
   return withDaemon(["server"], async (pid) => {

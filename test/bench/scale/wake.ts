@@ -7,8 +7,11 @@ import { type BenchRow, benchRow } from "../result.ts";
 import { ask, Crowd, probed, register, repeat } from "./clients.ts";
 import { httpPort, idle, peakMb, withDaemon, withProcess } from "./daemon.ts";
 
-const [clients, instances, rounds] = [1000, 2000, 5];
-const [agentPort, barePort] = [8510, 8520];
+const clients = 1000;
+const instances = 2000;
+const rounds = 5;
+const agentPort = 8510;
+const barePort = 8520;
 const path = "/v1/health/service/web";
 
 /** @param at the process that the clients are connected to */

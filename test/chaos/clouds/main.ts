@@ -1,4 +1,4 @@
-/** `npm run chaos:clouds [-- OPTIONS]`: random cuts between three clouds, in a sandbox of its own. */
+/** `npm run chaos:clouds [-- OPTIONS]`: random partitions between three clouds, in a sandbox of its own. */
 import { parseArgs } from "node:util";
 import { installFor } from "../../../packaging/setup/packages.ts";
 import { run } from "../../lab/command.ts";
@@ -18,7 +18,8 @@ Exit status: 1 if a check fails, 2 for wrong options.
 function readOptions(): { readonly seed: number; readonly minutes: number } | undefined {
   try {
     const { values } = parseArgs({ options: { seed: { type: "string" }, minutes: { type: "string" } } });
-    const [seed, minutes] = [Number(values.seed ?? Date.now() % 2 ** 31), Number(values.minutes ?? 10)];
+    const seed = Number(values.seed ?? Date.now() % 2 ** 31);
+    const minutes = Number(values.minutes ?? 10);
     return Number.isInteger(seed) && minutes > 0 && minutes <= 1440 ? { seed, minutes } : undefined;
   } catch {
     return undefined;
@@ -31,8 +32,8 @@ if (!options) {
   process.exitCode = process.argv.includes("--help") ? 0 : 2;
 } else if (insideSandbox()) {
   process.stderr.write(`seed ${options.seed}\n`);
-  const { playCuts } = await import("./play-cuts.ts");
-  process.stdout.write(`${JSON.stringify({ ...options, ...(await playCuts(options)) })}\n`);
+  const { playPartitions } = await import("./play-partitions.ts");
+  process.stdout.write(`${JSON.stringify({ ...options, ...(await playPartitions(options)) })}\n`);
 } else {
   installFor("test");
   run(["npm", "run", "bundle"], { timeoutMs: 600_000 });

@@ -11,7 +11,7 @@ import { attempt, type Outcome, type Tally } from "./keys.ts";
 import { nowMs, wait } from "./wait.ts";
 
 const created = z.object({ ID: z.string() });
-const held = z.array(z.object({ Session: z.string().optional(), LockIndex: z.int() })).min(1);
+const lockEntries = z.array(z.object({ Session: z.string().optional(), LockIndex: z.int() })).min(1);
 
 export class Locks {
   readonly holds: Hold[] = [];
@@ -68,10 +68,11 @@ export class Locks {
     const { lock, session } = hold;
     const read = await this.#send(api, "read lock", "GET", `/v1/kv/${lock}?consistent`);
     if (read === undefined) return;
-    const [entry] = held.parse(JSON.parse(read));
+    const [entry] = lockEntries.parse(JSON.parse(read));
     // The lock is already lost: the node was declared dead in the meantime.
     if (entry?.Session !== session) return;
-    const [fence, acquiredMs] = [entry.LockIndex, performance.now()];
+    const fence = entry.LockIndex;
+    const acquiredMs = performance.now();
     for (let write = random(4); write > 0; write--) {
       const invokedMs = performance.now();
       const operations = [

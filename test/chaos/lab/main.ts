@@ -56,7 +56,8 @@ function options(): Options | undefined {
         help: { type: "boolean", default: false },
       },
     });
-    const [minutes, seed] = [Number(values.minutes), Number(values.seed ?? Date.now() % 2 ** 32)];
+    const minutes = Number(values.minutes);
+    const seed = Number(values.seed ?? Date.now() % 2 ** 32);
     const kinds = allKinds.filter((kind) => values.faults.split(",").includes(kind));
     const isRight =
       minutes > 0 &&
@@ -70,20 +71,20 @@ function options(): Options | undefined {
 }
 
 async function main(): Promise<number> {
-  const asked = options();
-  if (asked?.help) process.stdout.write(usage);
-  else if (!asked) process.stderr.write(usage);
-  if (!asked || asked.help) return asked ? 0 : 2;
-  const { seed, minutes, kinds } = asked;
+  const request = options();
+  if (request?.help) process.stdout.write(usage);
+  else if (!request) process.stderr.write(usage);
+  if (!request || request.help) return request ? 0 : 2;
+  const { seed, minutes, kinds } = request;
   const durationMs = minutes * 60_000;
-  if (asked.plan) {
+  if (request.plan) {
     process.stdout.write(`${printPlan(planFaults(seeded(seed), faultTargets, durationMs, kinds))}\n`);
     return 0;
   }
   if (!insideSandbox()) {
     installFor("test");
     const same = ["--seed", `${seed}`, "--minutes", `${minutes}`, "--faults", kinds.join()];
-    const json = asked.json ? ["--json"] : [];
+    const json = request.json ? ["--json"] : [];
     return runInSandbox([process.execPath, import.meta.filename, ...same, ...json]);
   }
   inMemory();
@@ -92,7 +93,7 @@ async function main(): Promise<number> {
   const { playChaos } = await import("./play.ts");
   const { report } = await import("./report.ts");
   const result = await playChaos({ seed, durationMs, kinds, log });
-  process.stdout.write(`${asked.json ? JSON.stringify(result) : report(result)}\n`);
+  process.stdout.write(`${request.json ? JSON.stringify(result) : report(result)}\n`);
   return result.verdicts.some(({ against }) => against.length > 0) ? 1 : 0;
 }
 

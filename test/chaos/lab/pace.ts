@@ -5,23 +5,24 @@
  */
 import { nowMs } from "./wait.ts";
 
-const [everyMs, workMs] = [500, 4];
+const everyMs = 500;
+const workMs = 4;
 /** Cap on the factor: a deadline that grows without limit checks nothing. */
 export const slownessMax = 3;
 /** How long a slowdown may leave a backlog. */
 const behindMs = 15_000;
 
-interface Look {
+interface Sample {
   readonly atMs: number;
   readonly slowness: number;
 }
 
 export class Pace {
   readonly #timer: NodeJS.Timeout;
-  readonly #looks: Look[] = [];
+  readonly #samples: Sample[] = [];
 
   constructor() {
-    this.#timer = setInterval(() => this.#look(), everyMs);
+    this.#timer = setInterval(() => this.#sample(), everyMs);
   }
 
   stop(): void {
@@ -33,24 +34,25 @@ export class Pace {
    * are noisy.
    */
   slownessAt(atMs: number): number {
-    const near = this.#looks.filter((look) => look.atMs > atMs - behindMs && look.atMs <= atMs);
+    const near = this.#samples.filter((sample) => sample.atMs > atMs - behindMs && sample.atMs <= atMs);
     return Math.min(slownessMax, median(near));
   }
 
   /** The uncapped factor over the whole run. */
   get slowness(): number {
-    return median(this.#looks);
+    return median(this.#samples);
   }
 
-  #look(): void {
-    const [fromMs, from] = [nowMs(), usedMs()];
+  #sample(): void {
+    const fromMs = nowMs();
+    const from = usedMs();
     while (usedMs() - from < workMs);
-    this.#looks.push({ atMs: nowMs(), slowness: (nowMs() - fromMs) / workMs });
+    this.#samples.push({ atMs: nowMs(), slowness: (nowMs() - fromMs) / workMs });
   }
 }
 
-function median(looks: readonly Look[]): number {
-  const sorted = looks.map(({ slowness }) => slowness).toSorted((a, b) => a - b);
+function median(samples: readonly Sample[]): number {
+  const sorted = samples.map(({ slowness }) => slowness).toSorted((a, b) => a - b);
   return Math.max(1, sorted[Math.floor(sorted.length / 2)] ?? 1);
 }
 

@@ -4,7 +4,7 @@
  */
 import { seeded } from "../../fuzz/mutate.ts";
 import { waitFor } from "../../lab/command.ts";
-import { ageVerdicts, aliveMs, freshAgainMs, isNameHeld, slackMs } from "./age/age-verdicts.ts";
+import { ageVerdicts, aliveMs, freshAgainMs, isNameReserved, slackMs } from "./age/age-verdicts.ts";
 import { History, isFresh } from "./age/ages.ts";
 import { Askers } from "./age/askers.ts";
 import { Beacon } from "./age/beacon.ts";
@@ -64,8 +64,11 @@ export interface TimedVerdict extends Verdict {
   readonly tookMs: number;
 }
 
-/** Containers per host; concurrent registers and locks; key and lock clients per agent. */
-const [slots, registers, locks] = [2, 4, 2];
+/** Containers per host. */
+const slots = 2;
+/** Registers and locks that are in use at the same time. */
+const registers = 4;
+const locks = 2;
 const operationTimeoutMs = 4000;
 const healMs = 60_000;
 
@@ -89,7 +92,8 @@ export async function playChaos({
     rig.onWiped(({ name }) => wiped.add(name));
     const tally = new Tally();
     const containers = new Containers(rig);
-    const [keys, locking] = [new Keys(tally, registers), new Locks(tally, locks)];
+    const keys = new Keys(tally, registers);
+    const locking = new Locks(tally, locks);
     const beacon = new Beacon(rig.servers.map(({ httpPort }) => httpPort));
     const shining = beacon.shine();
     askers.start();
@@ -195,8 +199,8 @@ async function freshAgain(
     );
     return old.length === 0 || undefined;
   };
-  const isSomeHeld = rig.hosts.some(({ name }) => isNameHeld(name, injected, overMs));
-  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + (isSomeHeld ? aliveMs : 0);
+  const isSomeReserved = rig.hosts.some(({ name }) => isNameReserved(name, injected, overMs));
+  const boundMs = freshAgainMs + slackMs * pace.slownessAt(overMs) + (isSomeReserved ? aliveMs : 0);
   const holds = `every agent's answers are fresh ${seconds(boundMs)} after the last fault`;
   await waitFor(holds, look, boundMs).catch(() => undefined);
   return { tookMs: Math.round(nowMs() - overMs), verdict: { holds, against: old } };

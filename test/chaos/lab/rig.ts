@@ -26,7 +26,8 @@ const readyMs = 60_000;
 const restartMs = 300;
 /** Maximum output kept from a process that exited unexpectedly. */
 const outputTailMax = 1500;
-const [grpcPort, httpPort] = [8502, 8510];
+const grpcPort = 8502;
+const httpPort = 8510;
 /** First group ID of the server processes. Their connections are told apart by group. */
 const firstGroup = 7001;
 export interface Server {
@@ -69,7 +70,7 @@ export class Rig {
   private constructor(etcd: EtcdCluster) {
     this.etcd = etcd;
     this.lab = new Lab();
-    this.servers = this.lab.plugIn("world", 9, [11, 12]).map((address, index) => ({
+    this.servers = this.lab.plugIn("servers", 9, [11, 12]).map((address, index) => ({
       name: `s${index + 1}`,
       address,
       group: firstGroup + index,
@@ -179,7 +180,7 @@ export class Rig {
     await this.etcd.dispose();
     const tables = ["owners", ...this.servers.flatMap(({ name }) => [`cut-${name}`, `orphan-${name}`])];
     for (const table of tables) tryRun(["nft", "delete", "table", "inet", table]);
-    tryRun(["ip", "link", "delete", "world"]);
+    tryRun(["ip", "link", "delete", "servers"]);
   }
 
   async #settle(): Promise<void> {
@@ -237,7 +238,10 @@ export class Rig {
     const listen = ["--grpc", `${address}:${grpcPort}`, "--http", `127.0.0.1:${port}`];
     const places = ["--data-dir", join(this.lab.directory, name, "data")];
     return new Background([
-      ...["setpriv", "--regid", `${group}`, "--keep-groups"],
+      "setpriv",
+      "--regid",
+      `${group}`,
+      "--keep-groups",
       ...this.#heddle(name, "server", "--store", `etcd:${this.etcd.urls}`, ...listen, ...places, "--json"),
     ]);
   }

@@ -45,15 +45,17 @@ export function lockVerdict({ holds, writes }: Locks): Verdict {
 /** Checks addresses in ADD results, journals, the address plan and the kernel. */
 export async function addressVerdicts(containers: Containers, rig: Rig): Promise<readonly Verdict[]> {
   const leases = await leasesOf(rig);
-  const held = new Map<string, string[]>();
+  const ownersByIp = new Map<string, string[]>();
   for (const [host, some] of leases)
     for (const { ip, owner } of some)
-      held.set(ip, [...(held.get(ip) ?? []), `${host.name}/${owner.containerId}`]);
-  const twice = [...held].filter(([, owners]) => owners.length > 1);
+      ownersByIp.set(ip, [...(ownersByIp.get(ip) ?? []), `${host.name}/${owner.containerId}`]);
+  const twice = [...ownersByIp].filter(([, owners]) => owners.length > 1);
   const unknown = containers.living.flatMap(({ id, host, container, ips }) =>
     ips
-      .filter((ip) => held.get(ip)?.join() !== `${host.name}/${id}` || !hasAddress(container.netns, ip))
-      .map((ip) => `${id} on ${host.name} was given ${ip}, which is leased to ${held.get(ip) ?? "nobody"}`),
+      .filter((ip) => ownersByIp.get(ip)?.join() !== `${host.name}/${id}` || !hasAddress(container.netns, ip))
+      .map(
+        (ip) => `${id} on ${host.name} was given ${ip}, which is leased to ${ownersByIp.get(ip) ?? "nobody"}`,
+      ),
   );
   return [
     {

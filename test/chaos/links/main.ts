@@ -13,10 +13,12 @@ example: npm run chaos:links -- --seed 7 --minutes 10
 `;
 
 function readOptions() {
-  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const text = { type: "string" } as const;
+  const flag = { type: "boolean" } as const;
   try {
     const { values } = parseArgs({ options: { seed: text, minutes: text, json: flag, help: flag } });
-    const [seed, minutes] = [Number(values.seed ?? randomInt(2 ** 30)), Number(values.minutes ?? 10)];
+    const seed = Number(values.seed ?? randomInt(2 ** 30));
+    const minutes = Number(values.minutes ?? 10);
     return Number.isInteger(seed) && minutes >= 1 && minutes <= 120
       ? { ...values, seed, minutes }
       : undefined;

@@ -37,7 +37,7 @@ export class AgentNode {
   /** Acknowledged registrations; undefined while the latest request is pending. */
   readonly #answered = new Map<string, boolean | undefined>();
   /** Sequence number of the latest request per service, because responses arrive out of order. */
-  readonly #asked = new Map<string, number>();
+  readonly #requested = new Map<string, number>();
   #process: AgentProcess | undefined;
   /** Request time of the last confirmed renewal, across restarts. */
   #renewedAtMs = Number.NEGATIVE_INFINITY;
@@ -45,7 +45,7 @@ export class AgentNode {
   allocated = 0;
   registered = 0;
   /** An operator has confirmed that the machine is off, so it must stay off for now. */
-  isHeldOff = false;
+  staysOff = false;
 
   constructor(simulation: Simulation, machine: Machine, serverAt: ServerAt) {
     const { scheduler, random, bug } = simulation;
@@ -67,7 +67,7 @@ export class AgentNode {
   }
 
   async start(): Promise<void> {
-    if (this.machine.isUp || this.isHeldOff) return;
+    if (this.machine.isUp || this.staysOff) return;
     const life = this.machine.begin();
     this.#process = undefined;
     const { disk, host, workloads } = this;
@@ -176,11 +176,11 @@ export class AgentNode {
   }
 
   async #ask(id: string, registers: boolean, act: () => Promise<void>): Promise<void> {
-    const number = (this.#asked.get(id) ?? 0) + 1;
-    this.#asked.set(id, number);
+    const number = (this.#requested.get(id) ?? 0) + 1;
+    this.#requested.set(id, number);
     this.#answered.set(id, undefined);
     await act();
-    if (this.#asked.get(id) === number) this.#answered.set(id, registers);
+    if (this.#requested.get(id) === number) this.#answered.set(id, registers);
   }
 
   /**

@@ -46,7 +46,8 @@ export async function kernelLag(
   if (!plan) return `a pass over the kernel of ${name} does not end`;
   if (plan.words.length > 0 || plan.ruleset)
     return `the kernel of ${name} lacks ${plan.words.join() || "its table"}`;
-  const [routes, desired] = [await host.remotePrefixes(), remotePrefixes(name, truth)];
+  const routes = await host.remotePrefixes();
+  const desired = remotePrefixes(name, truth);
   if (isSame(routes, desired)) return undefined;
   return `the kernel of ${name} has routes to ${routes.join()}; others hold ${desired.join()}`;
 }

@@ -11,7 +11,8 @@ import { settle } from "./scheduler.ts";
 import { storeName } from "./store-link.ts";
 import { checkEveryMs, deregisterAfterMs } from "./workloads.ts";
 
-const [roundMs, longRoundMs] = [500, 1000];
+const roundMs = 500;
+const longRoundMs = 1000;
 const pointsPerRoundMax = 1500;
 const pointsPerWorkMax = 5000;
 /**
@@ -21,8 +22,10 @@ const pointsPerWorkMax = 5000;
 const convergeMs = 240_000;
 /** Time from the last change until the kernel matches its plan: retries back off up to 10 s. */
 const kernelMs = 12_000;
-/** TTL of a node's liveness. The agent's last message may be one heartbeat late. */
-const [liveMs, heartbeatMs] = [10_000, 2000];
+/** TTL of a node's liveness. */
+const liveMs = 10_000;
+/** The agent's last message may be one heartbeat late. */
+const heartbeatMs = 2000;
 /** Time from a lease expiry or check result until DNS reflects it on every node. */
 const followMs = 3000;
 const silenceMs = 6000;
@@ -131,12 +134,12 @@ export class Exams {
   async #deadNode(): Promise<void> {
     const { simulation, nodes } = this.#fabric;
     const node = simulation.random.pick(nodes);
-    const way = simulation.random.pick(["crash", "power off", "freeze", "cut off"]);
-    simulation.trace.add(`* ${node.name}: ${way}`);
+    const fault = simulation.random.pick(["crash", "power off", "freeze", "cut off"]);
+    simulation.trace.add(`* ${node.name}: ${fault}`);
     this.#startsNodes = false;
-    if (way === "crash") node.crash();
-    else if (way === "power off") node.powerOff();
-    else if (way === "freeze") node.machine.freeze();
+    if (fault === "crash") node.crash();
+    else if (fault === "power off") node.powerOff();
+    else if (fault === "freeze") node.machine.freeze();
     else
       this.#fabric.cutOff(
         node.name,
@@ -149,7 +152,7 @@ export class Exams {
     const seen = () => agentsResolving(node.name, others)[0];
     await this.#until(`no node resolves the dead ${node.name}`, followMs, seen);
     const own = () => (node.process?.isMarkedStale() === false ? "it does not say so" : undefined);
-    if (way === "cut off") await this.#until("its own names are marked as old", silenceMs + liveMs, own);
+    if (fault === "cut off") await this.#until("its own names are marked as old", silenceMs + liveMs, own);
   }
 
   /**

@@ -14,7 +14,9 @@ import { storeName } from "./store-link.ts";
 
 const pools = ["10.9.0.0/29", "10.9.0.0/28", "10.9.0.0/27"] as const;
 export const networkName = "web";
-const [openRoundMs, openRoundsMax, pointsPerRound] = [100, 100, 200];
+const openRoundMs = 100;
+const openRoundsMax = 100;
+const pointsPerRound = 200;
 
 export interface Done {
   /** Addresses handed out. */
@@ -137,12 +139,12 @@ export class Fabric {
     if (!server || !machine.life) return;
     if (force) {
       node.powerOff();
-      node.isHeldOff = true;
+      node.staysOff = true;
     }
     try {
       await Promise.race([server.pools.forgetNode(node.name, { force }), machine.life.ended]);
     } finally {
-      node.isHeldOff = false;
+      node.staysOff = false;
     }
   }
 }

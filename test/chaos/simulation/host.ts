@@ -9,8 +9,10 @@ import { MemoryKernel } from "../../fakes/kernel/memory-kernel.ts";
 import type { Life, Machine } from "./life.ts";
 import type { Simulation } from "./simulation-state.ts";
 
-/** Probabilities per batch: the agent crashes midway, or an operation is refused. */
-const [deathChance, refusalChance] = [0.004, 0.03];
+/** Probability per batch that the agent crashes midway. */
+const deathChance = 0.004;
+/** Probability per batch that an operation is refused. */
+const refusalChance = 0.03;
 /** Probability that other work runs before a dump. */
 const pauseChance = 0.15;
 const ownProtocol = 72;
@@ -97,7 +99,9 @@ export class Host {
     const routes = await this.#routes();
     const links = (await kernel.links()).filter(({ alias }) => alias?.startsWith("heddle:"));
     const rows = (await Promise.all(links.map(({ index }) => kernel.neighbours(index)))).flat();
-    const [route, link, entry] = [random.pick(routes), random.pick(links), random.pick(rows)];
+    const route = random.pick(routes);
+    const link = random.pick(links);
+    const entry = random.pick(rows);
     const changes: (readonly [string, () => Promise<unknown>])[] = [
       ["a notification is lost", async () => kernel.overrun()],
       [
@@ -153,22 +157,22 @@ export class Host {
 
   #handleTo(kernel: Kernel, life: Life): Kernel {
     const { scheduler, random } = this.#simulation;
-    const look = async <T>(read: () => Promise<T>): Promise<T> => {
+    const dump = async <T>(read: () => Promise<T>): Promise<T> => {
       if (!this.isCalm && random.chance(pauseChance)) await scheduler.point(life, "look");
       return read();
     };
     return {
       netnsId: kernel.netnsId,
-      links: () => look(() => kernel.links()),
+      links: () => dump(() => kernel.links()),
       link: (name) => kernel.link(name),
       addresses: (index) => kernel.addresses(index),
-      routes: (query) => look(() => kernel.routes(query)),
+      routes: (query) => dump(() => kernel.routes(query)),
       rules: (family) => kernel.rules(family),
-      neighbours: (index) => look(() => kernel.neighbours(index)),
+      neighbours: (index) => dump(() => kernel.neighbours(index)),
       fdb: (index) => kernel.fdb(index),
       routeTo: (destination) => kernel.routeTo(destination),
       sysctl: (path) => kernel.sysctl(path),
-      nftTable: (family, name) => look(() => kernel.nftTable(family, name)),
+      nftTable: (family, name) => dump(() => kernel.nftTable(family, name)),
       deleteFlows: (isStale, filters) => kernel.deleteFlows(isStale, filters),
       openPacketPort: (options, receive) => kernel.openPacketPort(options, receive),
       events: (topics, signal) => kernel.events(topics, AbortSignal.any([signal, life.signal])),

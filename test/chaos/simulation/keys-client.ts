@@ -48,9 +48,9 @@ export class KeysClient {
   /** Increments the counter. No two clients may get the same value. */
   async count(from: Machine): Promise<void> {
     const next = await this.#ask(from, "count", async ({ registry, writer }) => {
-      const held = registry.kv(counterKey);
-      const value = held ? Number(Buffer.from(held.value).toString()) + 1 : 1;
-      const options = { cas: held?.modifyIndex ?? 0 };
+      const entry = registry.kv(counterKey);
+      const value = entry ? Number(Buffer.from(entry.value).toString()) + 1 : 1;
+      const options = { cas: entry?.modifyIndex ?? 0 };
       const { succeeded } = await writer.kvPut(counterKey, Buffer.from(String(value)), options);
       return succeeded ? value : undefined;
     });

@@ -19,7 +19,7 @@ export class Network {
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   /** Partitioned links, with the waiters of each. */
-  readonly #cut = new Map<string, PromiseWithResolvers<void>>();
+  readonly #partitions = new Map<string, PromiseWithResolvers<void>>();
 
   constructor(scheduler: Scheduler, random: Random) {
     this.#scheduler = scheduler;
@@ -27,35 +27,36 @@ export class Network {
   }
 
   cut(from: string, to: string): void {
-    if (!this.isCut(from, to)) this.#cut.set(`${from} ${to}`, Promise.withResolvers());
+    if (!this.isCut(from, to)) this.#partitions.set(`${from} ${to}`, Promise.withResolvers());
   }
 
   /** Heals one link, or all links. */
   heal(from?: string, to?: string): void {
-    const links = from === undefined ? [...this.#cut.keys()] : [`${from} ${to}`];
+    const links = from === undefined ? [...this.#partitions.keys()] : [`${from} ${to}`];
     for (const link of links) {
-      this.#cut.get(link)?.resolve();
-      this.#cut.delete(link);
+      this.#partitions.get(link)?.resolve();
+      this.#partitions.delete(link);
     }
   }
 
   /** Resolves when the link is not partitioned. */
   async passable(from: string, to: string): Promise<void> {
     for (;;) {
-      const cut = this.#cut.get(`${from} ${to}`);
+      const cut = this.#partitions.get(`${from} ${to}`);
       if (!cut) return;
       await cut.promise;
     }
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cut.has(`${from} ${to}`);
+    return this.#partitions.has(`${from} ${to}`);
   }
 
   /** Runs `act` at the other machine. @throws NoAnswer, and what `act` throws */
   async call<T>(from: Life, to: Machine, label: string, act: (at: Life) => Promise<T>): Promise<T> {
     const askedAtMs = from.clock.monotonicMs();
-    const [near, far] = [from.machine.name, to.name];
+    const near = from.machine.name;
+    const far = to.name;
     const isLate = () => from.clock.monotonicMs() - askedAtMs > callTimeoutMs;
     await this.#scheduler.point(from, `→ ${far} ${label}`);
     await to.awake();

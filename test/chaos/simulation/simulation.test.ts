@@ -44,11 +44,9 @@ test("no invariant is violated over the days that a real fabric takes to reclaim
 });
 
 test("a seed gives the same run every time, and another seed another one", async () => {
-  const [one, again, other] = [
-    await simulate({ seed: 7, steps }),
-    await simulate({ seed: 7, steps }),
-    await simulate({ seed: 8, steps }),
-  ];
+  const one = await simulate({ seed: 7, steps });
+  const again = await simulate({ seed: 7, steps });
+  const other = await simulate({ seed: 8, steps });
   expect(again).toEqual(one);
   expect(other.digest).not.toBe(one.digest);
 });

@@ -41,16 +41,16 @@ export interface MemoryKernelOptions {
 }
 
 export class MemoryKernel implements Kernel {
-  readonly #world: MemoryHost;
+  readonly #host: MemoryHost;
   readonly #ns: MemoryNamespace;
   readonly #clock: Clock;
   readonly #feeds = new Set<EventFeed>();
 
   /** A new host with loopback up; `inside("/proc/1/ns/net")` is its first namespace. */
-  constructor(options: MemoryKernelOptions = {}, within?: { world: MemoryHost; namespace: MemoryNamespace }) {
+  constructor(options: MemoryKernelOptions = {}, within?: { host: MemoryHost; namespace: MemoryNamespace }) {
     this.#clock = options.clock ?? systemClock;
-    this.#world = within?.world ?? new MemoryHost(options.hasIpv6);
-    this.#ns = within?.namespace ?? this.#world.add("/proc/1/ns/net");
+    this.#host = within?.host ?? new MemoryHost(options.hasIpv6);
+    this.#ns = within?.namespace ?? this.#host.add("/proc/1/ns/net");
     if (!within) this.#raiseLoopback();
   }
 
@@ -68,11 +68,11 @@ export class MemoryKernel implements Kernel {
 
   /** Creates a namespace with a loopback link that is down, like `ip netns add`. */
   addNetns(path: NetnsPath): MemoryKernel {
-    return this.#twinOf(this.#world.add(path));
+    return this.#kernelOf(this.#host.add(path));
   }
 
   removeNetns(path: NetnsPath): void {
-    this.#world.remove(path);
+    this.#host.remove(path);
   }
 
   /** Adds a network card to the host, up; returns its index. */
@@ -87,12 +87,12 @@ export class MemoryKernel implements Kernel {
 
   /** Makes the n-th next operation (1 = the next one), in any namespace, fail with the errno. */
   failAt(nth: number, errno: ErrnoName = "ENOMEM"): void {
-    this.#world.failAt(nth, errno);
+    this.#host.failAt(nth, errno);
   }
 
   /** Operations applied so far in all namespaces, failed ones included. */
   get applied(): number {
-    return this.#world.applied;
+    return this.#host.applied;
   }
 
   /** Reports an overrun to every subscriber of this namespace. */
@@ -143,7 +143,7 @@ export class MemoryKernel implements Kernel {
   async apply(operations: readonly KernelOperation[]): Promise<readonly (FabricError | undefined)[]> {
     return operations.map((operation) => {
       try {
-        this.#world.count(operation);
+        this.#host.count(operation);
         this.#applyOne(operation);
         return undefined;
       } catch (error) {
@@ -158,10 +158,10 @@ export class MemoryKernel implements Kernel {
     if (!ns.hasIpv6 && familyOfOperation(operation) === 6) throw refuse(operation, "EAFNOSUPPORT");
     switch (operation.op) {
       case "link.create":
-        createLink(ns, operation.link, (path) => this.#world.find(path));
+        createLink(ns, operation.link, (path) => this.#host.find(path));
         break;
       case "link.change":
-        changeLink(ns, operation, (path) => this.#world.find(path));
+        changeLink(ns, operation, (path) => this.#host.find(path));
         break;
       case "link.delete": {
         const link = seekLink(ns, operation.link);
@@ -237,11 +237,11 @@ export class MemoryKernel implements Kernel {
   }
 
   async inside(netns: NetnsPath): Promise<Kernel> {
-    return this.#twinOf(this.#world.find(netns));
+    return this.#kernelOf(this.#host.find(netns));
   }
 
-  #twinOf(namespace: MemoryNamespace): MemoryKernel {
-    return new MemoryKernel({ clock: this.#clock }, { world: this.#world, namespace });
+  #kernelOf(namespace: MemoryNamespace): MemoryKernel {
+    return new MemoryKernel({ clock: this.#clock }, { host: this.#host, namespace });
   }
 
   close(): void {

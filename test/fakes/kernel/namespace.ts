@@ -77,9 +77,9 @@ export class MemoryNamespace {
     }
   }
 
-  addLink(fields: Omit<MemoryLink, "index" | "namespace">, wantedIndex?: number): MemoryLink {
-    const isFree = wantedIndex !== undefined && !this.links.has(wantedIndex);
-    const index = isFree ? wantedIndex : this.#nextIndex++;
+  addLink(fields: Omit<MemoryLink, "index" | "namespace">, requestedIndex?: number): MemoryLink {
+    const isFree = requestedIndex !== undefined && !this.links.has(requestedIndex);
+    const index = isFree ? requestedIndex : this.#nextIndex++;
     this.#nextIndex = Math.max(this.#nextIndex, index + 1);
     const link = { ...fields, index, namespace: this };
     this.links.set(index, link);

@@ -89,7 +89,7 @@ function isOwn(ns: MemoryNamespace, ip: Ip): boolean {
 }
 
 export function deleteRoute(ns: MemoryNamespace, op: RouteOperation): void {
-  const key = meantKey(ns, op.route);
+  const key = matchingKey(ns, op.route);
   const route = key === undefined ? undefined : ns.routes.get(key);
   if (key === undefined || !route) return;
   ns.routes.delete(key);
@@ -97,31 +97,31 @@ export function deleteRoute(ns: MemoryNamespace, op: RouteOperation): void {
 }
 
 /** In IPv4 a missing metric matches any; the route with the lowest one is chosen. */
-function meantKey(ns: MemoryNamespace, wanted: RouteSpec): string | undefined {
-  const exact = routeKey(wanted);
-  const standing = ns.routes.get(exact);
-  if (standing && isMeant(ns, wanted, standing)) return exact;
-  if (cidrFamily(wanted.to) === 6 || wanted.metric) return undefined;
+function matchingKey(ns: MemoryNamespace, requested: RouteSpec): string | undefined {
+  const exact = routeKey(requested);
+  const existing = ns.routes.get(exact);
+  if (existing && matches(ns, requested, existing)) return exact;
+  if (cidrFamily(requested.to) === 6 || requested.metric) return undefined;
   const [lowest] = [...ns.routes.values()]
-    .filter(({ to, table }) => to === wanted.to && table === wanted.table)
-    .filter((entry) => isMeant(ns, wanted, entry))
+    .filter(({ to, table }) => to === requested.to && table === requested.table)
+    .filter((entry) => matches(ns, requested, entry))
     .sort((a, b) => (a.metric ?? 0) - (b.metric ?? 0));
   return lowest && routeKey(lowest);
 }
 
-function isMeant(ns: MemoryNamespace, wanted: RouteSpec, standing: Route): boolean {
-  if (!isMeantType(wanted, standing) || wanted.protocol !== standing.protocol) return false;
-  if (wanted.via !== undefined && wanted.via !== standing.via) return false;
-  if (wanted.link === undefined) return true;
-  const link = seekLink(ns, wanted.link);
-  return link !== undefined && link.index === standing.linkIndex;
+function matches(ns: MemoryNamespace, requested: RouteSpec, existing: Route): boolean {
+  if (!matchesType(requested, existing) || requested.protocol !== existing.protocol) return false;
+  if (requested.via !== undefined && requested.via !== existing.via) return false;
+  if (requested.link === undefined) return true;
+  const link = seekLink(ns, requested.link);
+  return link !== undefined && link.index === existing.linkIndex;
 }
 
 /** IPv6 compares only whether a route rejects packets, and without a link not even that. */
-function isMeantType(wanted: RouteSpec, standing: Route): boolean {
+function matchesType(requested: RouteSpec, existing: Route): boolean {
   const isReject = ({ type }: RouteSpec) => type === "unreachable" || type === "blackhole";
-  if (cidrFamily(wanted.to) === 4) return wanted.type === standing.type;
-  return isReject(wanted) ? isReject(standing) : true;
+  if (cidrFamily(requested.to) === 4) return requested.type === existing.type;
+  return isReject(requested) ? isReject(existing) : true;
 }
 
 /** Returns the most specific route, in the order of the policy rules; with `linkIndex` only routes over that link. */
@@ -189,14 +189,14 @@ export function putRule(ns: MemoryNamespace, { rule }: RuleOperation): void {
 
 /** Like Linux, treats a missing selector as any, and deletes the first match. */
 export function deleteRule(ns: MemoryNamespace, { rule }: RuleOperation): void {
-  const isMeant = (standing: Rule) =>
-    rule.family === standing.family &&
-    rule.priority === standing.priority &&
-    rule.table === standing.table &&
-    rule.protocol === standing.protocol &&
+  const matches = (existing: Rule) =>
+    rule.family === existing.family &&
+    rule.priority === existing.priority &&
+    rule.table === existing.table &&
+    rule.protocol === existing.protocol &&
     (["from", "to", "fwmark", "fwmask", "suppressPrefix"] as const).every(
-      (field) => rule[field] === undefined || rule[field] === standing[field],
+      (field) => rule[field] === undefined || rule[field] === existing[field],
     );
-  const first = ns.rules.values().find(isMeant);
+  const first = ns.rules.values().find(matches);
   if (first && ns.rules.delete(ruleKey(first))) ns.changed("rule");
 }

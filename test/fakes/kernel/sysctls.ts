@@ -5,7 +5,15 @@
 
 import type { LinkSettingName, LinkSettings } from "../../../kernel/index.ts";
 import { refusal } from "../../../kernel/refusal.ts";
-import type { MemoryNamespace } from "./namespace.ts";
+
+/** The part of a namespace that its settings depend on. */
+interface SysctlScope {
+  readonly sysctls: Map<string, string>;
+  readonly links: ReadonlyMap<number, { readonly name: string }>;
+  readonly hasIpv6: boolean;
+  linkNamed(name: string): unknown;
+  changed(topic: "sysctl"): void;
+}
 
 const trees = new Set(["core", "ipv4", "ipv6", "netfilter", "bridge"]);
 
@@ -20,19 +28,19 @@ const settingNames: readonly LinkSettingName[] = [
   "ipv6/disable_ipv6",
 ];
 
-export function readSysctl(ns: MemoryNamespace, path: readonly string[]): string {
+export function readSysctl(ns: SysctlScope, path: readonly string[]): string {
   checkPath(ns, path, "read");
   return settingAt(ns, path);
 }
 
-function settingAt(ns: MemoryNamespace, path: readonly string[]): string {
+function settingAt(ns: SysctlScope, path: readonly string[]): string {
   const [tree = "", directory, link, name = ""] = path;
   const own = ns.sysctls.get(path.join("/"));
   if (own !== undefined || directory !== "conf" || link === "all" || link === "default") return own ?? "0";
   return ns.sysctls.get(`${tree}/conf/default/${name}`) ?? "0";
 }
 
-export function settingsOf(ns: MemoryNamespace, link: string): LinkSettings {
+export function settingsOf(ns: SysctlScope, link: string): LinkSettings {
   const names = ns.hasIpv6 ? settingNames : settingNames.filter((name) => name.startsWith("ipv4/"));
   return Object.fromEntries(
     names.map((setting) => {
@@ -42,7 +50,7 @@ export function settingsOf(ns: MemoryNamespace, link: string): LinkSettings {
   );
 }
 
-export function putSysctl(ns: MemoryNamespace, path: readonly string[], value: string): void {
+export function putSysctl(ns: SysctlScope, path: readonly string[], value: string): void {
   checkPath(ns, path, "write");
   const key = path.join("/");
   if (readSysctl(ns, path) === value) return;
@@ -58,7 +66,7 @@ export function putSysctl(ns: MemoryNamespace, path: readonly string[], value: s
 
 const forward4 = "ipv4/ip_forward";
 
-function checkPath(ns: MemoryNamespace, path: readonly string[], action: string): void {
+function checkPath(ns: SysctlScope, path: readonly string[], action: string): void {
   const [tree = "", directory, link] = path;
   const isPerLink = directory === "conf" || directory === "neigh";
   const isLink =

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import type { InjectedFault } from "../faults/inflict.ts";
 import type { FaultKind } from "../faults/plan.ts";
-import { isNameHeld } from "./age-verdicts.ts";
+import { isNameReserved } from "./age-verdicts.ts";
 
 function fault(kind: FaultKind, target: string, fromSeconds: number, untilSeconds: number): InjectedFault {
-  const [beginMs, overMs] = [fromSeconds * 1000, untilSeconds * 1000];
+  const beginMs = fromSeconds * 1000;
+  const overMs = untilSeconds * 1000;
   const planned = { kind, target, atMs: beginMs, lastsMs: overMs - beginMs, draw: 0 };
   return { fault: planned, beginMs, begunMs: beginMs, endMs: overMs, overMs };
 }
@@ -22,7 +23,9 @@ test.each([
   ["no longer for an earlier election", [fault("kill", "etcd1", 1, 2), wipe], 18],
   ["no longer for an election after the lease", [wipe, fault("kill", "etcd1", 19, 20)], 18],
   ["no longer for faults of others", [wipe, fault("kill", "s1", 9, 15), fault("wipe", "h1", 12, 13)], 18],
-])("the name of a host that lost its disk is held %s", (_, injected, untilSeconds) => {
-  const held = [...new Array(60).keys()].filter((second) => isNameHeld("h2", injected, second * 1000));
-  expect([held[0], held.at(-1)]).toEqual([7, untilSeconds - 1]);
+])("the name of a host that lost its disk is reserved %s", (_, injected, untilSeconds) => {
+  const reserved = [...new Array(60).keys()].filter((second) =>
+    isNameReserved("h2", injected, second * 1000),
+  );
+  expect([reserved[0], reserved.at(-1)]).toEqual([7, untilSeconds - 1]);
 });

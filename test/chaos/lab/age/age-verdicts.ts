@@ -52,7 +52,7 @@ export function ageVerdicts(
   const late = calms.flatMap(({ fromMs, untilMs }, index) => {
     const moreMs = slackAtMs(untilMs);
     return hosts
-      .filter((host) => !isNameHeld(host, injected, fromMs))
+      .filter((host) => !isNameReserved(host, injected, fromMs))
       .flatMap((host) =>
         (["DNS", "HTTP"] as const).flatMap((by) => {
           const some = observed.filter(
@@ -89,7 +89,7 @@ export function ageVerdicts(
  * Whether the host lost its disk and its previous identity may still be alive. That identity lasts for one lease. A new
  * etcd leader restarts all leases, so each fault of etcd within that time may extend it.
  */
-export function isNameHeld(host: string, injected: readonly InjectedFault[], atMs: number): boolean {
+export function isNameReserved(host: string, injected: readonly InjectedFault[], atMs: number): boolean {
   const begun = injected.filter(({ beginMs }) => beginMs <= atMs);
   const wipe = begun.findLast(({ fault }) => fault.kind === "wipe" && fault.target === host);
   if (!wipe) return false;

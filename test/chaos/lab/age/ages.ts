@@ -80,7 +80,8 @@ export class History {
    */
   firstMissedMs(value: number): number | undefined {
     if (this.#lost.has(value)) return undefined;
-    let [low, high] = [0, this.#writings.length];
+    let low = 0;
+    let high = this.#writings.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#writings[middle]?.value ?? 0) > value) high = middle;

@@ -32,13 +32,13 @@ async function main({ netns, name, everyMs, timeoutMs }: AskNames): Promise<void
   const errno = enterNetworkNamespace(openSync(netns, "r"));
   if (errno !== 0) throw new Error(`enter ${netns}: errno ${errno}`);
   const socket = createSocket("udp4");
-  const asked = new Map<number, number>();
+  const pending = new Map<number, number>();
   socket.on("message", (bytes) => {
     const answer = packet.decode(bytes) as packet.DecodedPacket & { readonly rcode: string };
-    const askedMs = asked.get(answer.id ?? 0);
-    if (askedMs === undefined) return;
-    asked.delete(answer.id ?? 0);
-    parentPort?.postMessage(read(answer, askedMs));
+    const sentMs = pending.get(answer.id ?? 0);
+    if (sentMs === undefined) return;
+    pending.delete(answer.id ?? 0);
+    parentPort?.postMessage(read(answer, sentMs));
   });
   // The port is closed while the agent is down.
   socket.on("error", () => undefined);
@@ -49,22 +49,22 @@ async function main({ netns, name, everyMs, timeoutMs }: AskNames): Promise<void
       questions: [{ type: "A", name }],
       additionals: [{ type: "OPT", name: ".", udpPayloadSize: 1232, flags: 0, options: [] } as never],
     });
-    const askedMs = nowMs();
-    asked.set(id, askedMs);
-    for (const [old, atMs] of asked) if (atMs < askedMs - timeoutMs) asked.delete(old);
+    const sentMs = nowMs();
+    pending.set(id, sentMs);
+    for (const [old, atMs] of pending) if (atMs < sentMs - timeoutMs) pending.delete(old);
     socket.send(query, 8600, "127.0.0.1", () => undefined);
     await wait(everyMs);
   }
 }
 
-function read(answer: packet.DecodedPacket & { readonly rcode: string }, askedMs: number): NameAnswer {
+function read(answer: packet.DecodedPacket & { readonly rcode: string }, sentMs: number): NameAnswer {
   const options = (answer.additionals ?? []).flatMap((record) =>
     record.type === "OPT"
       ? (record.options as readonly { readonly code: number; readonly data: Buffer }[])
       : [],
   );
   return {
-    askedMs,
+    askedMs: sentMs,
     rcode: answer.rcode,
     addresses: (answer.answers ?? []).flatMap((record) => (record.type === "A" ? [record.data] : [])),
     errors: options

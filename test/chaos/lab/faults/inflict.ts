@@ -53,7 +53,8 @@ export async function inflict(plan: Plan, targets: Targets, log: (line: string) 
     ...plan.calms.map(({ atMs, lastsMs }) => ({ atMs, calmMs: lastsMs })),
   ].toSorted((a, b) => a.atMs - b.atMs);
   const standing = new Map<string, Promise<void>>();
-  const [injected, calms]: [InjectedFault[], CalmPeriod[]] = [[], []];
+  const injected: InjectedFault[] = [];
+  const calms: CalmPeriod[] = [];
   let startMs = nowMs();
   for (const { atMs, fault, calmMs } of steps) {
     await wait(startMs + atMs - nowMs());

@@ -4,7 +4,9 @@
  */
 import type { FaultTarget } from "./plan.ts";
 
-const [hosts, servers, members] = [4, 2, 3];
+const hosts = 4;
+const servers = 2;
+const members = 3;
 
 export const faultTargets: readonly FaultTarget[] = [
   ...named("h", hosts, (name) => ({
@@ -20,7 +22,7 @@ export const faultTargets: readonly FaultTarget[] = [
   ...named("etcd", members, (name) => ({ name, group: "etcd", kinds: ["kill", "pause", "cut"] })),
   { name: "etcd", group: "etcd", kinds: ["quorum"] },
   // The link of both servers.
-  { name: "world", group: "world", kinds: ["weather"] },
+  { name: "servers", group: "servers", kinds: ["weather"] },
 ];
 
 function named(prefix: string, count: number, make: (name: string) => FaultTarget): readonly FaultTarget[] {

@@ -15,7 +15,7 @@ export function targetsOf(rig: Rig, means: WeatherMeans): Targets {
     ...rig.servers.map((server) => [server.name, serverEffects(rig, server)] as const),
     ...rig.etcd.addresses.map((_, index) => [`etcd${index + 1}`, memberEffects(rig, index)] as const),
     ["etcd", { quorum: lostQuorum(rig) }],
-    ["world", { weather: weather(portOf(rig, "world", undefined), means) }],
+    ["servers", { weather: weather(portOf(rig, "servers", undefined), means) }],
   ]);
 }
 
@@ -34,7 +34,7 @@ function serverEffects(rig: Rig, { name, address, group }: Rig["servers"][number
     ...processEffects(rig, name),
     cut: table(
       `cut-${name}`,
-      `chain in { type filter hook input priority 0; iifname world ip daddr ${address} drop; }`,
+      `chain in { type filter hook input priority 0; iifname servers ip daddr ${address} drop; }`,
     ),
     fill: rig.disk(name).filling,
     // Affects both directions, but only this server's connections, which are marked when they open.

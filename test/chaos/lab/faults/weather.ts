@@ -64,7 +64,8 @@ function byNetem({ netns, link, peer }: Port): Effect {
 }
 
 /** The rates give a 1,000-byte packet the chosen delay, and five times that delay in the narrow bucket. */
-const [wideBits, narrowBits] = [8000, 1600];
+const wideBits = 8000;
+const narrowBits = 1600;
 /** Packets that would queue longer are dropped, as on a well-configured router. */
 const queueMaxMs = 1000;
 
@@ -74,7 +75,8 @@ function byBuckets({ netns, link }: Port): Effect {
     begin: (draw) => {
       const { lossPercent, delayMs, reorderPercent } = drawImpairment(draw);
       const chance = (percent: number) => `numgen random mod 100 < ${percent}`;
-      const [wide, narrow] = ["1:10", "1:20"];
+      const wide = "1:10";
+      const narrow = "1:20";
       // kbit/s equals bits per millisecond. There is no burst allowance, so a second packet has to wait.
       const queue = (id: string, bits: number) => {
         const packetMs = (wideBits / bits) * delayMs;

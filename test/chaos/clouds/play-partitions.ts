@@ -15,7 +15,7 @@ interface Fault {
 }
 
 /** @throws when a check fails, after printing the logs of the agents */
-export async function playCuts({ seed, minutes }: { readonly seed: number; readonly minutes: number }) {
+export async function playPartitions({ seed, minutes }: { readonly seed: number; readonly minutes: number }) {
   const random = new Random(seed);
   const fabric = new CloudFabric();
   const hosts = Object.values(fabric.hosts);

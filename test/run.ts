@@ -1,41 +1,42 @@
 /**
- * `npm test`: installs missing packages, checks the rules, then runs every test in a sandbox. Arguments go to Vitest:
+ * `npm test`: installs missing packages, checks the rules, then runs the short suite in a sandbox. Arguments go to Vitest:
  * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the long suite instead.
  */
 
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
-import { containerDebian, prepareDebianRoot } from "./lab/debian-root.ts";
+import { containerDebian, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
 import { manualDebian } from "./manual/debian.ts";
 import { projectRoot } from "./rules/source-files.ts";
 import { runInSandbox } from "./world.ts";
 
-function main(): number {
+async function main(): Promise<number> {
   installFor("test");
   buildHostRoot();
   const [first, ...rest] = process.argv.slice(2);
   return first === "--long" ? runLong(rest) : runShort(process.argv.slice(2));
 }
 
-function runLong(filters: readonly string[]): number {
+async function runLong(filters: readonly string[]): Promise<number> {
   buildEarlierReleases();
-  prepareDebianRoot(containerDebian);
-  prepareDebianRoot(manualDebian);
+  await Promise.all([minimalDebian, manualDebian, containerDebian].map(prepareDebianRoot));
   return runVitest(["--config", "test/long.config.ts", ...filters]);
 }
 
-function runShort(filters: readonly string[]): number {
-  if (filters.length === 0) {
-    const check = spawnSync(process.execPath, ["test/check.ts"], { cwd: projectRoot, stdio: "inherit" });
-    if (check.status !== 0) return check.status ?? 1;
+async function runShort(filters: readonly string[]): Promise<number> {
+  if (filters.length > 0) {
+    if (filters.some((filter) => filter.includes("packages"))) await prepareDebianRoot(minimalDebian);
+    if (filters.some((filter) => /manual|tutorials/.test(filter))) await prepareDebianRoot(manualDebian);
+    return runVitest(filters);
   }
-  if (filters.length === 0 || filters.some((filter) => filter.includes("packages"))) prepareDebianRoot();
-  if (filters.length === 0 || filters.some((filter) => /manual|tutorials/.test(filter)))
-    prepareDebianRoot(manualDebian);
-  return runVitest(filters.length > 0 ? filters : ["--project=!rules"]);
+  // On a new machine, the Debian systems are built while the checks run.
+  const check = spawn(process.execPath, ["test/check.ts"], { stdio: "inherit" });
+  await Promise.all([once(check, "exit"), prepareDebianRoot(minimalDebian), prepareDebianRoot(manualDebian)]);
+  return check.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
 }
 
 function runVitest(args: readonly string[]): number {
@@ -44,7 +45,7 @@ function runVitest(args: readonly string[]): number {
 
 process.chdir(projectRoot);
 try {
-  process.exitCode = main();
+  process.exitCode = await main();
 } catch (error) {
   process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode = 1;

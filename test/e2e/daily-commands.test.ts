@@ -7,6 +7,7 @@ import { type Background, type Finished, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { longTest } from "../suite.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-daily-"));
 const inDirectory = (name: string) => join(directory, name);
@@ -189,7 +190,7 @@ test("a file is registered with its check before its service, and with settings 
   });
 });
 
-test("ACL tokens get their rights from policies", () => {
+longTest("ACL tokens get their rights from policies", () => {
   const root = json<{ SecretID: string }>("acl", "bootstrap");
   expect(heddle("acl", "bootstrap")).toMatchObject({
     status: 1,

@@ -7,7 +7,6 @@ import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe } from "../suite.ts";
 
 const router = "10.77.1.1";
 /** Ethernet's 1500 bytes minus the VXLAN overhead over IPv4. */
@@ -148,7 +147,7 @@ describe("the host itself", () => {
   });
 });
 
-longDescribe("a cloud that drops packets whose source is not the port's own address", () => {
+describe("a cloud that drops packets whose source is not the port's own address", () => {
   const nft = (...rule: readonly string[]) =>
     run(["nsenter", `--net=${cluster.lab.path("core")}`, "nft", ...rule]);
 

@@ -2,9 +2,11 @@
  * Debian systems with systemd, for lab machines. Each is built once per machine, online; lab machines are
  * offline.
  */
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { text } from "node:stream/consumers";
 
 export interface DebianRoot {
   /** The number at its end changes with the recipe. */
@@ -30,12 +32,12 @@ export const containerDebian: DebianRoot = {
 };
 
 /** Takes a minute the first time. */
-export function prepareDebianRoot({ path, packages, lastStep }: DebianRoot = minimalDebian): void {
+export async function prepareDebianRoot({ path, packages, lastStep }: DebianRoot): Promise<void> {
   if (existsSync(path)) return;
   const making = `${path}.${process.pid}`;
   mkdirSync(dirname(path), { recursive: true });
   process.stderr.write(`building a Debian for the package tests: ${path}\n`);
-  const { status, stderr } = spawnSync(
+  const build = spawn(
     "mmdebstrap",
     [
       "--variant=apt",
@@ -46,8 +48,9 @@ export function prepareDebianRoot({ path, packages, lastStep }: DebianRoot = min
       "bookworm",
       making,
     ],
-    { encoding: "utf8", stdio: ["ignore", "ignore", "pipe"] },
+    { stdio: ["ignore", "ignore", "pipe"] },
   );
+  const [stderr, [status]] = await Promise.all([text(build.stderr), once(build, "close")]);
   if (status !== 0) {
     rmSync(making, { recursive: true, force: true });
     throw new Error(`make an empty Debian: status ${status}\n${stderr}`);

@@ -13,6 +13,7 @@ import { run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
 import { Lab } from "../lab/lab.ts";
 import { projectRoot } from "../rules/source-files.ts";
+import { longTest } from "../suite.ts";
 
 const lab = new Lab();
 const host = lab.addHost("debian", 1);
@@ -96,7 +97,7 @@ test("an upgrade restarts it without losing a container's packet", async () => {
   for (let echo = 1; echo < sent; echo++) expect(ping.stdout).toContain(`icmp_seq=${echo} ttl=`);
 });
 
-test("a removal and a purge are refused while a container is connected", () => {
+longTest("a removal and a purge are refused while a container is connected", () => {
   for (const action of ["remove", "purge"]) {
     const { status, stderr } = debian.tryRun(["apt-get", "-y", action, "heddle"]);
     expect(status).not.toBe(0);
@@ -106,7 +107,7 @@ test("a removal and a purge are refused while a container is connected", () => {
   }
 });
 
-test("a removal cleans up the kernel and keeps the data, which a reinstallation uses", async () => {
+longTest("a removal cleans up the kernel and keeps the data, which a reinstallation uses", async () => {
   await end(container);
   apt("remove", "heddle");
   expect(host.snapshot()).toEqual(network);
@@ -117,7 +118,7 @@ test("a removal cleans up the kernel and keeps the data, which a reinstallation 
   await waitFor("the existing services", () => (dig("loom") !== "" && dig("web") !== "") || undefined);
 });
 
-test("a purge leaves no file, route, rule or setting", async () => {
+longTest("a purge leaves no file, route, rule or setting", async () => {
   heddle("cni", "install", "--network", "shop");
   await end(attachContainer());
   expect(host.snapshot()).not.toEqual(network);

@@ -39,6 +39,13 @@ describe("files", () => {
     expect([...longest.short, ...longest.long].filter((path) => !paths.has(path))).toEqual([]);
   });
 
+  test("no file of test/long divides its cases, because `npm test` would not run its share", () => {
+    const dividing = sourceFiles().filter(
+      ({ path, text }) => path.startsWith("test/long/") && text.includes('/suite.ts"'),
+    );
+    expect(dividing.map(({ path }) => path)).toEqual([]);
+  });
+
   test("file names state a concept and are in lower case", () => {
     const vague = /(^|\/)(utils?|helpers?|common|misc|manager)(\.ts|\/)/;
     expect(

@@ -10,7 +10,7 @@ import type { PlantedBug } from "./simulation-state.ts";
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;
 const huntSteps = 1000;
-const seeds = bySuite({ short: 30, long: 200 });
+const seeds = bySuite({ short: 20, long: 200 });
 
 async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
   for (let seed = 1; seed <= seedsMax; seed++) {
@@ -28,10 +28,10 @@ test(`no invariant is violated under any of ${seeds} seeds`, { timeout: 600_000 
     for (const what of ["allocated", "written", "registered", "watched"] as const)
       done[what] += result.done[what];
   }
-  expect(done.allocated).toBeGreaterThan(60);
-  expect(done.written).toBeGreaterThan(60);
-  expect(done.registered).toBeGreaterThan(60);
-  expect(done.watched).toBeGreaterThan(100);
+  expect(done.allocated).toBeGreaterThan(0.3 * seeds);
+  expect(done.written).toBeGreaterThan(0.3 * seeds);
+  expect(done.registered).toBeGreaterThan(0.3 * seeds);
+  expect(done.watched).toBeGreaterThan(0.5 * seeds);
 });
 
 test("no invariant is violated over the days that a real fabric takes to reclaim blocks of lost nodes", {

@@ -8,7 +8,6 @@ import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe } from "../suite.ts";
 
 const who = [process.execPath, join(import.meta.dirname, "../lab/who.ts")];
 const echo = [process.execPath, join(import.meta.dirname, "../lab/tcp-echo.ts")];
@@ -186,7 +185,7 @@ describe("a published UDP port", () => {
   });
 });
 
-longDescribe("a TCP segment outside of the window", () => {
+describe("a TCP segment outside of the window", () => {
   let client: Workload;
   let server: Workload;
   let service: readonly string[];
@@ -264,7 +263,7 @@ longDescribe("a TCP segment outside of the window", () => {
   });
 });
 
-longDescribe("a host that uses a node as its gateway", () => {
+describe("a host that uses a node as its gateway", () => {
   let service: readonly string[];
   const ask = async (address: string, count: number) =>
     (await outside.runAsync([...who, "tcp", address, `${whoPort}`, `${count}`])).stdout.trim().split("\n");

@@ -16,7 +16,6 @@ import { consulLimits, defaultStoreLimits, type WatchBatch } from "../../store/i
 import { keys, put, text, write } from "../contract/store-subject.ts";
 import { waitFor } from "../lab/command.ts";
 import { type ConsulApiServer, consulApiServer } from "../lab/consul-api-server.ts";
-import { longTest } from "../suite.ts";
 
 let server: ConsulApiServer;
 let prefix = "";
@@ -117,45 +116,40 @@ test("acknowledged writes survive kills of the API server; ambiguous writes are 
   expect(watched.toSorted()).toEqual([...there, "end"].toSorted());
 });
 
-longTest(
-  "a lease expires once, within 3 s of its deadline, and never within one TTL of a renewal by any server",
-  async () => {
-    const servers = [await open(), await open(), await open()] as const;
-    const ttlMs = 2000;
-    const ends = follow(servers[2]).then((seen) =>
-      seen.flatMap(({ events }) => events.filter((event) => event.kind === "delete").map(({ key }) => key)),
-    );
-    const lives = Array.from({ length: 12 }, async (_, index) => {
-      const { id } = await servers[0].grantLease(ttlMs);
-      await write(servers[0], put(`l/${index}`, "", id));
-      let renewedAtMs = performance.now();
-      // Renew through a different server each time, at growing intervals, until the lease has expired.
-      for (let renewal = 0; ; renewal++) {
-        await new Promise((resolve) => setTimeout(resolve, ttlMs * (0.6 + 0.15 * renewal + 0.01 * index)));
-        const sentAtMs = performance.now();
-        try {
-          await (servers[(renewal + 1) % 3] as ConsulStore).keepAlive(id);
-        } catch (error) {
-          if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
-          return { renewedAtMs, refusedAtMs: performance.now() };
-        }
-        expect(await keys(servers[0], `l/${index}`)).toContain(`l/${index}`);
-        renewedAtMs = sentAtMs;
+test("a lease expires once, within 3 s of its deadline, and never within one TTL of a renewal by any server", async () => {
+  const servers = [await open(), await open(), await open()] as const;
+  const ttlMs = 2000;
+  const ends = follow(servers[2]).then((seen) =>
+    seen.flatMap(({ events }) => events.filter((event) => event.kind === "delete").map(({ key }) => key)),
+  );
+  const lives = Array.from({ length: 12 }, async (_, index) => {
+    const { id } = await servers[0].grantLease(ttlMs);
+    await write(servers[0], put(`l/${index}`, "", id));
+    let renewedAtMs = performance.now();
+    // Renew through a different server each time, at growing intervals, until the lease has expired.
+    for (let renewal = 0; ; renewal++) {
+      await new Promise((resolve) => setTimeout(resolve, ttlMs * (0.6 + 0.15 * renewal + 0.01 * index)));
+      const sentAtMs = performance.now();
+      try {
+        await (servers[(renewal + 1) % 3] as ConsulStore).keepAlive(id);
+      } catch (error) {
+        if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
+        return { renewedAtMs, refusedAtMs: performance.now() };
       }
-    });
-    for (const { renewedAtMs, refusedAtMs } of await Promise.all(lives))
-      expect(refusedAtMs - renewedAtMs).toBeGreaterThan(ttlMs);
-    await waitFor(
-      "all leases to end",
-      async () => (await keys(servers[1], "l/")).length === 0 || undefined,
-      ttlMs + 3000,
-    );
-    await write(servers[0], put("end", ""));
-    expect((await ends).toSorted()).toEqual(
-      Array.from({ length: 12 }, (_, index) => `l/${index}`).toSorted(),
-    );
-  },
-);
+      expect(await keys(servers[0], `l/${index}`)).toContain(`l/${index}`);
+      renewedAtMs = sentAtMs;
+    }
+  });
+  for (const { renewedAtMs, refusedAtMs } of await Promise.all(lives))
+    expect(refusedAtMs - renewedAtMs).toBeGreaterThan(ttlMs);
+  await waitFor(
+    "all leases to end",
+    async () => (await keys(servers[1], "l/")).length === 0 || undefined,
+    ttlMs + 3000,
+  );
+  await write(servers[0], put("end", ""));
+  expect((await ends).toSorted()).toEqual(Array.from({ length: 12 }, (_, index) => `l/${index}`).toSorted());
+});
 
 test("an entry with a trimmed index is refused, and the lagging server loads the snapshot", async () => {
   const store = await open({ snapshotEntries: 20 });

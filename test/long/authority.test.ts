@@ -9,7 +9,6 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
-import { longTest } from "../suite.ts";
 
 /** Generous, because each test starts many commands and processes, possibly on a slow machine. */
 vi.setConfig({ testTimeout: 180_000 });
@@ -71,28 +70,25 @@ test("is rotated while agents are connected; HTTPS clients that trust the previo
   expect(curl(bundle)).toMatchObject({ status: 0 });
 });
 
-longTest(
-  "is reset after it was lost: nodes rejoin with one token, with their containers and addresses",
-  async () => {
-    const near = await cluster.attach(h1);
-    const far = await cluster.attach(h2);
-    const refused = h1.tryRun(h1.heddle("ca", "reset"));
-    expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining("--force")]);
-    const elsewhere = h2.tryRun(h2.heddle("ca", "reset", "--force"));
-    expect([elsewhere.status, elsewhere.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
-    const { token } = cluster.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
-    for (const host of [h1, h2]) {
-      await waitFor(`${host.name} to be cut off`, () => !isConnected(host) || undefined);
-      await cluster.fabric.agent(host).stop();
-      await cluster.fabric.startAgent(host, "--join-token", token);
-      await waitFor(`${host.name} to be in again`, () => isConnected(host) || undefined);
-    }
-    near.container.run(["ping", "-c", "1", "-W", "5", far.ipv4]);
-    far.container.run(["ping", "-c", "1", "-W", "5", near.ipv4]);
-  },
-);
+test("is reset after it was lost: nodes rejoin with one token, with their containers and addresses", async () => {
+  const near = await cluster.attach(h1);
+  const far = await cluster.attach(h2);
+  const refused = h1.tryRun(h1.heddle("ca", "reset"));
+  expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining("--force")]);
+  const elsewhere = h2.tryRun(h2.heddle("ca", "reset", "--force"));
+  expect([elsewhere.status, elsewhere.stderr]).toEqual([1, expect.stringContaining("API_SOCKET_ONLY")]);
+  const { token } = cluster.fabric.ask(h1, "ca", "reset", "--force") as { token: string };
+  for (const host of [h1, h2]) {
+    await waitFor(`${host.name} to be cut off`, () => !isConnected(host) || undefined);
+    await cluster.fabric.agent(host).stop();
+    await cluster.fabric.startAgent(host, "--join-token", token);
+    await waitFor(`${host.name} to be in again`, () => isConnected(host) || undefined);
+  }
+  near.container.run(["ping", "-c", "1", "-W", "5", far.ipv4]);
+  far.container.run(["ping", "-c", "1", "-W", "5", near.ipv4]);
+});
 
-longTest("is reported missing from the store, and a starting server says what to do", async () => {
+test("is reported missing from the store, and a starting server says what to do", async () => {
   await cluster.fabric.server.stop();
   const store = new DatabaseSync(join(h1.dataDir, "store.sqlite"));
   expect(store.prepare("DELETE FROM items WHERE key = ?").run("trust/authority").changes).toBe(1);

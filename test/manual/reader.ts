@@ -115,6 +115,6 @@ async function perform(machine: PackagedHost, step: Step): Promise<void> {
     const shown = step.output.join("\n");
     throw new Error(`${step.host}: ${step.command}\nstatus ${status}:\n${stdout}the page shows:\n${shown}`);
   };
-  if (step.repeats) await waitFor("the output of the page", attempt);
+  if (step.repeats) await waitFor("the output of the page", attempt, commandMaxMs);
   else attempt();
 }

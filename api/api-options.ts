@@ -64,6 +64,9 @@ export interface ServerBackends {
   readonly trust?: TrustBackend;
   /** Maximum number of open event streams. */
   readonly streamsMax?: number;
+  /** Maximum size of a value, and of the body of a transaction. */
+  readonly kvValueBytesMax?: number;
+  readonly txnBytesMax?: number;
   /** Mesos-DNS's HTTP interface, if enabled. */
   readonly mesos?: MesosBackend;
   /** Present if ACLs are enabled. */

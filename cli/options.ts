@@ -6,6 +6,7 @@ import { oneValue, readValue } from "../base/files/index.ts";
 import type { LogLevel } from "../daemon/index.ts";
 import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
+import type { LimitSettings } from "./config/limit-settings.ts";
 import { keyValues } from "./key-values.ts";
 import type { NamingFlags } from "./naming-schemes.ts";
 
@@ -26,6 +27,8 @@ export interface ProcessFlags {
   readonly logLevel: LogLevel;
   readonly datacenter: string;
   readonly json?: boolean;
+  /** Set by the configuration file only. */
+  readonly limits?: LimitSettings;
 }
 
 export interface ListeningFlags extends ProcessFlags {

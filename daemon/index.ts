@@ -26,7 +26,7 @@ export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, parseHostPort, printHostPort } from "./process/host-port.ts";
 export { httpsRefreshMs } from "./process/http/pem-files.ts";
 export { handOverMs } from "./process/http/shared-ports.ts";
-export { resourceLimits } from "./process/limits.ts";
+export { type ProcessLimits, resourceLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type Log, type LogLevel, openLog, type ProcessLog } from "./process/log.ts";
 export type { WireguardOptions } from "./process/options.ts";

@@ -2,7 +2,10 @@
  * `/etc/heddle/heddle.yaml`: every option of `up`, `server` and `agent`, explained and commented out,
  * generated from their definitions. Keys are the flags' names.
  */
+import { boundsOf } from "../cli/config/limit-settings.ts";
+import { printQuantity } from "../cli/config/quantity.ts";
 import { roles } from "../cli/config/roles.ts";
+import { settableLimits } from "../cli/config/settable-limits.ts";
 import type { DescribedCommand, DescribedOption } from "./described-command.ts";
 
 /** Options that exist only on the command line. */
@@ -30,10 +33,20 @@ export function configurationFile(program: DescribedCommand): string {
     );
     return [...texts, `#${first.option.flag.slice(2)}: ${example(first.option)}`].join("\n");
   });
+  const limits = settableLimits.flatMap((limit) => [
+    ...wrapped(`${limit.roles.join(", ")}: ${limit.meaning} From ${boundsOf(limit)}.`).map(
+      (line) => `  # ${line}`,
+    ),
+    `  #${limit.key}: ${printQuantity(limit.default, limit.unit)}`,
+  ]);
   return `# Options of heddle ${roles.join(", ")}; a flag on the command line wins. \`man heddle\` has the same list.
 # Uncomment a key to set it. An option that may be repeated takes a list: [a, b].
 
 ${entries.join("\n\n")}
+
+# Limits, with their defaults. Uncomment the next line too. A change needs a restart.
+#limits:
+${limits.join("\n")}
 `;
 }
 

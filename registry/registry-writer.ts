@@ -15,7 +15,7 @@ import type { HistoryRule } from "./history/history-model.ts";
 import { withHistory } from "./history/history-store.ts";
 import { HistoryWriter } from "./history/history-writer.ts";
 import { checkKey, liveKey, nodeChecksPrefix, nodeServicesPrefix, serviceKey } from "./keys.ts";
-import { KvWriter } from "./kv/kv-writer.ts";
+import { KvWriter, kvValueBytesMax } from "./kv/kv-writer.ts";
 import type {
   CheckRecord,
   CheckStatus,
@@ -46,6 +46,8 @@ export interface RegistryWriterOptions {
   readonly clock: Clock;
   /** Generates ids of sessions, events and queries. Default: random UUIDs. */
   readonly newId?: () => string;
+  readonly kvValueBytesMax?: number;
+  readonly sessionsMax?: number;
 }
 
 export class RegistryWriter implements RegistryWrites {
@@ -62,7 +64,7 @@ export class RegistryWriter implements RegistryWrites {
   readonly #snapshots: SnapshotWriter;
   readonly #perNode = writeQueue();
   readonly #ruleWrites = writeQueue();
-  readonly #sessionQuota = new Quota(sessionsMax, () => this.#registry.status().sessions, writeQueue());
+  readonly #sessionQuota: Quota;
   readonly #eventQuota = new Quota(eventsMax, () => this.#registry.events().length, writeQueue());
   readonly #queryQuota = new Quota(queriesMax, () => this.#registry.queries().length, writeQueue());
 
@@ -72,12 +74,15 @@ export class RegistryWriter implements RegistryWrites {
     this.#clock = options.clock;
     this.#catalog = new CatalogWriter(options.store, options.registry, options.clock);
     const keeping = withHistory(options.store, options.registry, options.clock);
-    this.#kv = new KvWriter(keeping, options.registry);
-    this.#txns = new TxnWriter(keeping, options.registry);
+    const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
+    this.#kv = new KvWriter(keeping, options.registry, valueBytesMax);
+    this.#txns = new TxnWriter(keeping, options.registry, valueBytesMax);
     this.#history = new HistoryWriter(options.store, options.registry);
     this.#snapshots = new SnapshotWriter(options.store, options.registry);
     const newId = options.newId ?? randomUUID;
-    this.#sessions = new SessionWriter(keeping, options.registry, newId);
+    const sessions = options.sessionsMax ?? sessionsMax;
+    this.#sessions = new SessionWriter(keeping, options.registry, newId, sessions);
+    this.#sessionQuota = new Quota(sessions, () => this.#registry.status().sessions, writeQueue());
     this.#queries = new QueryWriter(options.store, options.registry, newId);
     this.#events = new EventWriter(options.store, options.registry, newId);
   }

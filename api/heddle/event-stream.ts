@@ -40,7 +40,7 @@ export class StreamCount {
     if (this.#open >= this.#max) {
       throw new FabricError(
         "API_LIMIT",
-        `open event stream: the maximum of ${this.#max} streams is reached; close some, or use another server`,
+        `open event stream: the maximum of ${this.#max} streams is reached; use another server, or raise limits.event-streams`,
         { details: { limit: "streamsMax", max: this.#max } },
       );
     }

@@ -201,7 +201,10 @@ export class HttpServer implements Departures {
 
   #refuseBody(response: ServerResponse): void {
     const { bodyBytesMax } = this.#limits;
-    this.#write(response, plainText(413, `Request body too large, max size: ${bodyBytesMax} bytes.`));
+    this.#write(
+      response,
+      plainText(413, `Request body too large, max size: ${bodyBytesMax} bytes. See limits.http-body-size.`),
+    );
   }
 
   /** Handlers answer unless the client left or the process stops. */

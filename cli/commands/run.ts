@@ -18,6 +18,7 @@ import {
 } from "../../daemon/index.ts";
 import { type NameServer, parseForwardZone, parseNameServer } from "../../dns/index.ts";
 import { configPath, type Reread } from "../config/configured.ts";
+import { processLimits } from "../config/limit-settings.ts";
 import { invocation } from "../invocation.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
 import {
@@ -124,6 +125,7 @@ export async function server(
       ...serviceRangeOption(now),
       store: storeOf(now),
       storeAccess: storeAccess(now),
+      limits: processLimits(now.limits, storeOf(now)),
       http: parseHostPort("--http", now.http),
       ...httpsOption(now),
       ...(now.httpHost && { httpHosts: now.httpHost }),
@@ -265,6 +267,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     },
     vxlanPort: wholeNumber("--vxlan-port", flags.vxlanPort, 1, 65_535),
     wireguard: wireguardOptions(flags),
+    limits: processLimits(flags.limits),
     log,
   };
 }

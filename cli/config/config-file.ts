@@ -6,24 +6,28 @@
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
+import { readLimits } from "./limit-settings.ts";
 import { nearest } from "./nearest.ts";
-import { type ConfigEntry, configError, parseConfig } from "./parse-config.ts";
+import { type Config, type ConfigEntry, configError, parseConfig } from "./parse-config.ts";
 import { isRole } from "./roles.ts";
+import { settableLimits } from "./settable-limits.ts";
 
 const ownOptions: readonly string[] = ["config"];
 
 export class ConfigFile {
   readonly path: string;
   readonly #entries: readonly ConfigEntry[];
+  readonly #limits: readonly ConfigEntry[];
 
   /** @throws FILES_READ_FAILED, CLI_USAGE */
   static read(path: string): ConfigFile {
     return new ConfigFile(path, parseConfig(path, readText("", path)));
   }
 
-  private constructor(path: string, entries: readonly ConfigEntry[]) {
+  private constructor(path: string, { entries, limits }: Config) {
     this.path = path;
     this.#entries = entries;
+    this.#limits = limits;
   }
 
   /** Returns the text of a key that every role has. */
@@ -32,7 +36,7 @@ export class ConfigFile {
     return typeof value === "string" ? value : undefined;
   }
 
-  /** Returns the values that neither a flag nor a variable sets, by commander's names. @throws CLI_USAGE */
+  /** Returns the values that neither a flag nor a variable sets, by commander's names, and `limits`. @throws CLI_USAGE */
   flagsFor(command: Command): Readonly<Record<string, unknown>> {
     const known = new Set(
       (command.parent?.commands ?? [command])
@@ -50,7 +54,8 @@ export class ConfigFile {
       const value = this.#valueOf(command, option, entry);
       if (value !== undefined && (source === undefined || source === "default")) flags[name] = value;
     }
-    return flags;
+    const limits = readLimits(this.#limits, command.name(), (line, why) => configError(this.path, line, why));
+    return Object.keys(limits).length === 0 ? flags : { ...flags, limits };
   }
 
   /** Adds path and line to an error about a flag that the file sets. */
@@ -69,7 +74,9 @@ export class ConfigFile {
   }
 
   #unknown({ key, line }: ConfigEntry, known: readonly string[]): FabricError {
-    const meant = nearest(key, known);
+    if (settableLimits.some((limit) => limit.key === key))
+      return configError(this.path, line, `${key} is a limit; indent it below a line \`limits:\``);
+    const meant = nearest(key, [...known, "limits"]);
     return configError(
       this.path,
       line,

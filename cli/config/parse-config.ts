@@ -1,26 +1,34 @@
 /**
- * Parses the text of a configuration file. The file is a flat YAML mapping. Every value is text, as on the command line, so
- * that `010`, `no` and `1e3` stay unchanged. Aliases are refused, so that a small file cannot expand.
+ * Parses the text of a configuration file. The file is a YAML mapping that is flat except for `limits`. Every value is
+ * text, as on the command line, so that `010`, `no` and `1e3` stay unchanged.
+ * Aliases are refused, so that a small file cannot expand.
  *
  * Source: YAML 1.2.2, chapter 10.1 (failsafe schema).
  */
 import * as yaml from "yaml";
 import { FabricError } from "../../base/errors/index.ts";
 import { parseYaml } from "../../base/files/index.ts";
+import { nearest } from "./nearest.ts";
 
 export interface ConfigEntry {
-  /** A flag without its hyphens. */
+  /** A flag without its hyphens, or the key of a limit. */
   readonly key: string;
   readonly line: number;
   readonly value: string | readonly string[];
 }
 
+export interface Config {
+  readonly entries: readonly ConfigEntry[];
+  /** The entries under `limits:`. */
+  readonly limits: readonly ConfigEntry[];
+}
+
 /** @throws CLI_USAGE with `path` and the line */
-export function parseConfig(path: string, text: string): readonly ConfigEntry[] {
+export function parseConfig(path: string, text: string): Config {
   // Text copied from a web page can have non-breaking spaces.
   const [document, second] = parseYaml(yaml, text.replaceAll("\u00a0", " "), {
     schema: "failsafe",
-    // Tabs matter only in nested blocks, which this file does not have.
+    // Earlier releases accept tabs, and the one nested block is not ambiguous with them.
     tolerated: ["TAB_AS_INDENT"],
     fail: (line, why) => configError(path, line, why),
   });
@@ -31,11 +39,9 @@ export function parseConfig(path: string, text: string): readonly ConfigEntry[] 
       "a second document starts here; remove the ---",
     );
   const contents = document?.tree.contents;
-  if (!document || !contents) return [];
+  if (!document || !contents) return { entries: [], limits: [] };
   const lineOf = (node: unknown) => document.lineAt((node as Partial<yaml.Node> | null)?.range?.[0] ?? 0);
-  if (!yaml.isMap(contents))
-    throw configError(path, lineOf(contents), "expected lines such as `http: 127.0.0.1:8500`");
-  return contents.items.map(({ key, value }) => {
+  const toEntry = ({ key, value }: yaml.Pair): ConfigEntry => {
     const line = lineOf(key);
     if (!yaml.isScalar(key)) throw configError(path, line, "expected the name of a flag before the colon");
     const name = String(key.value);
@@ -48,7 +54,20 @@ export function parseConfig(path: string, text: string): readonly ConfigEntry[] 
     if (texts.length === 0 || texts.includes(""))
       throw configError(path, line, `${name} has no value; give it one, or remove the line`);
     return { key: name, line, value: yaml.isSeq(value) ? texts : (texts[0] ?? "") };
+  };
+  if (!yaml.isMap(contents))
+    throw configError(path, lineOf(contents), "expected lines such as `http: 127.0.0.1:8500`");
+  const block = contents.items.find(({ key, value }) => {
+    const name = yaml.isScalar(key) ? String(key.value) : "";
+    if (name !== "limits" && yaml.isMap(value) && nearest(name, ["limits"]))
+      throw configError(path, lineOf(key), `unknown option ${JSON.stringify(name)}; did you mean limits?`);
+    return name === "limits";
   });
+  const entries = contents.items.filter((pair) => pair !== block).map(toEntry);
+  const limits = block?.value;
+  if (yaml.isMap(limits)) return { entries, limits: limits.items.map(toEntry) };
+  if (!limits || (yaml.isScalar(limits) && !limits.value)) return { entries, limits: [] };
+  throw configError(path, lineOf(block?.key), "limits: expected indented lines such as `sessions: 1000`");
 }
 
 export function configError(path: string, line: number, why: string, cause?: unknown): FabricError {

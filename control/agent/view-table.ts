@@ -156,7 +156,7 @@ export class ViewTable {
 function limitReached(name: string, max: number): FabricError {
   return new FabricError(
     "CONTROL_LIMIT",
-    `subscribe to view "${name}": ${max} views are already open; close some or raise viewsMax`,
+    `subscribe to view "${name}": ${max} views are already open; raise limits.agent-views here and on the servers`,
     {
       details: { limit: "viewsMax", max },
     },

@@ -150,6 +150,7 @@ export class ControlServer {
         ...shared,
         links,
         unauthenticated,
+        agentsMax: this.#limits.sessionsMax,
         name,
         trust,
         registry,
@@ -259,7 +260,7 @@ function stopping(): FabricError {
 function full(sessionsMax: number): FabricError {
   return new FabricError(
     "CONTROL_LIMIT",
-    `open session: the server already has ${sessionsMax} agents; add a server or raise sessionsMax`,
+    `open session: the server already has ${sessionsMax} agents; add a server or raise limits.agents`,
     { details: { limit: "sessionsMax", max: sessionsMax } },
   );
 }

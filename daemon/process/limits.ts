@@ -1,5 +1,6 @@
-/** Limits and intervals for detecting that a process has run out of a resource; docs/reference/limits.md has a row for each. */
+/** Limits of a process as a whole. */
 
+/** Limits and intervals for detecting that a process has run out of a resource. */
 export const resourceLimits = {
   /** Interval between checks for free file descriptors, and between trial writes to a store that has failed. */
   resourceCheckMs: 1000,
@@ -9,3 +10,18 @@ export const resourceLimits = {
   /** Time that the status still shows a lack of descriptors after its end. */
   shortageShownMs: 60_000,
 } as const;
+
+/** The limits that an operator can set, grouped by the part that receives them. Absent ones have their defaults. */
+export interface ProcessLimits {
+  readonly http?: Some<"bodyBytesMax" | "connectionsMax" | "keepAliveMs">;
+  readonly api?: Some<"kvValueBytesMax" | "txnBytesMax" | "streamsMax">;
+  readonly registry?: Some<"kvValueBytesMax" | "sessionsMax" | "waitersMax">;
+  readonly ipam?: Some<"networksMax">;
+  readonly controlServer?: Some<"sessionsMax" | "viewsOpenMax" | "viewsPerAgentMax" | "viewKeysMax">;
+  readonly controlClient?: Some<"viewsMax">;
+  readonly registrations?: Some<"servicesMax" | "checksMax">;
+  readonly endpoints?: Some<"endpointsMax">;
+  readonly dns?: Some<"udpBytesMax" | "tcpConnectionsMax" | "rateLimitPerSecond">;
+}
+
+type Some<Name extends string> = { readonly [Each in Name]?: number };

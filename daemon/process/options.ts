@@ -5,6 +5,7 @@ import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../.
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
 import type { HostPort } from "./host-port.ts";
+import type { ProcessLimits } from "./limits.ts";
 import type { LiveSetting } from "./live-setting.ts";
 import type { Log } from "./log.ts";
 
@@ -30,6 +31,7 @@ export interface ProcessOptions {
   readonly httpHosts?: readonly string[];
   /** Allows HTTP and gRPC in plain text beyond loopback; gRPC then uses plain text on every TCP address. */
   readonly insecure: boolean;
+  readonly limits?: ProcessLimits;
   readonly log: Log;
 }
 

@@ -158,7 +158,7 @@ async function readRecords(
   if (!complete) {
     throw new FabricError(
       "DNS_SUBTREE_TOO_LARGE",
-      `answer ${nameFromLabels(labels)}: too many keys below ${request.path}; query a longer name, or raise viewKeysMax on the servers`,
+      `answer ${nameFromLabels(labels)}: too many keys below ${request.path}; query a longer name, or raise limits.skydns-keys on the servers`,
       { details: { path: request.path } },
     );
   }

@@ -25,8 +25,10 @@ export class NetworkCreations {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #waiting: Waiting[] = [];
+  readonly #max: number;
 
-  constructor(store: Store, clock: Clock) {
+  constructor(store: Store, clock: Clock, max = networksMax) {
+    this.#max = max;
     this.#store = store;
     this.#clock = clock;
   }
@@ -53,6 +55,7 @@ export class NetworkCreations {
         const outcomes = await createNetworks(
           this.#store,
           group.map(({ network }) => network),
+          this.#max,
         );
         for (const [at, outcome] of outcomes.entries()) {
           if (isFabricError(outcome)) group[at]?.reject(outcome);

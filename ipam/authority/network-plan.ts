@@ -35,6 +35,7 @@ interface PlanMark {
 export function createNetworks(
   store: Store,
   requested: readonly NetworkRecord[],
+  max: number,
 ): Promise<readonly (NetworkRecord | FabricError)[]> {
   return decide(store, "create network", async () => {
     const plan = await readTogether(store, [ipamKeys.plan]);
@@ -44,7 +45,7 @@ export function createNetworks(
     const writes: Write[] = [];
     const outcomes = requested.map((each) => {
       try {
-        assertFits(each, others);
+        assertFits(each, others, max);
       } catch (error) {
         if (isFabricError(error)) return error;
         throw error;
@@ -68,7 +69,7 @@ export function createNetworks(
 }
 
 /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS, IPAM_LIMIT */
-function assertFits(network: NetworkRecord, others: readonly NetworkRecord[]): void {
+function assertFits(network: NetworkRecord, others: readonly NetworkRecord[], max: number): void {
   if (others.some((other) => other.name === network.name)) {
     throw new FabricError(
       "IPAM_NETWORK_EXISTS",
@@ -76,11 +77,11 @@ function assertFits(network: NetworkRecord, others: readonly NetworkRecord[]): v
       { details: { network: network.name } },
     );
   }
-  if (others.length >= networksMax) {
+  if (others.length >= max) {
     throw new FabricError(
       "IPAM_LIMIT",
-      `create network "${network.name}": the maximum of ${networksMax} networks is reached; delete one`,
-      { details: { limit: "networksMax", value: networksMax } },
+      `create network "${network.name}": the maximum of ${max} networks is reached; delete one, or raise limits.networks`,
+      { details: { limit: "networksMax", value: max } },
     );
   }
   checkPlan(network, others);

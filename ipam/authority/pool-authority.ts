@@ -44,6 +44,7 @@ import {
 import { type ClaimStaticRequest, claimStatic, releaseStatic } from "./static-claims.ts";
 
 export interface PoolAuthorityOptions {
+  readonly networksMax?: number;
   /** How long a node keeps its addresses without a renewal. Default 24 h. */
   readonly reclaimAfterMs?: number;
   /** Returns the key that exists in the store while a node is alive; absent: no node counts as alive. */
@@ -73,7 +74,7 @@ export class PoolAuthority {
     this.#clock = clock;
     this.#options = options;
     this.#blocks = new BlockClaims(store, clock);
-    this.#creations = new NetworkCreations(store, clock);
+    this.#creations = new NetworkCreations(store, clock, options.networksMax);
     this.#watch = new NodeLeaseWatch(clock);
   }
 

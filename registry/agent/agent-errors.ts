@@ -1,10 +1,15 @@
 /** Errors of the agent for invalid or unknown registrations. */
 import { FabricError } from "../../base/errors/index.ts";
 
+const advice: Readonly<Record<string, string>> = {
+  servicesMax: ", or raise limits.services",
+  checksMax: ", or raise limits.checks",
+};
+
 export function full(what: string, limit: string, max: number): FabricError {
   return new FabricError(
     "REGISTRY_LIMIT",
-    `${what}: the limit ${limit} (${max}) is reached; deregister unused entries`,
+    `${what}: the limit ${limit} (${max}) is reached; deregister unused entries${advice[limit] ?? ""}`,
     {
       details: { limit, max },
     },

@@ -35,8 +35,10 @@ export class KvWriter {
   readonly #registry: RegistryReads;
   readonly #queue = writeQueue();
   readonly #locks: KvLocks;
+  readonly #valueBytesMax: number;
 
-  constructor(store: Store, registry: RegistryReads) {
+  constructor(store: Store, registry: RegistryReads, valueBytesMax: number) {
+    this.#valueBytesMax = valueBytesMax;
     this.#store = store;
     this.#registry = registry;
     this.#locks = new KvLocks(store, registry);
@@ -44,7 +46,7 @@ export class KvWriter {
 
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
     assertKey(key);
-    assertValue(key, value);
+    assertValue(key, value, this.#valueBytesMax);
     const { acquire, release, flags = 0n } = options;
     if (acquire !== undefined)
       return this.#locks.write(key, { kind: "lock", session: acquire, value, flags });
@@ -179,12 +181,12 @@ function assertTtl(key: string, ttlMs: number): void {
 }
 
 /** @throws REGISTRY_VALUE_TOO_LARGE */
-export function assertValue(key: string, value: Uint8Array): void {
-  if (value.length <= kvValueBytesMax) return;
+export function assertValue(key: string, value: Uint8Array, max: number): void {
+  if (value.length <= max) return;
   throw new FabricError(
     "REGISTRY_VALUE_TOO_LARGE",
-    `put ${JSON.stringify(key)}: the value has ${value.length} bytes, the maximum is ${kvValueBytesMax}; split it`,
-    { details: { limit: "kvValueBytesMax", max: kvValueBytesMax } },
+    `put ${JSON.stringify(key)}: the value has ${value.length} bytes, the maximum is ${max}; split it, or raise limits.kv-value-size`,
+    { details: { limit: "kvValueBytesMax", max } },
   );
 }
 

@@ -32,8 +32,10 @@ export class SessionWriter {
   readonly #registry: RegistryReads;
   readonly #newId: () => string;
   readonly #ends = writeQueue();
+  readonly #max: number;
 
-  constructor(store: Store, registry: RegistryReads, newId: () => string) {
+  constructor(store: Store, registry: RegistryReads, newId: () => string, max: number) {
+    this.#max = max;
     this.#store = store;
     this.#registry = registry;
     this.#newId = newId;
@@ -41,11 +43,11 @@ export class SessionWriter {
 
   async create(spec: SessionSpec): Promise<{ readonly id: string; readonly revision: number }> {
     const leaseMs = leaseMsOf(spec);
-    if (this.#registry.status().sessions >= sessionsMax) {
+    if (this.#registry.status().sessions >= this.#max) {
       throw new FabricError(
         "REGISTRY_LIMIT",
-        `create session: the maximum of ${sessionsMax} sessions is reached; destroy unused ones, or set a TTL`,
-        { details: { limit: "sessionsMax", max: sessionsMax } },
+        `create session: the maximum of ${this.#max} sessions is reached; destroy unused ones, set a TTL, or raise limits.sessions`,
+        { details: { limit: "sessionsMax", max: this.#max } },
       );
     }
     if (whyInvalid(this.#registry, spec) !== undefined) await this.#registry.barrier();

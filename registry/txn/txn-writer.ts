@@ -18,15 +18,17 @@ const attemptsMax = 16;
 export class TxnWriter {
   readonly #store: Store;
   readonly #registry: RegistryReads;
+  readonly #valueBytesMax: number;
 
-  constructor(store: Store, registry: RegistryReads) {
+  constructor(store: Store, registry: RegistryReads, valueBytesMax: number) {
+    this.#valueBytesMax = valueBytesMax;
     this.#store = store;
     this.#registry = registry;
   }
 
   /** @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID, REGISTRY_VALUE_TOO_LARGE, REGISTRY_CONTENDED, STORE_LIMIT */
   async run(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
-    assertAcceptable(operations);
+    assertAcceptable(operations, this.#valueBytesMax);
     let isSure = false;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       authorize?.();
@@ -50,7 +52,7 @@ export class TxnWriter {
 
   /** Answers a transaction without writes from memory. @throws REGISTRY_TXN_TOO_LARGE, REGISTRY_KEY_INVALID */
   read(operations: readonly TxnOperation[], authorize?: () => void): TxnAnswer {
-    assertAcceptable(operations);
+    assertAcceptable(operations, this.#valueBytesMax);
     authorize?.();
     const registry = this.#registry;
     const { txn, errors, outcomesOf } = plan(registry, operations);
@@ -86,7 +88,7 @@ function planStep(registry: RegistryReads, draft: TxnDraft, operation: TxnOperat
   }
 }
 
-function assertAcceptable(operations: readonly TxnOperation[]): void {
+function assertAcceptable(operations: readonly TxnOperation[], valueBytesMax: number): void {
   if (operations.length > txnOperationsMax) {
     throw new FabricError(
       "REGISTRY_TXN_TOO_LARGE",
@@ -98,6 +100,6 @@ function assertAcceptable(operations: readonly TxnOperation[]): void {
     if (operation.kind !== "kv") continue;
     const isTree = operation.verb === "get-tree" || operation.verb === "delete-tree";
     if (!isTree || operation.key !== "") assertKey(operation.key);
-    assertValue(operation.key, operation.value);
+    assertValue(operation.key, operation.value, valueBytesMax);
   }
 }

@@ -43,7 +43,7 @@ export class Waiters {
     if (this.#size >= this.#max) {
       throw new FabricError(
         "REGISTRY_LIMIT",
-        `wait for a change of ${topicKey(waiter.topic)}: the maximum of ${this.#max} waiting readers is reached; retry later, or raise waitersMax`,
+        `wait for a change of ${topicKey(waiter.topic)}: the maximum of ${this.#max} waiting readers is reached; retry later, or raise limits.blocking-queries`,
         { details: { limit: "waitersMax", max: this.#max } },
       );
     }

@@ -36,7 +36,7 @@ export const defaultStoreLimits: StoreLimits = {
   txnBytesMax: 4 * mib,
   operationsMax: 128,
   totalBytesMax: 1024 * mib,
-  leasesMax: 100_000,
+  leasesMax: 300_000,
   leaseTtlMaxMs: 7 * 24 * 3600 * 1000,
   watchersMax: 10_000,
   historyEventsMax: 20_000,

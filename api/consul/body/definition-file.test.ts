@@ -159,7 +159,11 @@ test("settings of a current Consul agent are not errors", () => {
 });
 
 test.each([
-  ["services", 'service { name = "a" }\n', "line 4097: the node would exceed servicesMax (4096)"],
+  [
+    "services",
+    'service { name = "a" }\n',
+    "line 4097: the node would exceed servicesMax; raise limits.services",
+  ],
   ["wrong services", "service { }\n", "line 4097: the node would exceed servicesMax"],
   [
     "checks of services",

@@ -83,7 +83,7 @@ export function readDefinitions(
     if (counts[limit] > room[limit])
       throw fail(
         line,
-        `the node would exceed ${limit} (${defaultAgentLimits[limit]}); move definitions to other nodes`,
+        `the node would exceed ${limit}; raise limits.${limit.replace("Max", "")}, or move definitions to other nodes`,
       );
   };
   try {

@@ -4,7 +4,7 @@
  */
 
 import { FabricError } from "../../../base/errors/index.ts";
-import { canonicalUuid, type KvEntry } from "../../../registry/index.ts";
+import { canonicalUuid, type KvEntry, registryLimits } from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, type ReadContext } from "../../blocking/blocking.ts";
 import { jsonList, jsonTextList } from "../../blocking/json-list.ts";
@@ -14,13 +14,14 @@ import { type ApiResponse, empty } from "../../http/request.ts";
 import { argument, type Call, json, type Route } from "../../http/route.ts";
 import { kvEntryJson } from "../json/kv-json.ts";
 
-/** Maximum size of a value, equal to the registry's limit; checked here to use Consul's error text. */
-const valueBytesMax = 512 * 1024;
-
-export function kvRoutes(context: ReadContext): readonly Route[] {
+/** The registry has the same limit; it is checked here to use Consul's error text. */
+export function kvRoutes(
+  context: ReadContext,
+  valueBytesMax: number = registryLimits.kvValueBytesMax,
+): readonly Route[] {
   const methods: Route["methods"] = {
     GET: (call) => read(context, call),
-    PUT: (call) => write(context, call),
+    PUT: (call) => write(context, call, valueBytesMax),
     DELETE: (call) => remove(context, call),
   };
   // Without the trailing slash, the path means the empty key.
@@ -61,7 +62,7 @@ function raw(entry: KvEntry, headers: Record<string, string>): ApiResponse {
   return { status: 200, headers: { "Content-Type": "text/plain", ...headers, ...guard }, body: entry.value };
 }
 
-async function write(context: ReadContext, call: Call): Promise<ApiResponse> {
+async function write(context: ReadContext, call: Call, valueBytesMax: number): Promise<ApiResponse> {
   const { query, request } = call;
   const key = argument(call, "Missing key name");
   assertWrite(query, context.registry.datacenter, ["cas", "acquire", "release"]);
@@ -70,7 +71,7 @@ async function write(context: ReadContext, call: Call): Promise<ApiResponse> {
   if (request.body.length > valueBytesMax) {
     throw new FabricError(
       "REGISTRY_VALUE_TOO_LARGE",
-      `Request body(${request.body.length} bytes) too large, max size: ${valueBytesMax} bytes.`,
+      `Request body(${request.body.length} bytes) too large, max size: ${valueBytesMax} bytes. See limits.kv-value-size.`,
     );
   }
   const options = {

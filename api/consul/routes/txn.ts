@@ -14,12 +14,12 @@ import { readTxn, txnJson } from "../body/txn-body.ts";
 /** Equal to Consul's default; base64 makes values a third longer. */
 export const txnBytesMax = 512 * 1024;
 
-export function txnRoute(context: ReadContext): Route {
+export function txnRoute(context: ReadContext, bytesMax = txnBytesMax): Route {
   const { registry } = context;
   const run = async (call: Call) => {
     const { query, request } = call;
     const requestedMode = readMode(query, registry.datacenter);
-    if (request.body.length > txnBytesMax) return tooLarge(request.body.length);
+    if (request.body.length > bytesMax) return tooLarge(request.body.length, bytesMax);
     const operations = readTxn(request.body, context.reads(call));
     const mode = isReadOnlyTxn(operations) ? requestedMode : "leader";
     // `?stale` has skipped the confirmation that the rights for a write need.
@@ -44,6 +44,9 @@ async function refusedAsErrors(answer: Promise<TxnAnswer>, revision: number): Pr
   }
 }
 
-function tooLarge(bytes: number) {
-  return plainText(413, `Request body(${bytes} bytes) too large, max size: ${txnBytesMax} bytes.`);
+function tooLarge(bytes: number, bytesMax: number) {
+  return plainText(
+    413,
+    `Request body(${bytes} bytes) too large, max size: ${bytesMax} bytes. See limits.txn-size.`,
+  );
 }

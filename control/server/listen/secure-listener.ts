@@ -31,6 +31,9 @@ import {
 } from "../../trust/index.ts";
 import { readNodeName } from "../session/read-hello.ts";
 
+/** Connections beside those of agents, for links and enrollments. */
+const spareConnections = 500;
+
 export interface SecureListenerOptions {
   /** The control service. */
   readonly grpc: GrpcServer;
@@ -44,6 +47,7 @@ export interface SecureListenerOptions {
   readonly registry: Pick<RegistryReads, "node">;
   readonly store: Store;
   readonly admission: Admission;
+  readonly agentsMax: number;
   readonly clock: Clock;
   readonly log: (event: TrustEvent) => void;
 }
@@ -86,6 +90,9 @@ export async function listenSecurely(
       links: options.links,
       unauthenticated,
       admission,
+      limits: {
+        connectionsMax: Math.max(tlsListenerLimits.connectionsMax, options.agentsMax + spareConnections),
+      },
       clock,
       onRefused: (peer, why) => log({ kind: "peerRefused", address: peer, why }),
       onUncertified: (error) => log({ kind: "certifyFailed", error }),

@@ -121,7 +121,7 @@ export class Subscriptions {
 function limitReached(max: number): FabricError {
   return new FabricError(
     "CONTROL_LIMIT",
-    `subscribe to a view: the agent has ${max} views or the name exceeds ${viewNameMax} characters; close some views`,
+    `subscribe to a view: the agent has ${max} views or the name exceeds ${viewNameMax} characters; close some, or raise limits.agent-views`,
     { details: { limit: "viewsPerAgentMax", max } },
   );
 }

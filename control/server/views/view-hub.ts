@@ -74,7 +74,7 @@ export class ViewHub {
     if (this.#slots.size >= viewsOpenMax) {
       throw new FabricError(
         "CONTROL_LIMIT",
-        `subscribe to view "${name}": the server has ${viewsOpenMax} views open; add a server or raise viewsOpenMax`,
+        `subscribe to view "${name}": the server has ${viewsOpenMax} views open; add a server or raise limits.server-views`,
         { details: { limit: "viewsOpenMax", max: viewsOpenMax } },
       );
     }

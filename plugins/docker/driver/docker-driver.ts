@@ -12,7 +12,7 @@ import { AddressDriver } from "./address-driver.ts";
 import { Collector, type CollectorLimits, type CollectReport, type DockerEngine } from "./collector.ts";
 import { type AnsweredDockerCall, DockerPlugin, type DockerPluginLimits } from "./docker-plugin.ts";
 import type { DockerAddresses, FabricPlan } from "./fabric-plan.ts";
-import { DockerJournal } from "./journal.ts";
+import { DockerJournal, type DockerJournalLimits } from "./journal.ts";
 import { endpointRef, NetworkDriver } from "./network-driver.ts";
 import { PluginServer } from "./plugin-server.ts";
 import { PoolDriver } from "./pool-driver.ts";
@@ -38,7 +38,7 @@ export interface DockerDriverOptions {
   readonly isTunnelPort?: (port: number) => boolean;
   readonly onAnswer?: (call: AnsweredDockerCall) => void;
   readonly onCollected?: (report: CollectReport) => void;
-  readonly limits?: Partial<DockerPluginLimits & CollectorLimits>;
+  readonly limits?: Partial<DockerPluginLimits & CollectorLimits & DockerJournalLimits>;
 }
 
 export class DockerDriver {
@@ -50,7 +50,7 @@ export class DockerDriver {
 
   /** Reads the journal. @throws DOCKER_JOURNAL_INVALID */
   static async open(options: DockerDriverOptions): Promise<DockerDriver> {
-    return new DockerDriver(options, await DockerJournal.open(options.store));
+    return new DockerDriver(options, await DockerJournal.open(options.store, options.limits));
   }
 
   private constructor(options: DockerDriverOptions, journal: DockerJournal) {

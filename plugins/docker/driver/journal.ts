@@ -61,7 +61,7 @@ export class RecordTable<T extends { readonly id: string }> {
     if (!this.#entries.has(record.id) && this.#entries.size >= this.#max) {
       throw new FabricError(
         "DOCKER_LIMIT",
-        `keep a Docker ${this.#kind}: the maximum of ${this.#max} is reached on this node; remove Docker networks or containers`,
+        `keep a Docker ${this.#kind}: the maximum of ${this.#max} is reached on this node; remove Docker networks or containers${this.#kind === "endpoint" ? ", or raise limits.endpoints" : ""}`,
         { details: { limit: this.#max } },
       );
     }

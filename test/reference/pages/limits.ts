@@ -1,0 +1,137 @@
+/** docs/reference/limits.md: the keys under `limits:`, then the fixed limits with the doc comments of the code. */
+import { boundsOf } from "../../../cli/config/limit-settings.ts";
+import { printQuantity } from "../../../cli/config/quantity.ts";
+import { settableLimits } from "../../../cli/config/settable-limits.ts";
+import { limitsOf } from "../limit-comments.ts";
+import { code, document, prose, table } from "../markdown.ts";
+
+interface Section {
+  readonly heading: string;
+  readonly folder: string;
+  /** Exported numbers, and exported objects of numbers. */
+  readonly names: readonly string[];
+}
+
+const sections: readonly Section[] = [
+{ heading: "api", folder: "api/", names: ["defaultHttpLimits", "bodyDepthMax", "fanoutLimits", "loginLimits", "waitDefaultMs", "waitMaxMs", "txnBytesMax", "streamsMax", "agentStreamsMax", "logQueueBytesMax", "profileSecondsMax", "heartbeatMs", "snapshotBytesMax", "needsMax", "filterCharsMax", "filterDepthMax", "clientTimeoutMs", "warningsMax", "definitionDepthMax"] },
+{ heading: "bgp", folder: "bgp/", names: ["bgpLimits"] },
+{ heading: "cli: lock", folder: "cli/", names: ["lockLimits"] },
+{ heading: "control: server", folder: "control/", names: ["controlServerLimits"] },
+{ heading: "control: agent", folder: "control/", names: ["controlClientLimits", "grpcLimits"] },
+{ heading: "control: federation", folder: "", names: ["linkLimits", "failbackLimits"] },
+{ heading: "control: trust", folder: "control/", names: ["trustLimits", "tlsListenerLimits"] },
+{ heading: "daemon", folder: "daemon/", names: ["viewCatalogLimits", "hostWatchLimits", "hostChangeLimits", "resourceLimits", "releaseLimits", "aliasNodesMax", "nodePathsMax", "agentTokensMax", "definitionFilesMax", "definitionLookMs", "handOverMs", "socketLookMs", "httpsRefreshMs", "policyMembersWaitMs", "tokenTtlMs", "traceProbeMs", "traceLimits"] },
+{ heading: "dns", folder: "dns/", names: ["dnsLimitDefaults"] },
+{ heading: "files", folder: "base/", names: ["textBytesMax", "importBytesMax", "yamlLimits"] },
+{ heading: "health", folder: "health/", names: ["healthLimits", "probeTimeoutMs", "scriptTimeoutMs"] },
+{ heading: "ipam", folder: "ipam/", names: ["ipamLimits"] },
+{ heading: "kernel", folder: "kernel/", names: ["kernelLimits"] },
+{ heading: "overlay", folder: "overlay/", names: ["filterRetryMs", "reconcilerDefaults", "paceDefaults", "churnLimits", "linkReaperDefaults", "pathDefaults", "pathHistoryMax", "wireguardLimits", "attachmentsMaxDefault", "serviceSlots", "flowLimits"] },
+{ heading: "plugins: CNI", folder: "plugins/", names: ["cniServerLimits"] },
+{ heading: "plugins: Docker", folder: "plugins/", names: ["dockerPluginLimits", "dockerJournalLimits", "pluginServerLimits", "collectorLimits", "restarterLimits"] },
+{ heading: "plugins: endpoints", folder: "plugins/", names: ["endpointLimits"] },
+{ heading: "plugins: engine", folder: "plugins/", names: ["engineLimits"] },
+{ heading: "plugins: registrar", folder: "plugins/", names: ["registrarLimits"] },
+{ heading: "registry: agent", folder: "registry/", names: ["defaultAgentLimits"] },
+{ heading: "registry: server", folder: "registry/", names: ["registryLimits"] },
+{ heading: "render", folder: "render/", names: ["renderLimits"] },
+{ heading: "store", folder: "store/", names: ["defaultStoreLimits"] },
+{ heading: "store: consul", folder: "store/", names: ["consulLimits"] },
+{ heading: "store: etcd", folder: "store/", names: ["etcdLimits"] },
+];
+
+/** The sections that have the defaults of each group of `ProcessLimits`. */
+const sectionsOfGroup: Readonly<Record<string, readonly string[]>> = {
+  http: ["api"],
+  api: ["api", "registry: server"],
+  registry: ["registry: server"],
+  ipam: ["ipam"],
+  controlServer: ["control: server"],
+  controlClient: ["control: agent"],
+  registrations: ["registry: agent", "health"],
+  endpoints: ["plugins: endpoints", "plugins: Docker"],
+  dns: ["dns"],
+};
+
+export async function page(): Promise<string> {
+  const settable = settableLimits.map((limit) => [
+    code(limit.key),
+    printQuantity(limit.default, limit.unit),
+    boundsOf(limit),
+    limit.roles.join(", "),
+    prose(limit.meaning),
+    [...new Set(limit.targets.map((target) => code(target.replace(/^\w+\./, ""))))].join(", "),
+  ]);
+  const fixed = await Promise.all(sections.map(fixedLimits));
+  return document("Limits", "`cli/config/settable-limits.ts` and the doc comments of the limits", [
+    "Sizes, counts and durations are maxima unless a row says otherwise. An error names the limit that was exceeded. " +
+      "A request for one more network, session, query, token, policy, peer or registration than its limit allows returns 429. " +
+      "Counts are exact under concurrent requests to one server. Several servers together can exceed a count by the " +
+      "requests that they handle at the same moment; `networks` is always exact.",
+    "## Settable limits",
+    "These keys stand under `limits:` in the [configuration file](../guides/configuration.md#limits). A change needs a " +
+      "restart. The last column has the name in the `details` of an error.",
+    table(["key", "default", "range", "role", "meaning", "name"], settable),
+    "## Fixed limits",
+    "No option changes these unless a row names one. With etcd as the store, its own quota replaces `totalBytesMax` and " +
+      "`leasesMax`, and `pendingTxnsMax` limits concurrent calls.",
+    ...fixed.flat(),
+  ]);
+}
+
+/** Omits the settable limits, and verifies that the table of keys has their defaults. */
+async function fixedLimits({ heading, folder, names }: Section): Promise<readonly string[]> {
+  const limits = (await Promise.all(names.map((name) => limitsOf(folder, name)))).flat();
+  const rows = limits.flatMap(({ name, value, meaning }) => {
+    const settable = settableLimits.find(({ targets }) =>
+      targets.some((target) => {
+        const [group = "", member] = target.split(".");
+        return member === name && sectionsOfGroup[group]?.includes(heading);
+      }),
+    );
+    if (!settable) return [[code(name), shown(name, value), prose(meaning)]];
+    if (settable.default === value) return [];
+    throw new Error(`limits.${settable.key} has the default ${settable.default}, but ${name} is ${value}`);
+  });
+  return [`### ${heading}`, table(["limit", "value", "meaning"], rows)];
+}
+
+type Scale = readonly (readonly [unit: string, size: number])[];
+
+const scales: readonly (readonly [name: RegExp, scale: Scale])[] = [
+  [
+    /Ms$/,
+    [
+      ["d", 86_400_000],
+      ["h", 3_600_000],
+      ["min", 60_000],
+      ["s", 1000],
+      ["ms", 1],
+    ],
+  ],
+  [
+    /Seconds(Max)?$/,
+    [
+      ["d", 86_400],
+      ["h", 3600],
+      ["min", 60],
+      ["s", 1],
+    ],
+  ],
+  [
+    /Bytes(Max)?$/,
+    [
+      ["GiB", 2 ** 30],
+      ["MiB", 2 ** 20],
+      ["KiB", 2 ** 10],
+      ["bytes", 1],
+    ],
+  ],
+];
+
+/** Returns the value in the largest unit that needs no fraction. */
+function shown(name: string, value: number): string {
+  const scale = scales.find(([pattern]) => pattern.test(name))?.[1] ?? [["", 1]];
+  const [unit, size] = scale.find(([, each]) => value % each === 0) ?? ["", 1];
+  return `${(value / size).toLocaleString("en")} ${unit}`.trim();
+}

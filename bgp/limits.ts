@@ -8,13 +8,13 @@ export const bgpLimits = {
   learnedRoutesMax: 20_000,
   /** Routes that the status lists as not installed. */
   ignoredListedMax: 100,
-  /** Interval between checks of the host's routes, and of sessions that lack their port. */
+  /** Interval between checks of the host's routes, and of sessions that lack port 179. */
   birdCheckMs: 5000,
-  /** Interval between look-ups of the servers' names. */
+  /** Interval between look-ups of the servers' names, whose routes BGP must not take. */
   serverLookupMs: 60_000,
-  /** One answer of BIRD. */
+  /** Timeout of an answer of BIRD. */
   birdAnswerMs: 5000,
-  /** One answer of BIRD, in bytes. */
+  /** Size of an answer of BIRD. */
   birdAnswerBytesMax: 16 * 1024 * 1024,
   /** Time for BIRD to start, to check a configuration, or to end. */
   birdRunMs: 10_000,
@@ -22,5 +22,6 @@ export const bgpLimits = {
   birdLogBytesMax: 1024 * 1024,
   /** Delay until the next attempt after a failure; it doubles up to the maximum. */
   birdRetryMs: 500,
+  /** Maximum of that delay. */
   birdRetryMaxMs: 30_000,
 } as const;

@@ -9,6 +9,7 @@ export interface ControlServerLimits {
   readonly acceptQueueMax: number;
   /** Maximum number of TCP connections between accept and the agent's welcome; others wait unread. */
   readonly enteringMax: number;
+  /** Queued connections. */
   readonly knocksWaitingMax: number;
   /** Connections queued longer are closed. Must be below the agents' `handshakeTimeoutMs`. */
   readonly knockWaitMs: number;
@@ -22,6 +23,7 @@ export interface ControlServerLimits {
   readonly sendWindowBytes: number;
   /** Approximate size of the parts of a long view update. */
   readonly viewPartBytes: number;
+  /** Views per agent. */
   readonly viewsPerAgentMax: number;
   /** Maximum number of open views on the server, for all agents together. */
   readonly viewsOpenMax: number;
@@ -35,11 +37,13 @@ export interface ControlServerLimits {
   readonly viewsLingeringMax: number;
   /** Number of changes kept per view for agents that resume or lag; agents further behind get a snapshot. */
   readonly historyChangesMax: number;
+  /** Items in these changes. */
   readonly historyItemsMax: number;
   /** Maximum wait for this server to reach the revision that an agent has seen on another one. */
   readonly catchUpMs: number;
   /** Maximum number of concurrent unary calls per agent, and for all agents together. */
   readonly callsPerAgentMax: number;
+  /** Concurrent calls of all agents. */
   readonly callsMax: number;
   /** Maximum number of registration messages per agent that wait for the store. */
   readonly registrationsPendingMax: number;
@@ -53,11 +57,11 @@ export interface ControlServerLimits {
   readonly heartbeatsPerSecond: number;
   /** Silence after which a session ends; an agent that knows another server waits less (`silenceMinMs`). */
   readonly deadAfterMs: number;
-  /** TTL of the lease of `live/<node>`. */
+  /** TTL of a node's liveness; then the node is critical. */
   readonly liveTtlMs: number;
-  /** After a restart of the only server, live nodes are kept alive for this time per node, */
+  /** Time per node that all nodes count as alive after a restart of the only server. */
   readonly returnPerNodeMs: number;
-  /** up to this maximum. */
+  /** Maximum of that time. */
   readonly returnMaxMs: number;
   /** Maximum interval between renewals of a node lease; at most a tenth of the promised time. */
   readonly renewEveryMs: number;
@@ -69,6 +73,7 @@ export interface ControlServerLimits {
   readonly questionTimeoutMs: number;
   /** Maximum size of such a question, and of its answer. */
   readonly questionMaxBytes: number;
+  /** Its answer. */
   readonly answerMaxBytes: number;
 }
 
@@ -112,7 +117,9 @@ export const controlServerLimits: ControlServerLimits = {
 };
 
 export interface ControlClientLimits {
+  /** Message in either direction. */
   readonly messageMaxBytes: number;
+  /** Subscribed views. */
   readonly viewsMax: number;
   /** Maximum delay before a change is written to the cache; changes of the `fabric` view are written immediately. */
   readonly viewSaveDelayMs: number;
@@ -132,6 +139,7 @@ export interface ControlClientLimits {
   readonly welcomeTimeoutMs: number;
   /** Delay after all servers failed; doubled each time, with jitter. */
   readonly backoffMinMs: number;
+  /** Maximum delay. */
   readonly backoffMaxMs: number;
   /** A connection that is lost sooner counts as failed. */
   readonly stableAfterMs: number;
@@ -154,6 +162,7 @@ export interface ControlClientLimits {
   readonly registrationsMaxBytes: number;
   /** Delay after a registration was refused; doubled each time. */
   readonly registrationRetryMinMs: number;
+  /** Maximum delay. */
   readonly registrationRetryMaxMs: number;
 }
 

@@ -2,14 +2,17 @@
 export interface DnsLimits {
   /** Largest UDP reply with EDNS; 1232 passes every path without fragments (dnsflagday.net/2020). */
   readonly udpBytesMax: number;
-  /** Concurrent UDP queries on the general path, per address; more are dropped. */
+  /** Concurrent UDP queries per address, apart from cached responses; more are dropped. */
   readonly udpInflightMax: number;
+  /** Receive buffer of a UDP socket. */
   readonly udpReceiveBufferBytes: number;
-  /** Per listening address. */
+  /** TCP connections per address. */
   readonly tcpConnectionsMax: number;
-  /** Per listening address and client. */
+  /** TCP connections per address and client. */
   readonly tcpConnectionsPerClientMax: number;
+  /** Concurrent queries per connection. */
   readonly tcpInflightPerConnectionMax: number;
+  /** Idle time after which a connection closes. */
   readonly tcpIdleTimeoutMs: number;
   /** A larger query over TCP closes its connection. */
   readonly tcpQueryBytesMax: number;
@@ -17,28 +20,33 @@ export interface DnsLimits {
   readonly tcpUnreadReplyBytesMax: number;
   /** Interval between two checks of the certificate for DNS over TLS. */
   readonly certificateRefreshMs: number;
-  /** Equal replies per second over UDP to one network of clients that are not exempt; 0: no limit. */
+  /** Equal UDP replies per second to one client network outside of the fabric; 0 disables the limit. */
   readonly rateLimitPerSecond: number;
-  /** Every n-th reply above the limit tells the client to retry over TCP; 0: none. */
+  /** One in this many replies above the limit asks the client to use TCP; the others are dropped. */
   readonly rateLimitSlip: number;
   /** Number of combinations of network and reply kind that are counted, per address. */
   readonly rateLimitEntriesMax: number;
-  /** Prefix length of an IPv4 network that counts as one client, and of an IPv6 one. */
+  /** Prefix length of an IPv4 network that counts as one client. */
   readonly rateLimitPrefix4Bits: number;
+  /** Prefix length of an IPv6 network that counts as one client. */
   readonly rateLimitPrefix6Bits: number;
   /** Maximum TTL of names in our own domains while no server is reachable (RFC 8767). */
   readonly staleTtlSecondsMax: number;
   /** Time from a query to SERVFAIL when the catalog or an upstream does not respond. */
   readonly replyTimeoutMs: number;
+  /** Timeout of one attempt at one upstream; over UDP up to three times as long for one that is measured to be slow. */
   readonly forwardTimeoutMs: number;
+  /** Attempts per query. */
   readonly forwardTriesMax: number;
+  /** Different queries in progress upstream; more return SERVFAIL. */
   readonly forwardInflightMax: number;
   /** Forwarded questions that are sent to a second server before the first has failed. */
   readonly forwardHedgesMax: number;
   /** Minimum time before another server is asked in parallel. */
   readonly forwardHedgeMinMs: number;
-  /** Time for which a server that did not reply is not asked; doubles with each failure. */
+  /** Time that a failed upstream is skipped; doubles each time. */
   readonly forwardRestMinMs: number;
+  /** Maximum of that time. */
   readonly forwardRestMaxMs: number;
   /** Idle time after which a connection to a server closes. */
   readonly forwardStreamIdleMs: number;
@@ -55,18 +63,25 @@ export interface DnsLimits {
   readonly forwardStaleRetryMs: number;
   /** Time after a failure during which the same question fails without a new request. */
   readonly forwardFailureMs: number;
+  /** Forwarded answers in the cache. */
   readonly forwardCacheEntriesMax: number;
+  /** Memory of that cache. */
   readonly forwardCacheBytesMax: number;
+  /** Maximum TTL of a forwarded answer. */
   readonly forwardTtlSecondsMax: number;
+  /** Maximum TTL of a negative answer. */
   readonly forwardNegativeTtlSecondsMax: number;
+  /** Interval at which `/etc/resolv.conf` is checked for changes. */
   readonly resolvConfRefreshMs: number;
   /** Maximum number of SkyDNS stub zones, and of servers per zone; more are ignored. */
   readonly stubZonesMax: number;
+  /** Servers per stub zone. */
   readonly stubServersMax: number;
   /** Interval between two reads of the stub zones, in addition to those after changes. */
   readonly stubRefreshMs: number;
-  /** Maximum number of cached responses. Above either limit, those not requested recently are evicted. */
+  /** Cached responses; the least recently queried ones are dropped first. */
   readonly readyEntriesMax: number;
+  /** Their size per thread, plus 16 MiB of index. */
   readonly readyBytesMax: number;
   /** Services whose instances are monitored for flapping; the one unchanged for longest is dropped. */
   readonly dampedServicesMax: number;

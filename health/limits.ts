@@ -6,7 +6,7 @@ export interface HealthLimits {
   readonly intervalMinMs: number;
   /** Concurrent network probes; the others wait in order. */
   readonly probesInFlightMax: number;
-  /** Concurrent scripts, in containers or not; each is a process. */
+  /** Concurrent script checks; others are queued. */
   readonly scriptsInFlightMax: number;
   /** Maximum size of a result's output. */
   readonly outputMaxBytes: number;
@@ -34,6 +34,7 @@ export const healthLimits: HealthLimits = {
 
 /** Default timeout of a probe. */
 export const probeTimeoutMs = 10_000;
+/** Default timeout of a script. */
 export const scriptTimeoutMs = 30_000;
 
 /** Node fires a timer immediately if its delay exceeds 31 bits, so longer waits are split. */

@@ -14,7 +14,9 @@
  */
 import { FabricError } from "../base/errors/index.ts";
 
+/** Time without renewal after which a node's blocks are free. */
 export const reclaimAfterDefaultMs = 24 * 3600 * 1000;
+/** A disconnected node stops using its blocks this much earlier. */
 export const marginDefaultMs = 3600 * 1000;
 
 /** The node lease, as the node knows it. */

@@ -9,6 +9,7 @@
 import type { Clock, Timer } from "../base/clock/index.ts";
 import type { RegistryReads } from "./reads.ts";
 
+/** Sessions and keys that expire at the same time; others are queued. */
 export const endsInFlightMax = 64;
 const retryMs = 1000;
 

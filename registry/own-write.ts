@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock/index.ts";
 import type { RegistryReads } from "./reads.ts";
 
-/** Maximum wait for the registry to catch up with the store before a durable write is confirmed. */
+/** Maximum time that a response to a write waits for the server's memory to catch up with the store. */
 export const ownWriteWaitMaxMs = 5000;
 
 export async function applied(registry: RegistryReads, clock: Clock, revision: number): Promise<void> {

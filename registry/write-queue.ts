@@ -2,6 +2,7 @@
 import { FabricError } from "../base/errors/index.ts";
 import { KeyedQueue } from "../base/queue/index.ts";
 
+/** Queued writes. */
 export const writesQueuedMax = 20_000;
 
 /** A task above the limit causes REGISTRY_LIMIT. */

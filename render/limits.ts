@@ -2,6 +2,7 @@
 export const renderLimits = {
   /** First delay before a stream is opened again; doubles each time. */
   reconnectMinMs: 200,
+  /** Maximum of that time. */
   reconnectMaxMs: 10_000,
   /** Services that are followed by a stream each; for more of them, one stream follows all services. */
   serviceStreamsMax: 16,
@@ -13,7 +14,7 @@ export const renderLimits = {
   linkGraceMs: 5000,
   /** Interval at which a link that is down is read again. */
   linkRetryMs: 1000,
-  /** Host names of instances that are resolved. */
+  /** Host names of instances that are resolved; instances with further names are left out. */
   hostNamesMax: 1024,
   /** Time for which a rendering waits for the first look-up of a host name. */
   hostWaitMs: 10_000,
@@ -27,10 +28,11 @@ export const renderLimits = {
   moduleWatchMs: 500,
   /** First delay before a failed check or reload is repeated; doubles each time. */
   retryMinMs: 1000,
+  /** Maximum of that time. */
   retryMaxMs: 60_000,
   /** Output of a check or reload command that appears in an error. */
   outputCharsMax: 2000,
-  /** Time for a check or reload command. */
+  /** Time for a check or reload command; it is then killed. */
   commandTimeoutMs: 60_000,
   /** All texts of one rendering. */
   renderedBytesMax: 64 * 1024 * 1024,

@@ -7,7 +7,9 @@ import type { Topic, Waiter } from "../../registry/index.ts";
 import type { RegistryProgress } from "../access/guarded-reads.ts";
 import type { ReadMode } from "./read-mode.ts";
 
+/** Duration of a blocking query without `wait`. */
 export const waitDefaultMs = 300_000;
+/** Maximum `wait`. Both durations are extended by up to a sixteenth. */
 export const waitMaxMs = 600_000;
 
 /** Clients accept a wait up to a sixteenth longer than requested; the deadlines already use a 64th of it. */

@@ -25,6 +25,7 @@ import type { FabricNode } from "../heddle/shapes.ts";
 import type { HttpAddress } from "../http/index.ts";
 import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
 
+/** Time that commands wait for a response. */
 export const clientTimeoutMs = 30_000;
 
 export interface ClientResponse {

@@ -4,7 +4,7 @@
  */
 import { dnsNameWarning, type TxnOperation } from "../../registry/index.ts";
 
-/** Maximum number of warnings that are remembered as logged. */
+/** Registration warnings remembered, so that each is logged once. */
 export const warningsMax = 1000;
 
 export class Warnings {

@@ -7,6 +7,7 @@ import { type Operation, operation } from "./operation.ts";
 import { flag, readParameters } from "./parameters.ts";
 import { instanceOf, instanceShape, models } from "./shapes.ts";
 
+/** Needs in one discovery request. */
 export const needsMax = 16;
 
 const need = z.string().max(255).refine(isResourcePath, 'expected a path such as "/cluster/1"');

@@ -22,7 +22,9 @@ import { turn } from "../blocking/turns.ts";
 import { type ByteStream, isByteStream, pathOf } from "../http/request.ts";
 import type { Call } from "../http/route.ts";
 
+/** Event streams per server; further ones return 429. */
 export const streamsMax = 4096;
+/** Interval of keep-alive messages on an event stream. */
 export const heartbeatMs = 15_000;
 const reconnectMs = 1000;
 

@@ -8,7 +8,7 @@ import { decodeText, isNestedDeeper } from "../../base/files/index.ts";
 import { cleanName, parseGoDuration } from "../../registry/index.ts";
 import { badRequest } from "./query.ts";
 
-/** Maximum nesting of objects and lists in a body. */
+/** Nested objects and lists in a body of Consul's API; deeper ones return 400. */
 export const bodyDepthMax = 128;
 
 /** Consul's bound for a LockDelay in seconds. A larger number may have been meant as milliseconds. */

@@ -1,16 +1,20 @@
 /** Limits on the resources that an unauthenticated client can use in the HTTP listener. */
 export interface HttpLimits {
+  /** Connections per listener; further ones are closed. */
   readonly connectionsMax: number;
+  /** Request body; larger ones return 413. */
   readonly bodyBytesMax: number;
+  /** Request headers; larger ones return 431. */
   readonly headerBytesMax: number;
   /** Requests that one connection may send before the current one is answered; beyond it, the connection closes. */
   readonly pipelinedMax: number;
   /** Time limit of the TLS handshake. */
   readonly handshakeMs: number;
-  /** From the start of a connection or request to the end of its headers. */
+  /** Timeout from the start of a connection or request to the end of its headers. */
   readonly headersTimeoutMs: number;
-  /** To the end of the request's body. Answers may take longer (long polls). */
+  /** Timeout until the end of the request body. Responses may take longer. */
   readonly requestTimeoutMs: number;
+  /** Idle time after which a connection closes. */
   readonly keepAliveMs: number;
   /** The connection closes when the client reads nothing of an answer for this long. */
   readonly streamStallMs: number;

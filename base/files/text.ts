@@ -10,7 +10,7 @@ import { TextDecoder } from "node:util";
 import { FabricError } from "../errors/index.ts";
 import { systemReason } from "./system-reason.ts";
 
-/** Maximum size of a file that is read as a whole. */
+/** A file or standard input that is read whole; also the text that aliases repeat in YAML. */
 export const textBytesMax = 4 * 1024 * 1024;
 
 /** Maximum size of the JSON that `heddle kv import` reads, which may hold all keys of a fabric. */

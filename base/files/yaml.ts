@@ -12,6 +12,7 @@ import { messageOf } from "../errors/index.ts";
 import { textBytesMax } from "./text.ts";
 
 export const yamlLimits = {
+  /** Levels of a YAML document. */
   yamlDepthMax: 100,
   /** Per document. Each value, punctuation mark and line break is a token. */
   yamlTokensMax: 500_000,

@@ -5,13 +5,18 @@
  * Source: Node's doc/api/http2.md; `nghttp2_option_set_stream_reset_rate_limit`.
  */
 export const grpcLimits = {
-  /** glibc tries three name servers twice, for 5 s each. */
+  /**
+   * Timeout for the lookup of a server's name.
+   *
+   * glibc tries three name servers twice, for 5 s each.
+   */
   lookupTimeoutMs: 30_000,
   /**
    * Unread data from a server, per call and per connection. The default of 64 KiB allows 0.6 MB/s at 100 ms. Servers
    * keep that default: it bounds their memory per agent, and the data in front of an agent's heartbeat.
    */
   callWindowBytes: 1024 * 1024,
+  /** The same for all calls of a connection. */
   connectionWindowBytes: 4 * 1024 * 1024,
 } as const;
 

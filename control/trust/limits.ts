@@ -1,12 +1,18 @@
 /** Lifetimes and limits of certificates and tokens, each with its default. Times are in milliseconds. */
 export interface TrustLimits {
+  /** Valid join tokens. */
   readonly tokensMax: number;
+  /** Nodes that one token can admit. */
   readonly tokenUsesMax: number;
+  /** Lifetime of a token. */
   readonly tokenTtlMaxMs: number;
+  /** Lifetime of a node's certificate; renewed after two thirds. */
   readonly nodeCertificateMs: number;
   /** Maximum time for which a renewal delays the stop of an agent. */
   readonly renewalWaitMs: number;
   /**
+   * Lifetime of an HTTPS certificate; renewed after a quarter.
+   *
    * Lifetime of an HTTPS certificate. Its clients see no revocations, so it is no longer than that of a node's own
    * certificate.
    */

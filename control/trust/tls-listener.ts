@@ -72,13 +72,17 @@ export interface ServerCertificate {
 }
 
 export interface TlsListenerLimits {
+  /** TLS connections per server. */
   readonly connectionsMax: number;
   /** Accept queue, long enough for all agents after a restart; the kernel caps it at somaxconn. */
   readonly acceptQueueMax: number;
-  /** Maximum number of connections without a certificate. */
+  /** Connections of unauthenticated clients, which present a join token. */
   readonly strangersMax: number;
+  /** Maximum duration of such a connection. */
   readonly strangerMs: number;
+  /** Timeout of a TLS handshake. */
   readonly handshakeMs: number;
+  /** Lifetime of a server's certificate; renewed after half. */
   readonly serverCertificateMs: number;
 }
 

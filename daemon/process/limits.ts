@@ -4,6 +4,7 @@
 export const resourceLimits = {
   /** Interval between checks for free file descriptors, and between trial writes to a store that has failed. */
   resourceCheckMs: 1000,
+  /** Trial write that ends the report of a full store or journal. */
   trialWriteBytes: 128 * 1024,
   /** Free file descriptors that a CNI call or a run of `nft` needs. */
   descriptorsFreeMin: 8,

@@ -25,6 +25,7 @@ import {
   transaction,
 } from "../plan/index.ts";
 
+/** Networks. */
 export const networksMax = 1024;
 
 interface PlanMark {

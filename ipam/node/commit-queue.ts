@@ -15,7 +15,7 @@ import { step } from "./node-step.ts";
 
 /** Number of changes that closes a group; the last step can at most double it. A store accepts 128 per transaction. */
 const changesPerCommit = 64;
-/** Maximum number of queued steps; further ones are refused at once. */
+/** Allocations and releases per node that wait for the disk. */
 export const waitingStepsMax = 4096;
 
 interface Waiting {

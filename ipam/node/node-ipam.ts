@@ -54,6 +54,7 @@ export interface NodeIpamOptions {
   readonly onFenced?: (leases: readonly AddressLease[]) => void;
 }
 
+/** Quarantine of a released address. */
 export const quarantineDefaultMs = 30_000;
 /** Interval at which quarantines end, releases are retried and the fence is checked. */
 export const tickIntervalMs = 5_000;

@@ -82,7 +82,9 @@ export interface NetworkSpec {
   readonly labels?: Labels;
 }
 
+/** Pools per network. */
 export const poolsMax = 8;
+/** Excluded ranges per pool. */
 export const excludesMax = 64;
 /** Maximum size of a block. It is small because a node copies a block's map on each change. */
 export const blockAddressesMax = 4096;

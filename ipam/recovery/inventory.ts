@@ -7,9 +7,9 @@
 import { FabricError } from "../../base/errors/index.ts";
 import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
 
-/** Maximum number of other nodes in an inventory. */
+/** Other nodes that a node names in its report during a recovery. */
 export const peersMax = 64;
-/** Maximum size of an inventory as JSON. */
+/** Report of a node's blocks and addresses to a store that lost them. */
 export const inventoryBytesMax = 256 * 1024;
 
 export interface NodeInventory extends Pick<NodeLease, "node" | "epoch" | "reclaimAfterMs"> {

@@ -6,7 +6,11 @@
 import { FabricError } from "../../base/errors/index.ts";
 
 const startBytes = 64 * 1024;
-/** Far above the size of any valid message; limits the effect of oversized names. */
+/**
+ * Buffer in which a batch is written.
+ *
+ * Far above the size of any valid message; limits the effect of oversized names.
+ */
 export const bufferMaxBytes = 1024 * 1024;
 
 export class MessageWriter {

@@ -17,7 +17,9 @@ import { MessageWriter } from "./message-writer.ts";
 export const batchMax = 1024;
 /** Maximum size of a batch, below SO_SNDBUF. */
 export const batchMaxBytes = 256 * 1024;
+/** Send buffer of a netlink socket. */
 export const sendBufferBytes = 1024 * 1024;
+/** Receive buffer of a netlink socket. */
 export const receiveBufferBytes = 4 * 1024 * 1024;
 /** Maximum wait for a reply; Linux may hold a lock while it serves other requests. */
 export const answerTimeoutMs = 5000;

@@ -18,6 +18,7 @@ import type { NotificationSource } from "./subscription.ts";
 
 const netlinkNetfilter = 12;
 
+/** The same for nftables. */
 export const nftRestartDelayMs = 1000;
 
 /** Undefined when none of the topics is a table. `countForeign` returns the number of other programs' transactions. */

@@ -38,6 +38,7 @@ const topicOfType = new Map<number, RouteTopic>([
   [messageType.deleteNetconf, "sysctl"],
 ]);
 
+/** Delay after an overrun before Heddle subscribes to links, routes and neighbours again. */
 export const routeRestartDelayMs = 20;
 
 /** Undefined when rtnetlink reports none of the topics. */

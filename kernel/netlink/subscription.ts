@@ -31,8 +31,9 @@ export interface NotificationSource {
 const nonBlocking = 0x800;
 const unixStream = 1;
 /**
- * Size of Linux's queue while the event loop is busy: about a thousand link changes. Further notifications are
- * lost.
+ * Queue of notifications; after an overrun Heddle reads all tables again.
+ *
+ * Size of Linux's queue while the event loop is busy: about a thousand link changes. Further notifications are lost.
  */
 export const queueBytes = 1024 * 1024;
 

@@ -14,7 +14,11 @@ import { type NftOptions, nftTimeoutMs } from "./nft.ts";
 
 type Child = ChildProcessByStdio<Writable, null, Readable>;
 
-/** nft reads its input one byte at a time, so a separate run is faster for more. */
+/**
+ * Largest change for the `nft` process that stays; a larger one starts its own.
+ *
+ * nft reads its input one byte at a time, so a separate run is faster for more.
+ */
 export const nftSessionLineMaxBytes = 8192;
 /** nft keeps all lines as its history; the process is replaced after so much input. */
 export const nftSessionMaxBytes = 1024 * 1024;

@@ -21,6 +21,7 @@ export interface NftOptions {
   readonly runs: RecentRuns;
 }
 
+/** Timeout of one run of `nft`. */
 export const nftTimeoutMs = 10_000;
 /** A table with 100,000 elements has about 10 MB. */
 export const nftOutputMaxBytes = 64 * 1024 * 1024;

@@ -10,7 +10,9 @@ import type { Clock } from "../../base/clock/index.ts";
 export const churnLimits = {
   /** Time after an attachment or detachment in which its notifications arrive; carrier and DAD take a second each. */
   churnWindowMs: 2000,
+  /** That delay, per endpoint of the node. */
   churnDelayPerEndpointMs: 5,
+  /** Maximum of that delay. */
   churnDelayMaxMs: 5000,
 } as const;
 

@@ -9,9 +9,9 @@ import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 
 export interface LinkReaperLimits {
-  /** Deletion starts after this time without a new link. */
+  /** Links of removed containers are deleted after this time without a further removal. */
   readonly quietMs: number;
-  /** No link waits longer than this. */
+  /** Maximum time that such a link waits. */
   readonly waitMaxMs: number;
   /** With more links queued, deletion starts at once. */
   readonly queueMax: number;

@@ -25,13 +25,15 @@ import type { BalancerChange, ServiceAddress } from "../service-addresses/index.
 import { type Ended, isStale, nothingEnded, type RemoteRelease, type Translations } from "./stale-flow.ts";
 
 export const flowLimits = {
-  /** Time for which the ends of containers are collected. */
+  /** Time in which ended containers are collected before their flows are deleted. */
   sweepDelayMs: 1000,
-  /** Pause after a sweep, as a multiple of its duration. */
+  /** Pause after a search for stale flows, as a multiple of its duration. */
   sweepPauseFactor: 4,
+  /** Delay after a failed search. */
   sweepRetryMs: 5000,
+  /** Interval between two searches of the whole conntrack table. */
   fullSweepMs: 300_000,
-  /** Maximum number of collected changes of each kind; beyond it, the oldest are dropped. */
+  /** Ended addresses, and ended ports, that wait for a search; the oldest are dropped. */
   sweepChangesMax: 16_384,
 } as const;
 

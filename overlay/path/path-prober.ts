@@ -33,10 +33,13 @@ import { decodeProbe, encodeProbe, type ProbeMessage } from "./probe-message.ts"
 import { type ProbePlace, ProbePorts } from "./probe-ports.ts";
 
 export interface PathLimits extends PathStateLimits {
+  /** Interval of probes to a node on the same link. */
   readonly probeEveryMs: number;
+  /** Probes per second; with more nodes the interval grows. */
   readonly probesPerSecondMax: number;
-  /** A node that has been silent for this long is probed in every `quietTurns`-th turn only. */
+  /** Time without an answer after which a node gets fewer probes. */
   readonly quietAfterMs: number;
+  /** Such a node gets one probe in this many turns. */
   readonly quietTurns: number;
 }
 

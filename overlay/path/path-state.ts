@@ -35,8 +35,9 @@ export interface ProbePacket {
 export interface PathStateLimits {
   /** Consecutive replies that prove a path. */
   readonly answersNeeded: number;
+  /** Maximum of that number, which doubles after each loss of the path. */
   readonly answersNeededMax: number;
-  /** Maximum number of consecutive packets of the other node that may be lost. */
+  /** Consecutive missing probes after which a path counts as lost. */
   readonly missingMax: number;
 }
 

@@ -19,7 +19,7 @@ import { frameTable, packetTable, removeTable, type Script, segmentFamily } from
 const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
 const segmentTopic: NftTopic = `nft ${segmentFamily} ${policyTableName}`;
 
-/** Delay before a refused table is tried again. */
+/** Delay before refused rules of network policies are tried again. */
 export const filterRetryMs = 2000;
 /** Keeps a program that undoes each repair from causing a busy loop. */
 const repairPauseMs = 200;

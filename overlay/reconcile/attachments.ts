@@ -27,6 +27,7 @@ export interface AttachmentLimits extends LinkReaperLimits {
   readonly attachmentsMax: number;
 }
 
+/** Concurrent attachments and detachments. */
 export const attachmentsMaxDefault = 1024;
 
 export class Attachments {

@@ -13,8 +13,11 @@ export interface PaceLimits {
   readonly debounceMs: number;
   /** Pause after a pass, in multiples of its duration. */
   readonly restFactor: number;
+  /** Repairs in a row before they are slowed down. */
   readonly freeRepairs: number;
+  /** Interval at which one repair is taken off that count. */
   readonly forgiveMs: number;
+  /** First delay before a failed operation is retried. */
   readonly retryMinMs: number;
   /** Maximum delay. */
   readonly backoffMaxMs: number;

@@ -38,9 +38,13 @@ export interface ReconcilerLimits extends AttachmentLimits, PaceLimits, PathLimi
 }
 
 export const reconcilerDefaults = {
+  /** Interval between two full comparisons with the kernel. */
   fullDumpMs: 60_000,
+  /** Time after which a host end without a container is deleted. */
   orphanGraceMs: 30_000,
+  /** Problems listed by `heddle status`; all are counted. */
   problemsMax: 100,
+  /** Checked paths shown by `heddle status --json`. */
   pathsMax: 100,
 } as const;
 

@@ -16,7 +16,7 @@ interface Weighted {
 export const serviceSlots = {
   /** Above this number, weights are rounded; a service with more equal instances has one slot for each. */
   slotsMax: 64,
-  /** Number of slots of a sticky service. */
+  /** Groups of clients of a sticky service; each group has one instance. */
   stickySlots: 256,
 } as const;
 const { slotsMax, stickySlots } = serviceSlots;

@@ -1,19 +1,35 @@
 /** Limits of the WireGuard mesh. A turn is one round of probes to one node. */
 export const wireguardLimits = {
+  /** WireGuard: interval between turns. A turn probes all paths to a node. */
   turnEveryMs: 1000,
+  /** Nodes that get a turn per interval. */
   turnNodesMax: 100,
+  /** Turns without an answer after which a path is left. */
   silentTurnsMax: 3,
+  /** Answers in a row that prove a better path. */
   proofTurns: 3,
+  /** The same for a direct path that was lost repeatedly. */
   proofTurnsMax: 48,
+  /** Reachable relays that a node probes through. */
   relaysMax: 8,
+  /** Nodes that `heddle node relays --only` names. */
   relaysAllowedMax: 256,
+  /** Turns between probes through relays that are not in use. */
   spareRelayTurns: 5,
+  /** Turns for which one address of a peer is tried. */
   endpointTurns: 6,
+  /** Turns without a packet before other addresses are tried. */
   endpointIdleTurns: 12,
+  /** Turns without a packet before a peer's last handshake is forgotten. */
   peerResetTurns: 20,
+  /** Attempts to move a neighbour from its public to its private address. */
   underlayTriesMax: 3,
+  /** Turns between two searches for a path's MTU. */
   mtuTurns: 30,
+  /** Interval of WireGuard's keepalive, which holds NAT open without an agent. */
   keepaliveSeconds: 25,
+  /** Delay before a failed WireGuard device is tried again. */
   deviceRetryMs: 5000,
+  /** Interval between checks of the WireGuard key's age. */
   keyCheckMs: 5000,
 } as const;

@@ -13,7 +13,7 @@ import { requestBytesMax } from "./shim/index.ts";
 import { newestCniVersion } from "./version.ts";
 
 export interface CniServerLimits {
-  /** Maximum number of concurrent calls; a further caller is asked to try again. */
+  /** Concurrent calls; further ones return error 11. */
   readonly connectionsMax: number;
   /** Maximum size of one call's environment and configuration. */
   readonly requestBytesMax: number;

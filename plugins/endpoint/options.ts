@@ -6,11 +6,15 @@ import type { Store } from "../../store/index.ts";
 import type { AddressSource, EndpointFlows, EndpointLinks } from "./ports.ts";
 
 export interface EndpointLimits {
-  /** Maximum number of queued and running attach and detach operations. */
+  /** Attachments and detachments in progress or queued; then ENDPOINT_BUSY. */
   readonly operationsMax: number;
-  /** Time after which a caller gets an error instead of a result; the plugin binary waits 10 s. */
+  /**
+   * Timeout of a call; then ENDPOINT_DEADLINE.
+   *
+   * Time after which a caller gets an error instead of a result; the plugin binary waits 10 s.
+   */
   readonly deadlineMs: number;
-  /** Maximum number of endpoints on this node. */
+  /** Endpoints per node; then ENDPOINT_LIMIT. */
   readonly endpointsMax: number;
 }
 

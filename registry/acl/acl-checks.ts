@@ -6,15 +6,23 @@ import { parseRules } from "./parse-rules.ts";
 import { syntheticPolicies } from "./templates.ts";
 
 export const aclLimits = {
+  /** ACL tokens. */
   tokensMax: 65_536,
+  /** ACL policies, including the built-in ones. */
   policiesMax: 4096,
+  /** ACL roles. */
   rolesMax: 4096,
+  /** Auth methods. */
   authMethodsMax: 256,
+  /** Binding rules of all auth methods. */
   bindingRulesMax: 4096,
   /** Maximum number of policies, roles, templates, and identities of each kind, per token or role. */
   grantsPerTokenMax: 128,
+  /** Description of an ACL record, including the `Meta` of a login. */
   aclTextBytesMax: 1024,
+  /** `Config` of an auth method. */
   authConfigBytesMax: 64 * 1024,
+  /** Lifetime of a token that has an expiry. */
   tokenLifetimeMaxMs: 3650 * 86_400_000,
 } as const;
 

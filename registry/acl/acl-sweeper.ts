@@ -9,6 +9,7 @@ import { type ExpiryWorkerOptions, endsInFlightMax } from "../expiry-worker.ts";
 import type { AclWriter } from "./acl-writer.ts";
 import { isValidToken } from "./token-rights.ts";
 
+/** Interval between deletions of expired tokens. */
 export const aclSweepMs = 1000;
 
 export class AclSweeper {

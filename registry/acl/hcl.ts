@@ -11,6 +11,7 @@ export interface Entry {
   readonly value: string | readonly Entry[];
 }
 
+/** Nested braces in rules. */
 export const rulesDepthMax = 8;
 
 /** @throws REGISTRY_INVALID */

@@ -6,7 +6,9 @@
 import { type Entry, invalid, parseEntries } from "./hcl.ts";
 import { type Access, namedResources, type Rule, soleResources } from "./rule.ts";
 
+/** Text of a policy's rules. */
 export const rulesBytesMax = 64 * 1024;
+/** Rules per policy. */
 export const rulesPerPolicyMax = 2048;
 
 /** @throws REGISTRY_INVALID */

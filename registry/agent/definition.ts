@@ -30,26 +30,45 @@ export interface ServiceDefinition {
 
 /** Limits for the registrations of one agent. Limits for metadata are Consul's. */
 export interface AgentLimits {
+  /** Services per node. */
   readonly servicesMax: number;
+  /** Checks per node. */
   readonly checksMax: number;
+  /** Checks per service. */
   readonly checksPerServiceMax: number;
+  /** Name or address. */
   readonly nameBytesMax: number;
+  /** Id. */
   readonly idBytesMax: number;
+  /** Named ports per service. */
   readonly portsMax: number;
+  /** Tags per service. */
   readonly tagsMax: number;
+  /** Tag. */
   readonly tagBytesMax: number;
+  /** Metadata entries, and tagged addresses, per service. */
   readonly metaPairsMax: number;
+  /** Metadata key. */
   readonly metaKeyBytesMax: number;
+  /** Metadata value. */
   readonly metaValueBytesMax: number;
   /** Maximum size of a check's notes and output. Output is truncated; longer notes are rejected. */
   readonly textBytesMax: number;
   /** Maximum size of a service's `Proxy`, and of a check's `Definition`, as JSON. */
   readonly proxyBytesMax: number;
-  /** Maximum nesting of objects and lists in it. */
+  /** Nested objects and lists in `Proxy`; deeper ones return 400. */
   readonly proxyDepthMax: number;
-  /** Maximum size of a service as JSON, escapes included; every store accepts that much in one transaction. */
+  /**
+   * Service as JSON; larger ones return 400.
+   *
+   * Maximum size of a service as JSON, escapes included; every store accepts that much in one transaction.
+   */
   readonly serviceBytesMax: number;
-  /** Maximum size of all services and checks as JSON; below `registrationsMaxBytes`, because outputs grow later. */
+  /**
+   * Services and checks of a node as JSON; further ones return 429.
+   *
+   * Maximum size of all services and checks as JSON; below `registrationsMaxBytes`, because outputs grow later.
+   */
   readonly registeredBytesMax: number;
 }
 

@@ -23,9 +23,17 @@ import {
 } from "../wireguard/relay-list.ts";
 import type { WriteResult } from "../writes.ts";
 
-/** Below the limit of every store: Consul accepts 64 operations per transaction, including the comparison. */
+/**
+ * Writes combined into one transaction of the store.
+ *
+ * Below the limit of every store: Consul accepts 64 operations per transaction, including the comparison.
+ */
 export const writesPerTxnMax = 60;
-/** Likewise: Consul's `entryBytesMax` applies to the values in base64. */
+/**
+ * Size of these writes, for the catalog and for network policies.
+ *
+ * Likewise: Consul's `entryBytesMax` applies to the values in base64.
+ */
 export const writesBytesMax = 240 * 1024;
 const attemptsMax = 8;
 

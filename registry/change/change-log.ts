@@ -11,6 +11,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";
 import type { Change, ChangeBatch } from "./change.ts";
 
+/** Changes from which event streams can resume. */
 export const changesMax = 20_000;
 /** Maximum size of keys and values in the log. The store's own history shares this memory. */
 export const changeBytesMax = 32 * 1024 * 1024;

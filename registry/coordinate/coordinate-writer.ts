@@ -8,7 +8,9 @@ import type { RegistryReads } from "../reads.ts";
 import type { WriteResult } from "../writes.ts";
 import { isCoordinate } from "./coordinate.ts";
 
+/** Network segments with coordinates per node. */
 export const segmentsPerNodeMax = 8;
+/** Name of a network segment. */
 export const segmentBytesMax = 128;
 
 /** @throws REGISTRY_INVALID, REGISTRY_LIMIT, REGISTRY_NODE_NOT_FOUND */

@@ -8,9 +8,11 @@ import type { EventEntry, EventRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
 
-/** Maximum number of stored events, as in Consul. */
+/** User events kept; the oldest are dropped first. */
 export const eventsMax = 256;
+/** Payload of a user event; larger ones return 413. */
 export const eventPayloadBytesMax = 8 * 1024;
+/** Name and each filter of a user event. */
 export const eventTextBytesMax = 512;
 
 export class EventWriter {

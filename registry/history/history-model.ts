@@ -10,11 +10,17 @@
 import { decodeKv } from "../kv/kv-codec.ts";
 import type { KvRecord } from "../model.ts";
 
+/** Versions kept per key, if the rule sets no number. */
 export const historyVersionsDefault = 16;
+/** Maximum number of versions in a rule. */
 export const historyVersionsMax = 256;
+/** Time that a replaced version is kept, if the rule sets none. */
 export const historyAgeDefaultMs = 7 * 24 * 3_600_000;
+/** Maximum time in a rule. */
 export const historyAgeMaxMs = 90 * 24 * 3_600_000;
+/** Prefixes with a key history; further ones return 429. */
 export const historyRulesMax = 64;
+/** Recursive deletions kept in the history; the oldest are dropped first, with the versions that they ended. */
 export const historyCutsMax = 1024;
 /** Maximum size of all versions together; beyond it, the oldest versions are deleted. */
 export const historyBytesMax = 64 * 1024 * 1024;

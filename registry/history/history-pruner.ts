@@ -12,6 +12,7 @@ import { transaction } from "../transaction.ts";
 import type { HistoryReads } from "./history-index.ts";
 import { historyAgeMaxMs, historyBytesMax, historyCutsMax, type KvVersion } from "./history-model.ts";
 
+/** Interval at which the history is trimmed. */
 export const historyTickMs = 60_000;
 
 export interface HistoryPrunerOptions {

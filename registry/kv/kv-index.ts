@@ -12,6 +12,7 @@ import { KvTtls } from "./kv-ttls.ts";
 import { OrderedKeys, prefixEnd } from "./ordered-keys.ts";
 import { Tombstones } from "./tombstones.ts";
 
+/** Key prefixes whose index is remembered. */
 export const prefixIndexesMax = 1024;
 
 export class KvIndex {

@@ -18,9 +18,13 @@ import { type KeyLease, KvLease } from "./kv-lease.ts";
 import { KvLocks } from "./kv-locks.ts";
 import { decideWrite } from "./kv-rules.ts";
 
+/** Key. */
 export const kvKeyBytesMax = 2000;
+/** Value; larger ones return 413. */
 export const kvValueBytesMax = 512 * 1024;
+/** Minimum TTL of a key. */
 export const kvTtlMinMs = 1000;
+/** Maximum TTL of a key. After a restart of the server it starts again. */
 export const kvTtlMaxMs = 7 * 24 * 3_600_000;
 const attemptsMax = 16;
 

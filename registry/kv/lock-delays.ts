@@ -9,8 +9,9 @@ import type { Clock } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Store, StoreEvent, StoreItem, Write } from "../../store/index.ts";
 
+/** Maximum lock delay; longer ones are reduced to it. */
 export const lockDelayMaxMs = 60_000;
-/** At this limit, the oldest delay is dropped. */
+/** Keys with a lock delay; the oldest is dropped first. */
 export const lockDelaysMax = 100_000;
 export const lockDelaysPrefix = "lock-delays/";
 

@@ -1,4 +1,6 @@
 /**
+ * Deletions remembered exactly; beyond that, an index may rise without a change.
+ *
  * Revisions of deletions, so that an index never decreases when the newest entry is deleted. Bounded: when full, the
  * older half is dropped, and the floor rises to the newest dropped revision. The floor is a lower bound for every
  * index. Dropping half at once keeps it stable for thousands of deletions, because each rise causes one early

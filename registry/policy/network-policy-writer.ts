@@ -14,7 +14,9 @@ import { transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
 import { encodeNetworkPolicy } from "./network-policy-codec.ts";
 
+/** Network policies. */
 export const networkPoliciesMax = 5000;
+/** Network policy as JSON. */
 export const networkPolicyBytesMax = policyBytesMax;
 
 export interface NetworkPolicyWriterOptions {

@@ -8,8 +8,9 @@
 import type { Clock, Timer } from "../../base/clock/index.ts";
 
 export const failbackLimits = {
+  /** Delay before a name returns to a target that failed. */
   failbackMs: 5000,
-  /** Interval of `onDue` while any name is failed over. */
+  /** Interval at which failed-over names choose again. */
   failbackCheckMs: 1000,
   /** Above this number of failed-over names, the longest unused one loses its delay. */
   failedOverMax: 4096,

@@ -8,7 +8,7 @@ import type { QueryEntry } from "../model.ts";
 import { canonicalUuid } from "../uuid.ts";
 import { renderQuery } from "./query-template.ts";
 
-/** Maximum length of a name; no query matches a longer one. */
+/** Name used to execute a prepared query; longer ones match none. */
 export const queryNameBytesMax = 512;
 
 export class QueryIndex {

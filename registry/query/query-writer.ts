@@ -11,7 +11,9 @@ import type { RegistryReads } from "../reads.ts";
 import { transaction } from "../transaction.ts";
 import { assertTemplate } from "./query-template.ts";
 
+/** Prepared queries. */
 export const queriesMax = 4096;
+/** Prepared query as JSON. */
 export const queryBytesMax = 8 * 1024;
 const attemptsMax = 16;
 

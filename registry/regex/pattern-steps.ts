@@ -3,6 +3,7 @@
  * 100 characters could otherwise occupy the process for a second. Patterns that the engine rejects may get any estimate.
  */
 
+/** Steps of a regular expression in a filter or template. */
 export const regexStepsMax = 1000;
 
 /** A quoted text, an escape, a class, the start of a group, a counted repetition, or any other character. */

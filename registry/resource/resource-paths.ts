@@ -7,8 +7,11 @@
 import { FabricError } from "../../base/errors/index.ts";
 
 export const providesMeta = "heddle-provides";
+/** Paths that an instance provides. */
 export const resourcePathsMax = 32;
+/** Segments per path. */
 export const resourceDepthMax = 16;
+/** Path. */
 export const resourcePathBytesMax = 255;
 
 const segment = /^[^/\s]+$/;

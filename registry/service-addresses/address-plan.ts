@@ -21,7 +21,11 @@ export function drawServiceRanges(isFree: (range: Cidr) => boolean): readonly Ci
   return candidates.flatMap((ranges) => ranges.find(isFree) ?? []);
 }
 
-/** Maximum number of services with an address; a smaller range has room for fewer. */
+/**
+ * Services with an address of their own; further ones get none, and the server logs it.
+ *
+ * Maximum number of services with an address; a smaller range has room for fewer.
+ */
 export const serviceAddressesMax = 10_000;
 
 /** Stored per service. */

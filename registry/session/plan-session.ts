@@ -7,9 +7,13 @@ import { formatGoDuration } from "../go-duration.ts";
 import type { SessionBehavior, SessionRecord } from "../model.ts";
 import type { RegistryReads } from "../reads.ts";
 
+/** Minimum TTL of a session. */
 export const sessionTtlMinMs = 10_000;
+/** Maximum TTL. A session that is not renewed ends after twice its TTL. */
 export const sessionTtlMaxMs = 24 * 3_600_000;
+/** Checks per session. */
 export const sessionChecksMax = 64;
+/** Name of a session. */
 export const sessionNameBytesMax = 512;
 /** Without renewal, a session ends after this multiple of its TTL, as in Consul. The TTL is only a minimum. */
 const ttlFactor = 2;

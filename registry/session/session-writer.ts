@@ -22,6 +22,7 @@ import { transaction } from "../transaction.ts";
 import { writeQueue } from "../write-queue.ts";
 import { leaseMsOf, planSession, type SessionSpec, sessionInvalid, whyInvalid } from "./plan-session.ts";
 
+/** Sessions; further ones return 429. */
 export const sessionsMax = 50_000;
 const attemptsMax = 16;
 /** Maximum size of the values that one transaction rewrites to release their keys; half of the store's limit. */

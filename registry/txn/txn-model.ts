@@ -9,6 +9,7 @@ import type {
   ServiceRecord,
 } from "../model.ts";
 
+/** Operations per transaction; more return 413. */
 export const txnOperationsMax = 64;
 
 export const kvVerbs = [

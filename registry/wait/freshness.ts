@@ -13,9 +13,12 @@ import { FabricError } from "../../base/errors/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
 import type { StoreContact } from "../reads.ts";
 
-/** Maximum wait for a confirmation. A store that confirms nothing for this long counts as lost. */
+/**
+ * Maximum wait for the store to confirm the server's memory. After this time without a confirmation, waiting reads
+ * fail.
+ */
 export const confirmTimeoutMs = 5000;
-/** Age at which a server confirms its memory without a request of a client. */
+/** Interval at which an idle server has etcd or Consul confirm its memory. */
 export const storeProbeMs = 500;
 
 /** etcd counts all keys of a range, whatever the limit. */

@@ -4,7 +4,7 @@
  */
 import { PrefixTable } from "./prefix-table.ts";
 
-/** Maximum per folder. Readers of further prefixes wake only for their own keys. */
+/** Watched prefixes without keys that wake with one folder. Further ones wake only for their own keys. */
 export const unusedPrefixesMax = 256;
 
 export class UnusedPrefixes {

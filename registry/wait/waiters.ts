@@ -7,6 +7,7 @@ import { PrefixTable } from "./prefix-table.ts";
 import { type Topic, topicKey } from "./topic.ts";
 import { UnusedPrefixes } from "./unused-prefixes.ts";
 
+/** Waiting blocking queries. */
 export const waitersMax = 100_000;
 
 export interface Waiter {

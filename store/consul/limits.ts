@@ -1,15 +1,18 @@
 /** Times and sizes of a store in Consul. A Consul value has at most 512 KiB, and a log entry is one value. */
 export const consulLimits = {
-  /** A call of the store, including all its requests. */
+  /** Timeout of a call of the store, including all its requests. */
   requestTimeoutMs: 10_000,
-  /** One request. */
+  /** Timeout of one request. */
   attemptTimeoutMs: 3000,
-  /** After a time-out, an agent that names its leader within the first time gets the second one for another attempt. */
+  /** After a timeout, time for the agent to name its leader; then the request is repeated. */
   responseTimeoutMs: 1500,
+  /** Timeout of that repeated request. */
   slowTimeoutMs: 60_000,
   /** Duration of a blocking query. */
   waitMs: 30_000,
+  /** First delay after a failure; doubles each time. */
   retryMinMs: 50,
+  /** Maximum delay. */
   retryMaxMs: 2000,
   /**
    * Size of the transactions in one log entry, as text: a Consul transaction request holds 512 KiB, and base64 adds a
@@ -18,7 +21,7 @@ export const consulLimits = {
   entryBytesMax: 360 * 1024,
   /** Size of a snapshot part, stored in one key. */
   chunkBytesMax: 480 * 1024,
-  /** Entries between two snapshots. */
+  /** Log entries after which a snapshot is written and the log trimmed. */
   snapshotEntries: 1000,
   /** Interval between two checks of the leases. */
   leaseLookMs: 1000,

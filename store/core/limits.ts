@@ -5,6 +5,7 @@ import type { Compare, Lease, Operation, Replacement, Txn } from "../store.ts";
 export interface StoreLimits {
   /** Maximum size of a key as UTF-8. */
   readonly keyBytesMax: number;
+  /** Value. */
   readonly valueBytesMax: number;
   /** Total size of the keys and values of one transaction. */
   readonly txnBytesMax: number;
@@ -12,15 +13,19 @@ export interface StoreLimits {
   readonly operationsMax: number;
   /** Total size of the keys and values of the store, which are held in memory. */
   readonly totalBytesMax: number;
+  /** Leases. */
   readonly leasesMax: number;
+  /** Maximum TTL of a lease. */
   readonly leaseTtlMaxMs: number;
   /** Concurrent watches. */
   readonly watchersMax: number;
   /** Events kept for watches that resume or lag. */
   readonly historyEventsMax: number;
+  /** Size of these events. */
   readonly historyBytesMax: number;
   /** Transactions that wait for the disk. */
   readonly pendingTxnsMax: number;
+  /** Size of these transactions. */
   readonly pendingBytesMax: number;
   /** Size of the SQLite file, without its log. */
   readonly fileBytesMax: number;

@@ -1,6 +1,6 @@
 /** Time limits and sizes for etcd requests. */
 export const etcdLimits = {
-  /** A call including all its attempts. */
+  /** Timeout of a call with all its attempts. */
   requestTimeoutMs: 5000,
   /** The first connection with its name look-up, and a long read from a member that responds to a short one. */
   slowTimeoutMs: 30_000,
@@ -12,14 +12,17 @@ export const etcdLimits = {
   reconnectMs: 4000,
   /** Time for which a member that failed is used last. */
   memberPenaltyMs: 2000,
-  /** Delay between two rounds over all members; doubles from the minimum to the maximum. */
+  /** First delay between two rounds over all members; doubles each time. */
   retryMinMs: 50,
+  /** Maximum delay. */
   retryMaxMs: 1000,
-  /** Silence of the watch after which a progress request is sent, and after which the watch counts as lost. */
+  /** Time without watch events after which Heddle requests a progress notification. */
   silenceProbeMs: 2000,
+  /** Time without a response after which the watch is opened at another member. */
   silenceMaxMs: 5000,
   /** Time that a read waits for the watch before it writes the fence key, and before it treats the watch as suspect. */
   fenceAfterMs: 20,
+  /** Time that a read waits for the watch before it opens another one. */
   suspectAfterMs: 1000,
   /** Maximum size of a reply. */
   answerBytesMax: 256 * 1024 * 1024,

@@ -3,12 +3,19 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { badRequest } from "../../http/query.ts";
 
 export const loginLimits = {
+  /** Bearer token of a login. */
   bearerBytesMax: 64 * 1024,
-  /** Per auth method. */
+  /** Logins being verified per auth method; more get 429. */
   loginsInFlightMax: 256,
-  /** Includes the name lookup, which waits 5 s for each silent name server. */
+  /**
+   * One request to an identity provider, the name lookup included.
+   *
+   * Includes the name lookup, which waits 5 s for each silent name server.
+   */
   providerTimeoutMs: 20_000,
+  /** Response of an identity provider. */
   providerBytesMax: 1024 * 1024,
+  /** Age of a cached key set of a JWT issuer. */
   signingKeysTtlMs: 600_000,
   /** Minimum age of a key set before an unknown key id causes another request. */
   signingKeysRetryMs: 30_000,

@@ -48,6 +48,7 @@ export interface DefinitionFile {
   readonly room: DefinitionRoom;
 }
 
+/** Nesting in a definition file. */
 export const definitionDepthMax = 32;
 
 /** Fields that are a list, of which HCL repeats the blocks. */

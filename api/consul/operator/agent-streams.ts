@@ -7,7 +7,11 @@ import type { Rights } from "../../../registry/index.ts";
 import type { ApiResponse, ByteStream } from "../../http/request.ts";
 import type { Call } from "../../http/route.ts";
 
-/** Maximum number of open streams. The Unix socket has a count of its own. */
+/**
+ * Streams of the log and the metrics; further ones return 429.
+ *
+ * Maximum number of open streams. The Unix socket has a count of its own.
+ */
 export const agentStreamsMax = 32;
 
 /** Produces text until the signal aborts. */

@@ -8,6 +8,7 @@ import { badRequest } from "../../http/query.ts";
 import type { Call, Route } from "../../http/route.ts";
 import type { AgentStreams } from "../operator/agent-streams.ts";
 
+/** Unsent log per stream; further entries are dropped and counted. */
 export const logQueueBytesMax = 256 * 1024;
 
 export interface LogEntry {

@@ -4,6 +4,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { badRequest } from "../../http/query.ts";
 import type { Call, Route } from "../../http/route.ts";
 
+/** Duration of a profile. */
 export const profileSecondsMax = 300;
 const defaultSeconds = { cpu: 30, heap: 5 };
 

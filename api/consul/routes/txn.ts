@@ -11,7 +11,11 @@ import { jsonText, plainText } from "../../http/request.ts";
 import type { Call, Route } from "../../http/route.ts";
 import { readTxn, txnJson } from "../body/txn-body.ts";
 
-/** Equal to Consul's default; base64 makes values a third longer. */
+/**
+ * Body of a transaction; larger ones return 413.
+ *
+ * Equal to Consul's default; base64 makes values a third longer.
+ */
 export const txnBytesMax = 512 * 1024;
 
 export function txnRoute(context: ReadContext, bytesMax = txnBytesMax): Route {

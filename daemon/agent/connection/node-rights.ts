@@ -16,9 +16,13 @@ import type { Store } from "../../../store/index.ts";
 import type { LiveSetting } from "../../process/live-setting.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 
-/** Same default as Consul's `acl_token_ttl`. */
+/**
+ * TTL of these cache entries.
+ *
+ * Same default as Consul's `acl_token_ttl`.
+ */
 export const tokenTtlMs = 30_000;
-/** Maximum number of tokens whose rights an agent caches. */
+/** ACL tokens cached by an agent; the oldest entry is dropped. */
 export const agentTokensMax = 1024;
 
 const journalKey = "acl-rights";

@@ -44,11 +44,11 @@ export interface ViewOpener extends ServerContact {
 }
 
 export interface ViewCatalogLimits {
-  /** Maximum number of open names. */
+  /** Names that a node's DNS keeps up to date. */
   readonly viewsMax: number;
   /** A name without queries for this time is released. */
   readonly idleMs: number;
-  /** Maximum wait for the first content of a name; afterwards the query fails. */
+  /** Time that DNS waits for a new name; then SERVFAIL. */
   readonly firstAnswerMs: number;
   /** After this time without a server, answers are marked as possibly out of date. */
   readonly staleAfterMs: number;

@@ -15,7 +15,7 @@ import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 
-/** Interval at which the directory and the socket are checked. */
+/** Interval at which the agent checks Docker's plugin directory. */
 export const socketLookMs = 500;
 const socketsKey = "docker-sockets";
 

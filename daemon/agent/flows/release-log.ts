@@ -14,7 +14,7 @@ import type { Store } from "../../../store/index.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 
 export const releaseLimits = {
-  /** Maximum number of addresses in a node's log. */
+  /** Released addresses that a node publishes for the flows of other nodes. */
   releasesMax: 128,
   /** Minimum time between two publications. */
   releasePauseMs: 100,

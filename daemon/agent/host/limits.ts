@@ -2,10 +2,10 @@
 export const hostWatchLimits = {
   /** Delay of the first check, which must not compete with the start. */
   hostFirstLookMs: 1000,
-  /** Interval between checks. */
+  /** Interval at which an agent checks its host for problems. */
   hostLookMs: 10 * 60_000,
-  /** Maximum age of the results in a status. A status always triggers new checks while an obstacle is known, */
+  /** Maximum age of the checks that `heddle status` shows. While a problem is known, each status starts new ones. */
   hostLookAgeMs: 10_000,
-  /** and waits for their results at most this long. */
+  /** Maximum wait of `heddle status` for new checks. */
   hostLookWaitMs: 3000,
 } as const;

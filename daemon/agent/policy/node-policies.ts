@@ -54,7 +54,7 @@ export interface NodePoliciesOptions {
   readonly log: Log;
 }
 
-/** How long the start waits for the members of peer groups, before it applies policies without them. */
+/** Time that a starting agent waits for the peers of network policies; the old rules apply meanwhile. */
 export const policyMembersWaitMs = 2000;
 
 const noLabels = {};

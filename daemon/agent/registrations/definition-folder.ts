@@ -24,7 +24,7 @@ import {
 } from "./plan-definitions.ts";
 import { type ReadFile, readFolder, signatureOf } from "./read-folder.ts";
 
-/** Interval at which the folder is checked for changes. */
+/** Interval at which that directory is checked. A change applies when it has stayed the same for one interval. */
 export const definitionLookMs = 1000;
 
 const originsKey = "definition-files";

@@ -9,6 +9,7 @@ import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { readText, systemReason } from "../../../base/files/index.ts";
 import { defaultAgentLimits } from "../../../registry/index.ts";
 
+/** Definition files in `--services-dir`. */
 export const definitionFilesMax = 4096;
 
 export interface ReadFile extends DefinitionFile {

@@ -13,7 +13,7 @@ export interface Probes {
   tryConnect(options: ProbeOptions & { readonly port: number }): Promise<ProbeResult>;
 }
 
-/** Time that the answer to a packet may take. */
+/** Time that `heddle trace` waits for the answer to a packet. */
 export const traceProbeMs = 2000;
 
 export interface LiveQuestion {

@@ -16,7 +16,7 @@ export interface PemPaths {
   readonly clientAuthority?: string;
 }
 
-/** Interval at which the files are read. */
+/** Interval at which the files of `--https-cert` and `--https-client-ca` are checked. */
 export const httpsRefreshMs = 10_000;
 
 export class PemFiles {

@@ -16,7 +16,7 @@ import type { Log } from "../log.ts";
 import { type Role, runningProcesses } from "../pid-file.ts";
 
 const claimsFile = "agent.ports";
-/** Maximum time that the agent waits for the server to close an address. */
+/** Time that an agent waits for a server on its host to close the same HTTP address. */
 export const handOverMs = 10_000;
 const retryMs = 50;
 

@@ -20,8 +20,9 @@ import { isDockerOwner } from "./owners.ts";
 import type { DockerEndpoint } from "./records.ts";
 
 export interface CollectorLimits {
+  /** Interval between two comparisons with the engine; a third of `--docker-grace`. */
   readonly intervalMs: number;
-  /** Time for which an object must be missing at the engine before it is removed. */
+  /** Time after which something that the engine does not have is removed (`--docker-grace`). */
   readonly graceMs: number;
 }
 

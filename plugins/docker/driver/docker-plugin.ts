@@ -25,9 +25,9 @@ import type { NetworkDriver } from "./network-driver.ts";
 import { addressSpace, type PoolDriver } from "./pool-driver.ts";
 
 export interface DockerPluginLimits {
-  /** Maximum number of queued and running calls. */
+  /** Concurrent calls of Docker Engines. */
   readonly callsMax: number;
-  /** Time after which an engine gets an error. */
+  /** Maximum time until a call is answered; its work continues afterwards. */
   readonly deadlineMs: number;
 }
 

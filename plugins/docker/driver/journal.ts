@@ -8,7 +8,9 @@ import type { DockerEndpoint, DockerNetwork, DockerPool } from "./records.ts";
 export interface DockerJournalLimits {
   /** Maximum number of pools, including those not collected yet. */
   readonly poolsMax: number;
+  /** Docker networks per node. */
   readonly networksMax: number;
+  /** Docker endpoints per node. */
   readonly endpointsMax: number;
 }
 

@@ -12,6 +12,7 @@ import type { PluginAnswer } from "./docker-plugin.ts";
 export interface PluginServerLimits {
   /** Maximum number of connections; further ones are closed. Engines keep a few each. */
   readonly connectionsMax: number;
+  /** Body of a call; larger ones return 413. */
   readonly bodyBytesMax: number;
   /** Time limit for receiving a request. */
   readonly requestTimeoutMs: number;

@@ -1,12 +1,12 @@
 /** Limits of the communication with the Docker Engine, each with its default. */
 export interface EngineLimits {
-  /** Maximum wait for a reply, and for the first byte of the event stream. */
+  /** Timeout of a response and of the start of the event stream; then the engine counts as disconnected. */
   readonly requestTimeoutMs: number;
   /** Maximum wait for the start of a container. */
   readonly startTimeoutMs: number;
   /** Maximum size of a reply: an inspection of one container, or the list of all. */
   readonly bodyBytesMax: number;
-  /** Maximum length of a line in the event stream; an event contains all labels of its container. */
+  /** One event with the labels of its container; after a larger one everything is read again. */
   readonly eventBytesMax: number;
   /** Maximum number of concurrent requests. */
   readonly requestsMax: number;

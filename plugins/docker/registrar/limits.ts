@@ -4,7 +4,7 @@ import type { FactLimits } from "./facts.ts";
 export interface RegistrarLimits extends FactLimits {
   /** Maximum number of containers on this node; others are omitted and reported. */
   readonly containersMax: number;
-  /** Maximum number of services of one container. */
+  /** Services per container; then REGISTRAR_LIMIT. */
   readonly servicesMax: number;
   /** Maximum number of queued inspections; beyond it, everything is read again instead. */
   readonly pendingMax: number;
@@ -16,12 +16,13 @@ export interface RegistrarLimits extends FactLimits {
   readonly resyncMs: number;
   /** Delay before the engine is contacted again; doubled each time. */
   readonly backoffMinMs: number;
+  /** Maximum delay. */
   readonly backoffMaxMs: number;
   /** Interval at which the processes of containers are checked while the engine is unreachable. */
   readonly watchMs: number;
   /** Time after which a container that survived its stop signal is registered again. */
   readonly stopPatienceMs: number;
-  /** Maximum number of problems in the status. */
+  /** Problems listed by `heddle status`; all are counted. */
   readonly problemsShownMax: number;
 }
 

@@ -15,8 +15,9 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { type FailedStart, readFailedStart, readRunning } from "./failed-start.ts";
 
 export const restarterLimits = {
-  /** Delay before the first attempt; doubled after each round that leaves a container down. */
+  /** First delay before the agent starts a container that Docker gave up on. */
   restartMinMs: 1000,
+  /** Maximum delay between two attempts. */
   restartMaxMs: 30_000,
   /** Maximum number of concurrent starts. */
   restartsMax: 4,

@@ -35,9 +35,9 @@ export function configurationFile(program: DescribedCommand): string {
   });
   const limits = settableLimits.flatMap((limit) => [
     ...wrapped(`${limit.roles.join(", ")}: ${limit.meaning} From ${boundsOf(limit)}.`).map(
-      (line) => `  # ${line}`,
+      (line) => `#  # ${line}`,
     ),
-    `  #${limit.key}: ${printQuantity(limit.default, limit.unit)}`,
+    `#  ${limit.key}: ${printQuantity(limit.default, limit.unit)}`,
   ]);
   return `# Options of heddle ${roles.join(", ")}; a flag on the command line wins. \`man heddle\` has the same list.
 # Uncomment a key to set it. An option that may be repeated takes a list: [a, b].

@@ -52,7 +52,8 @@ function constantComment(source: Source, name: string): string | undefined {
 
 function memberComment(source: Source, object: string, name: string): string | undefined {
   const { text, local } = resolve(source, object);
-  const [, type, body = ""] = new RegExp(`const ${local}(?:: (\\w+))? = (\\{[^]*?\\})[^,\\n]*;`).exec(text) ?? [];
+  const [, type, body = ""] =
+    new RegExp(`const ${local}(?:: (\\w+))? = (\\{[^]*?\\})[^,\\n]*;`).exec(text) ?? [];
   const own = commentIn(body, name) ?? (type && interfaceComment(source, type, name));
   if (own) return own;
   const collected = new RegExp(`[{,]\\s*${name}(?:: ([a-z]\\w*))?\\s*[,}]`).exec(body);
@@ -76,7 +77,9 @@ function commentIn(body: string, name: string): string | undefined {
 
 /** Follows imports and re-exports to the file that declares a name, which may be called differently there. */
 function resolve(source: Source, local: string): Source & { readonly local: string } {
-  for (const [, names = "", from = ""] of source.text.matchAll(/^(?:import|export)[ \w]*\{([^}]*)\} from "(.+)"/gm)) {
+  for (const [, names = "", from = ""] of source.text.matchAll(
+    /^(?:import|export)[ \w]*\{([^}]*)\} from "(.+)"/gm,
+  )) {
     if (!new RegExp(`\\b${local}\\b`).test(names)) continue;
     const next = sources.find(({ path }) => path === join(dirname(source.path), from));
     if (next) return resolve(next, new RegExp(`(\\w+) as ${local}\\b`).exec(names)?.[1] ?? local);

@@ -19,7 +19,7 @@ export const apiCodes = [
    */
   "API_HOST_REFUSED",
   /**
-   * The server has the maximum number of event streams open (`streamsMax`), or of streams of the log and the
+   * The server has the maximum number of event streams open (`limits.event-streams`), or of streams of the log and the
    * metrics (`agentStreamsMax`). A process also records only one profile of each kind at a time.
    * Fix: Close some streams, wait for the recording to end, or use another server.
    */

@@ -50,7 +50,7 @@ export const dnsCodes = [
    */
   "DNS_QUERY_FAILED",
   /**
-   * More than `viewKeysMax` keys lie below the SkyDNS name. The client gets SERVFAIL instead of an incomplete
+   * More than `limits.skydns-keys` keys lie below the SkyDNS name. The client gets SERVFAIL instead of an incomplete
    * answer.
    * Fix: Query a more specific name.
    */

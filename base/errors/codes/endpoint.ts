@@ -34,7 +34,7 @@ export const endpointCodes = [
    */
   "ENDPOINT_LEASE_LOST",
   /**
-   * This node has the maximum number of endpoints (`endpointsMax`).
+   * This node has the maximum number of endpoints (`limits.endpoints`).
    * Fix: Remove containers, or run them on another node.
    */
   "ENDPOINT_LIMIT",

@@ -17,7 +17,7 @@ export const healthCodes = [
    */
   "HEALTH_INVALID_CHECK",
   /**
-   * The node runs the maximum number of checks (`checksMax`).
+   * The node runs the maximum number of checks (`limits.checks`).
    * Fix: Remove some checks, or move services to another node.
    */
   "HEALTH_LIMIT",

@@ -53,6 +53,7 @@ export const connectionPart = agentPart({
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
     const client = new ControlClient({
       servers,
+      limits: options.limits?.controlClient ?? {},
       ...(trust && { trust }),
       node: agentIdentity({ identity: node, underlay, kernel, zone, vxlanPort, wireguard, meta }),
       clock,

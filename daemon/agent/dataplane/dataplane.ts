@@ -26,6 +26,7 @@ import { type FabricSelf, type MeshPath, type NodeDesired, Reconciler } from "..
 import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
 import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { hostStateJournal, leasesPrefix } from "../node/agent-journal.ts";
@@ -41,6 +42,7 @@ import { type NodePath, nodePaths } from "./node-paths.ts";
 import { overlayComponent } from "./overlay-component.ts";
 
 export interface DataplaneOptions {
+  readonly limits?: ProcessLimits["endpoints"];
   readonly kernel: Kernel;
   readonly journal: Store;
   readonly clock: Clock;

@@ -15,10 +15,12 @@ import {
 } from "../../../overlay/index.ts";
 import { EndpointService } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import { desiredOf, type FabricPosition } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 
 interface NodeEndpointsOptions {
+  readonly limits?: ProcessLimits["endpoints"];
   readonly kernel: Kernel;
   readonly journal: Store;
   readonly clock: Clock;
@@ -38,6 +40,7 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
   const { kernel, journal, clock, source, position, mesh, ipam, reconciler, hooks, onPublished } = options;
   const underlayMtu = new UnderlayMtu(kernel);
   return EndpointService.open({
+    limits: options.limits ?? {},
     addresses: kernelHasIpv6(await kernel.links()) ? ipam : ipv4Only(ipam),
     links: {
       attach: async (spec) => {

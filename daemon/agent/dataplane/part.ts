@@ -32,6 +32,7 @@ export const dataplanePart = agentPart({
     const { client, fabric } = connection;
     const dataplane = await Dataplane.open(
       {
+        limits: context.options.limits?.endpoints,
         kernel,
         journal,
         clock,

@@ -23,12 +23,14 @@ import {
 } from "../../../dns/index.ts";
 import { gateway4 } from "../../../overlay/index.ts";
 import { type HostPort, printHostPort } from "../../process/host-port.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import type { AnswerOptions } from "../../process/options.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { dnsMetrics } from "./dns-meter.ts";
 
 export interface DnsServiceOptions {
+  readonly limits?: ProcessLimits["dns"];
   readonly catalog: CatalogReader;
   /** Number of names that the node follows. */
   readonly nameCount: () => number;
@@ -141,6 +143,7 @@ export class DnsService {
       servers,
       subset: { instancesMax: answers.subsetMax, node },
       unlimited: pools,
+      limits: this.#options.limits ?? {},
       ...(dnsTls && { tls: dnsTls }),
       forward: {
         allowed: (client) => isLoopback(client) || pools().some((pool) => cidrContains(pool, client)),

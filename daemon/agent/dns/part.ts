@@ -49,6 +49,7 @@ export const dnsPart = agentPart({
     const locations = new ClientLocations(() => dataplane.view);
     const dns = await DnsService.start(
       {
+        limits: context.options.limits?.dns,
         catalog,
         whyAllHidden: watchHiddenNames(rights.own, context),
         nameCount: () => views.size,

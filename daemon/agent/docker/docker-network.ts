@@ -14,6 +14,7 @@ import type { Kernel } from "../../../kernel/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
 import { DockerDriver, type EngineClient, type FabricPlan, Restarter } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import { dockerSocket } from "../../process/options.ts";
 import type { Teardown } from "../../process/teardown.ts";
@@ -27,6 +28,7 @@ const defaultPluginDir = "/run/docker/plugins";
 const changeMs = 1700;
 
 export interface DockerNetworkOptions {
+  readonly limits?: ProcessLimits["endpoints"];
   readonly dataplane: Dataplane;
   readonly client: Pick<ControlClient, "http">;
   readonly fabric: ViewHandle;
@@ -60,7 +62,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
     endpoints: dataplane.endpoints,
     ...(engine && { engine }),
     clock,
-    limits: { graceMs, intervalMs: graceMs / 3 },
+    limits: { ...options.limits, graceMs, intervalMs: graceMs / 3 },
     hasLink: async (name) => (await kernel.link(name)) !== undefined,
     isTunnelPort: (port) => dataplane.reconciler.ownsUdpPort(port),
     onPublished: () => dataplane.republish(),

@@ -58,6 +58,7 @@ export const dockerDriverPart = agentPart({
       engine,
       log,
       graceMs: options.dockerGraceMs,
+      limits: options.limits?.endpoints,
       ...(options.dockerPluginDir !== undefined && { pluginDir: options.dockerPluginDir }),
     });
     return {

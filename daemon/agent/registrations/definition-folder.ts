@@ -13,6 +13,7 @@ import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 import {
@@ -30,6 +31,7 @@ export const definitionLookMs = 1000;
 const originsKey = "definition-files";
 
 export interface DefinitionFolderOptions {
+  readonly limits?: ProcessLimits["registrations"];
   readonly folder: string;
   readonly registrations: AgentBackend;
   /** The agent's journal. */
@@ -143,7 +145,7 @@ export class DefinitionFolder {
       try {
         // Taken before the files are read, so that a later change is seen.
         this.#read = await signatureOf(folder).catch(String);
-        const files = await readFolder(folder);
+        const files = await readFolder(folder, this.#options.limits);
         this.#reportSettings(files);
         this.#reportWarnings(files);
         this.#files = files;

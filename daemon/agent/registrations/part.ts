@@ -15,6 +15,7 @@ export const registrationsPart = agentPart({
       node: node.name,
       store: journal,
       clock,
+      limits: options.limits?.registrations,
       enableScripts: options.enableScripts,
       servicesDir: options.servicesDir,
       ask: async (request) => (await api.promise)(request),

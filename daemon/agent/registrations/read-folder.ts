@@ -28,10 +28,16 @@ export async function signatureOf(folder: string): Promise<string> {
 }
 
 /** A file that cannot be read, or that takes the node beyond its limits, has an error and no definitions. @throws FILES_READ_FAILED */
-export async function readFolder(folder: string): Promise<readonly ReadFile[]> {
+export async function readFolder(
+  folder: string,
+  limits: Partial<DefinitionFile["room"]> = {},
+): Promise<readonly ReadFile[]> {
   const files: ReadFile[] = [];
   for (const path of await pathsIn(folder))
-    files.push({ path, ...(await readFile(path, files.at(-1)?.room ?? defaultAgentLimits)) });
+    files.push({
+      path,
+      ...(await readFile(path, files.at(-1)?.room ?? { ...defaultAgentLimits, ...limits })),
+    });
   return files;
 }
 

@@ -10,10 +10,12 @@ import {
   type CheckDefinition,
   type ContainerExec,
   HealthRunner,
+  healthLimits,
   type StatusSink,
 } from "../../../health/index.ts";
 import { AgentState, type RegisteredCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import { aliasSource } from "./aliases.ts";
 import { defendedRegistrations } from "./defended-registrations.ts";
@@ -21,6 +23,7 @@ import { DefinitionFolder } from "./definition-folder.ts";
 import { removePlantedRecords } from "./planted-records.ts";
 
 export interface RegistrationsOptions {
+  readonly limits?: ProcessLimits["registrations"];
   readonly node: string;
   /** The agent's journal. */
   readonly store: Store;
@@ -48,7 +51,9 @@ export interface Registrations {
 
 export async function openRegistrations(options: RegistrationsOptions): Promise<Registrations> {
   const { node, store, clock, random = Math.random, enableScripts, servicesDir, ask, exec, log } = options;
+  const { limits = {} } = options;
   const state = await AgentState.open({
+    limits,
     store,
     node,
     clock,
@@ -72,6 +77,8 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     random,
     sink,
     enableScripts,
+    // Stored checks keep running after the limit was lowered; the state refuses new ones.
+    limits: { checksMax: Math.max(limits.checksMax ?? healthLimits.checksMax, state.checks().length) },
     aliases: aliasSource({ node, state, clock, ask }),
     ...(exec && { exec }),
   });
@@ -98,7 +105,7 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
   const files =
     servicesDir === undefined
       ? undefined
-      : await DefinitionFolder.open({ folder: servicesDir, registrations: own, store, clock, log });
+      : await DefinitionFolder.open({ folder: servicesDir, registrations: own, store, clock, limits, log });
   let syncFailure: FabricError | undefined;
   return {
     state,

@@ -43,7 +43,10 @@ export function apiHandlers(options: ApiOptions, trust: TrustBackend | undefined
   };
 }
 
-type ListenOptions = Pick<ServerOptions, "http" | "https" | "httpHosts" | "runDir" | "insecure" | "log">;
+type ListenOptions = Pick<
+  ServerOptions,
+  "http" | "https" | "httpHosts" | "runDir" | "insecure" | "limits" | "log"
+>;
 
 export interface ListenAs {
   /** Accepted host names, in addition to the host's own and those of `httpHosts`. */
@@ -64,12 +67,14 @@ export async function listenHttp(
   teardown: Teardown,
 ): Promise<void> {
   const { http, https, httpHosts, runDir, insecure, log } = options;
+  const limits = options.limits?.http ?? {};
   requireLoopback("--http", http, insecure);
   const certificate = https && (await openHttpsCertificate(https, fabric, options, teardown));
   for (const socket of sockets) {
     const local = await HttpServer.listen({
       handle: own,
       times,
+      limits,
       listen: { kind: "unix", path: join(runDir, socket) },
     });
     teardown.add("HTTP socket", () => local.close());
@@ -88,6 +93,7 @@ export async function listenHttp(
     HttpServer.listen({
       handle: handlerAt(http),
       times,
+      limits,
       listen: { kind: "tcp", host: http.ip, port: http.port },
     }),
   );
@@ -96,6 +102,7 @@ export async function listenHttp(
     HttpServer.listen({
       handle: handlerAt(https.listen),
       times,
+      limits,
       listen: { kind: "tcp", host: https.listen.ip, port: https.listen.port },
       tls: {
         certificate,

@@ -91,6 +91,7 @@ export const backendsPart = serverPart({
         recovery: recoveryBackend(new Recovery(store, clock), writer),
         policies: policyBackend(new NetworkPolicyWriter({ store, registry, clock }), registry, pools),
         authorities: authorityBackend(authority.issuer),
+        ...options.limits?.api,
         ...(mesos && { mesos }),
         ...(acl && { acl }),
       },

@@ -33,6 +33,7 @@ export const controlPart = serverPart({
     const control = new ControlServer({
       name: self.node,
       version,
+      limits: options.limits?.controlServer ?? {},
       registry,
       writer,
       pools: guardedPools(plan.pools, registry),

@@ -41,12 +41,19 @@ export const descriptorsPart = serverPart({
 export const registryPart = serverPart({
   name: "registry",
   needs: { storage: storePart },
-  async open({ options: { datacenter }, clock, teardown }, { storage: { store, shared } }) {
+  async open({ options: { datacenter, limits }, clock, teardown }, { storage: { store, shared } }) {
     const ending = new AbortController();
-    const registry = await Registry.open({ store, clock, datacenter, shared, signal: ending.signal });
+    const registry = await Registry.open({
+      store,
+      clock,
+      datacenter,
+      shared,
+      signal: ending.signal,
+      ...limits?.registry,
+    });
     teardown.add("registry", () => ending.abort());
     return {
-      value: { registry, writer: new RegistryWriter({ store, registry, clock }) },
+      value: { registry, writer: new RegistryWriter({ store, registry, clock, ...limits?.registry }) },
       status: () => {
         const { nodes, services, checks, keys, damaged, waiters } = registry.status();
         return [
@@ -67,6 +74,7 @@ export const poolsPart = serverPart({
   needs: { storage: storePart, catalog: registryPart },
   async open({ options, clock, log, parts }, { storage: { store }, catalog: { registry } }) {
     const pools = new PoolAuthority(store, clock, {
+      ...options.limits?.ipam,
       liveKeyOf: liveKey,
       askForEmptyBlocks: async (request) => {
         for (const hooks of parts.hooks) await hooks.askForEmptyBlocks?.(request);

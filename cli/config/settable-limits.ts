@@ -200,7 +200,7 @@ export const settableLimits: readonly SettableLimit[] = [
     max: 4 * kib,
     roles: ["agent"],
     targets: ["dns.udpBytesMax"],
-    meaning: "UDP reply with EDNS. Lower it if an interface has an MTU below 1260.",
+    meaning: "UDP reply with EDNS. Lower it if an interface has an MTU below 1280.",
   },
   {
     key: "dns-tcp-connections",

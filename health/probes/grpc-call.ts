@@ -8,7 +8,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
 import { isIP, isIPv6, type Socket } from "node:net";
 import { checkServerIdentity, createSecureContext } from "node:tls";
-import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { Int32ValueSchema, StringValueSchema } from "@bufbuild/protobuf/wkt";
 import {
   type ChannelOptions,
   Client,
@@ -107,21 +108,14 @@ function openClient({ host, port, tls, tlsSkipVerify, tlsServerName }: ProbeTarg
   return new Client(address, secured, { ...channelOptions, "grpc.ssl_target_name_override": serverName });
 }
 
-/** `string service = 1` */
+/** The request (`string service = 1`) has the encoding of a StringValue. */
 function encodeRequest(service: string): Buffer {
-  return Buffer.from(new BinaryWriter().tag(1, WireType.LengthDelimited).string(service).finish());
+  return Buffer.from(toBinary(StringValueSchema, create(StringValueSchema, { value: service })));
 }
 
-/** `ServingStatus status = 1`. */
+/** The response (`ServingStatus status = 1`) has the encoding of an Int32Value. */
 function decodeResponse(bytes: Buffer): number {
-  const reader = new BinaryReader(bytes);
-  let serving = 0;
-  while (reader.pos < reader.len) {
-    const [field, type] = reader.tag();
-    if (field === 1) serving = reader.int32();
-    else reader.skip(type);
-  }
-  return serving;
+  return fromBinary(Int32ValueSchema, bytes).value;
 }
 
 /** Removes the time that grpc-js adds to a connection error, since each new output is a write to the store. */

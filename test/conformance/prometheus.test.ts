@@ -8,11 +8,13 @@
  * HEDDLE_TEST_PROMETHEUS names another program, which must have it; if the installed one lacks it, the same
  * scenario runs with the requests that it would send (consul-discovery.ts).
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { documentedMetrics } from "../fixtures/metric-names.ts";
 import type { Background } from "../lab/command.ts";
+import { labelsOf } from "../reference/pages/metrics.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { Backend } from "./backend.ts";
 import { ConsulDiscovery, type DiscoveredLabels } from "./consul-discovery.ts";
@@ -58,6 +60,16 @@ describe("Heddle's own metrics", () => {
     expect(documented.filter((name) => !served.includes(name))).toEqual([]);
     const own = served.filter((name) => /^(heddle|consul)_/.test(name));
     expect(own.filter((name) => !documented.includes(name))).toEqual([]);
+  });
+
+  test("have the labels that the reference names", async () => {
+    const answer = await fetch(`http://${server}/v1/agent/metrics?format=prometheus`);
+    const series = [...(await answer.text()).matchAll(/^((?:heddle|consul)_\w+)(?:\{(.*)\})? /gm)];
+    expect(series.length).toBeGreaterThan(0);
+    for (const [line, name = "", labels = ""] of series) {
+      const names = labels.match(/\w+(?==")/g)?.filter((label) => label !== "le") ?? [];
+      expect(names.toSorted(), line).toEqual(labelsOf(name));
+    }
   });
 
   test("are read with the configuration and the alert rules of examples/monitoring", async () => {

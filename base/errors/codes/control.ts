@@ -50,7 +50,7 @@ export const controlCodes = [
   /**
    * A limit of the control protocol is reached, such as the number of agents per server, views or calls, or the
    * size of a message. The message and `details.limit` name it.
-   * Fix: Send less at a time, or add a server.
+   * Fix: Send less at a time, add a server, or raise the key of `limits:` that the message names.
    */
   "CONTROL_LIMIT",
   /**

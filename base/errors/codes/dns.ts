@@ -52,7 +52,7 @@ export const dnsCodes = [
   /**
    * More than `limits.skydns-keys` keys lie below the SkyDNS name. The client gets SERVFAIL instead of an incomplete
    * answer.
-   * Fix: Query a more specific name.
+   * Fix: Query a more specific name, or raise the limit on the servers.
    */
   "DNS_SUBTREE_TOO_LARGE",
   /**

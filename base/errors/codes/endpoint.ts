@@ -35,7 +35,7 @@ export const endpointCodes = [
   "ENDPOINT_LEASE_LOST",
   /**
    * This node has the maximum number of endpoints (`limits.endpoints`).
-   * Fix: Remove containers, or run them on another node.
+   * Fix: Remove containers, run them on another node, or raise the limit.
    */
   "ENDPOINT_LIMIT",
   /**

@@ -18,7 +18,7 @@ export const healthCodes = [
   "HEALTH_INVALID_CHECK",
   /**
    * The node runs the maximum number of checks (`limits.checks`).
-   * Fix: Remove some checks, or move services to another node.
+   * Fix: Remove some checks, move services to another node, or raise the limit.
    */
   "HEALTH_LIMIT",
   /**

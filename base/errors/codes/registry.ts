@@ -45,7 +45,7 @@ export const registryCodes = [
   /**
    * A table or a queue of the registry is full, such as waiting readers, pending writes, or the registrations of
    * one agent. The details contain the limit and its value.
-   * Fix: Try again later, or delete unused entries.
+   * Fix: Try again later, delete unused entries, or raise the key of `limits:` that the message names.
    */
   "REGISTRY_LIMIT",
   /**

@@ -1,0 +1,89 @@
+/** Checks the manual as a whole: its size, its links, its index and its pictures. */
+import { existsSync } from "node:fs";
+import { dirname, join, normalize } from "node:path";
+import { expect, test } from "vitest";
+import { listFiles, projectRoot, type SourceFile } from "./source-files.ts";
+
+const pageBytesMax = 20_000;
+/** Of all pages that are read through; the reference and the decisions are looked up. */
+const manualBytesMax = 230_000;
+
+const files = listFiles();
+const pages = files.filter(({ path }) => path.endsWith(".md"));
+const isIn = (folder: string) => (page: SourceFile) => page.path.startsWith(folder);
+const isReference = isIn("docs/reference/");
+const isDecision = isIn("docs/internals/decisions/");
+const bytesOf = ({ text }: SourceFile) => Buffer.byteLength(text);
+const proseOf = ({ text }: SourceFile) => text.replace(/^ *```.*?^ *```/gms, "");
+
+/** Returns the anchors that GitHub gives to the headings. */
+function anchorsOf(page: SourceFile): string[] {
+  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, title = ""]) =>
+    title
+      .toLowerCase()
+      .replace(/[^\p{L}\d_ -]/gu, "")
+      .replaceAll(" ", "-"),
+  );
+}
+
+function linksOf(page: SourceFile): { path: string; anchor: string | undefined }[] {
+  const targets = [
+    ...proseOf(page)
+      .replace(/`[^`\n]*`/g, "")
+      .matchAll(/\]\((?!\w+:)([^) ]+)\)/g),
+  ];
+  return targets.map(([, target = ""]) => {
+    const [file, anchor] = target.split("#");
+    return { path: file ? normalize(join(dirname(page.path), file)) : page.path, anchor };
+  });
+}
+
+test("no page outside the reference is too long", () => {
+  const long = pages.filter((page) => !isReference(page) && bytesOf(page) > pageBytesMax);
+  expect(long.map(({ path }) => path)).toEqual([]);
+});
+
+test("the manual is short enough to be read", () => {
+  const manual = pages.filter(
+    (page) => /^(docs\/|[^/]+$)/.test(page.path) && !isReference(page) && !isDecision(page),
+  );
+  expect(manual.reduce((sum, page) => sum + bytesOf(page), 0)).toBeLessThan(manualBytesMax);
+});
+
+test("every link leads to a file, and to a heading in it", () => {
+  const anchors = new Map(pages.map((page) => [page.path, anchorsOf(page)]));
+  const broken = pages.flatMap((page) =>
+    linksOf(page)
+      .filter(({ path, anchor }) =>
+        anchor ? !anchors.get(path)?.includes(anchor) : !existsSync(join(projectRoot, path)),
+      )
+      .map(({ path, anchor = "" }) => `${page.path}: ${path}#${anchor}`),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("every page that the code names exists", () => {
+  const missing = files.flatMap(({ path, text }) =>
+    (text.match(/(?<![\w/-])docs\/[a-z\d/-]+\.md/g) ?? [])
+      .filter((page) => !existsSync(join(projectRoot, page)))
+      .map((page) => `${path}: ${page}`),
+  );
+  expect(missing).toEqual([]);
+});
+
+test("the index lists every page", () => {
+  const index = pages.filter(({ path }) => path === "docs/README.md");
+  const listed = new Set(["docs/README.md", ...index.flatMap(linksOf).map(({ path }) => path)]);
+  const unlisted = pages.filter(isIn("docs/")).filter((page) => !isDecision(page) && !listed.has(page.path));
+  expect(unlisted.map(({ path }) => path)).toEqual([]);
+});
+
+test("every concept has a picture", () => {
+  const plain = pages.filter(isIn("docs/concepts/")).filter(({ text }) => !text.includes("```mermaid"));
+  expect(plain.map(({ path }) => path)).toEqual([]);
+});
+
+test("no table is padded", () => {
+  const padded = pages.filter((page) => /^\|.*[^|\s] {2,}\|/m.test(proseOf(page)));
+  expect(padded.map(({ path }) => path)).toEqual([]);
+});

@@ -5,7 +5,7 @@ import { projectRoot } from "./rules/source-files.ts";
 const steps: readonly (readonly [string, readonly string[]])[] = [
   ["types", ["tsc"]],
   ["format and lint", ["biome", "ci", "--colors=off", "--diagnostic-level=warn", "."]],
-  ["promises and cycles", ["oxlint", "--type-aware", "--quiet"]],
+  ["promises", ["oxlint", "--type-aware", "--quiet"]],
   ["rules", ["vitest", "run", "test/rules/"]],
 ];
 

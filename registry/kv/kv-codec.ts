@@ -10,7 +10,8 @@
  */
 import type { KvRecord } from "../model.ts";
 
-const [plain, timed] = [1, 2] as const;
+const plain = 1;
+const timed = 2;
 const headerBytes = 18;
 const timeBytes = 5;
 const textBytesMax = 255;

@@ -4,7 +4,7 @@
  */
 import { dirname, join, normalize } from "node:path";
 import { describe, expect, test } from "vitest";
-import { productFiles } from "./source-files.ts";
+import { productFiles, sourceFiles } from "./source-files.ts";
 
 const layers: readonly (readonly string[])[] = [
   ["cli", "web"],
@@ -66,7 +66,28 @@ function complaint(from: string, specifier: string): string | undefined {
   return undefined;
 }
 
+/** Returns one cycle for each import that closes one. */
+function cyclesIn(imports: ReadonlyMap<string, readonly string[]>): string[] {
+  const visited = new Set<string>();
+  const visit = (path: string, chain: readonly string[]): string[] => {
+    if (chain.includes(path)) return [[...chain.slice(chain.indexOf(path)), path].join(" → ")];
+    if (visited.has(path)) return [];
+    visited.add(path);
+    return (imports.get(path) ?? []).flatMap((next) => visit(next, [...chain, path]));
+  };
+  return [...imports.keys()].flatMap((path) => visit(path, []));
+}
+
 describe("imports", () => {
+  test("form no cycle, not even of types", () => {
+    const imports = sourceFiles().map(({ path, text }) => {
+      const relative = importsOf(text).filter((specifier) => specifier.startsWith("."));
+      return [path, relative.map((specifier) => join(dirname(path), specifier))] as const;
+    });
+    expect(cyclesIn(new Map(imports))).toEqual([]);
+    expect(cyclesIn(new Map(Object.entries({ a: ["b"], b: ["c"], c: ["b"] })))).toEqual(["b → c → b"]);
+  });
+
   test("every product folder belongs to a layer", () => {
     const folders = new Set(productFiles().map(({ path }) => moduleOf(path)));
     expect([...folders].filter((folder) => layerOf(folder) < 0)).toEqual([]);

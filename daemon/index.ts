@@ -12,9 +12,8 @@ export { viewCatalogLimits } from "./agent/dns/view-catalog.ts";
 export { socketLookMs } from "./agent/docker/plugin-socket.ts";
 export { releaseLimits } from "./agent/flows/release-log.ts";
 export { hostWatchLimits } from "./agent/host/limits.ts";
-export { hostStateJournal, journalPath, openAgentJournal } from "./agent/node/agent-journal.ts";
 export { hostChangeLimits } from "./agent/node/limits.ts";
-export { type PurgeOptions, planPurge, purge } from "./agent/node/purge.ts";
+export { planPurge, purge } from "./agent/node/purge.ts";
 export { assertMayRollBack, rollBack } from "./agent/node/rollback.ts";
 export { policyMembersWaitMs } from "./agent/policy/node-policies.ts";
 export { aliasNodesMax } from "./agent/registrations/aliases.ts";
@@ -23,25 +22,23 @@ export { definitionFilesMax } from "./agent/registrations/read-folder.ts";
 export { traceLimits } from "./agent/trace/admission.ts";
 export { traceProbeMs } from "./agent/trace/live.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
-export { type HostPort, parseHostPort, printHostPort } from "./process/host-port.ts";
+export { type HostPort, parseHostPort } from "./process/host-port.ts";
 export { httpsRefreshMs } from "./process/http/pem-files.ts";
 export { handOverMs } from "./process/http/shared-ports.ts";
 export { type ProcessLimits, resourceLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type Log, type LogLevel, openLog, type ProcessLog } from "./process/log.ts";
-export type { WireguardOptions } from "./process/options.ts";
 export {
   type AgentOptions,
   apiSockets,
   cniSocket,
-  controlSocket,
   dockerSocket,
   type HttpsOptions,
   netavarkSocket,
   type ServerOptions,
+  type WireguardOptions,
 } from "./process/options.ts";
 export { claimRole, type Role, type RunningProcess, runningProcesses } from "./process/pid-file.ts";
 export { version } from "./process/version.ts";
 export { restoreWhole, wholeBackup } from "./server/full-backup.ts";
 export { startAgent, startServer, startUp } from "./start.ts";
-export type { UpOptions } from "./up.ts";

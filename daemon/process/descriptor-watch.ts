@@ -39,7 +39,8 @@ export class DescriptorWatch {
   }
 
   #check(): void {
-    const [error, nowMs] = [findShortage(), this.#clock.monotonicMs()];
+    const error = findShortage();
+    const nowMs = this.#clock.monotonicMs();
     if (error) {
       if (!this.#shortage) this.#log.error({ error }, "out of file descriptors");
       this.#shortage = { error, seenMs: nowMs };

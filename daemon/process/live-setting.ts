@@ -1,6 +1,8 @@
 /** A setting that may change while the process runs. Read it at the time of use, and do not store its value. */
+import { Listeners } from "../../base/listeners/index.ts";
+
 export class LiveSetting<T> {
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #current: T;
 
   constructor(current: T) {
@@ -14,12 +16,11 @@ export class LiveSetting<T> {
   set(value: T): void {
     if (value === this.#current) return;
     this.#current = value;
-    for (const listener of this.#listeners) listener();
+    this.#listeners.notify();
   }
 
   /** Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 }

@@ -19,7 +19,7 @@ import type { Teardown } from "./teardown.ts";
 
 type MaybePromise<T> = T | Promise<T>;
 
-/** What every process gives to its parts. */
+/** The services that every process provides to its parts. */
 export interface ProcessContext {
   readonly clock: Clock;
   readonly log: Log;

@@ -11,10 +11,13 @@ function fabric(used: readonly UsedRange[] = []) {
   const store = new MemoryStore({ clock });
   const pools = new PoolAuthority(store, clock);
   const log = { info: vi.fn(), warn: vi.fn() };
-  const start = (...wanted: readonly string[][]) =>
+  const start = (...desired: readonly string[][]) =>
     createDefaultNetwork({
-      ...{ store, pools, log, used: () => used },
-      ...(wanted[0] && { wanted: wanted[0].map(parseCidr) }),
+      store,
+      pools,
+      log,
+      used: () => used,
+      ...(desired[0] && { desired: desired[0].map(parseCidr) }),
     });
   return { start, pools, log };
 }

@@ -17,7 +17,7 @@ export interface DefaultNetworkOptions {
   readonly store: Store;
   readonly pools: Pick<PoolAuthority, "createNetwork" | "networks">;
   /** Pools set by the operator. An empty list creates no network; if absent, free pools are selected. */
-  readonly wanted?: readonly Cidr[];
+  readonly desired?: readonly Cidr[];
   readonly log: Pick<Log, "info" | "warn">;
   /** Default: the ranges used by this host. */
   readonly used?: () => readonly UsedRange[];
@@ -29,17 +29,17 @@ export interface DefaultNetworkOptions {
  * @throws DAEMON_OPTION_INVALID, IPAM_NETWORK_INVALID
  */
 export async function createDefaultNetwork(options: DefaultNetworkOptions): Promise<readonly Cidr[]> {
-  const { store, pools, wanted, log, used = usedRanges } = options;
+  const { store, pools, desired, log, used = usedRanges } = options;
   const { items } = await store.range("", { limit: 1, keysOnly: true });
   if (items.length === 0) {
-    const cidrs = wanted === undefined ? drawn(used(), log) : checked(wanted, used(), log);
+    const cidrs = desired === undefined ? drawn(used(), log) : checked(desired, used(), log);
     if (cidrs.length > 0) await create(pools, cidrs);
   }
   const network = (await pools.networks()).find((each) => each.name === name);
   const now = network?.pools.map(({ cidr }) => cidr) ?? [];
-  if (wanted && wanted.join() !== now.join())
+  if (desired && desired.join() !== now.join())
     log.warn(
-      { wanted, now },
+      { wanted: desired, now },
       "--default-pool has no effect on an existing fabric; add a network with `heddle network create`",
     );
   return now;
@@ -69,11 +69,11 @@ function drawn(used: readonly UsedRange[], log: DefaultNetworkOptions["log"]): r
  * reserved for containers.
  */
 function checked(
-  wanted: readonly Cidr[],
+  desired: readonly Cidr[],
   used: readonly UsedRange[],
   log: DefaultNetworkOptions["log"],
 ): readonly Cidr[] {
-  for (const pool of wanted) {
+  for (const pool of desired) {
     const uses = usesOf(pool, used);
     const lost = uses.find(({ kind }) => kind !== "route");
     if (lost)
@@ -89,7 +89,7 @@ function checked(
         `${route.use} overlaps --default-pool ${pool}: make sure that the range is reserved for containers`,
       );
   }
-  return wanted;
+  return desired;
 }
 
 const usesShownMax = 8;

@@ -26,7 +26,7 @@ export async function watchRecovery(
 ): Promise<RecoveryWatch> {
   const ending = new AbortController();
   let gathering = false;
-  const look = async () => {
+  const refresh = async () => {
     gathering = await isGathering(store);
     if (gathering) control.endSessions(recovering());
   };
@@ -36,7 +36,7 @@ export async function watchRecovery(
       try {
         for await (const { revision } of store.watch(ipamKeys.recovery, next, ending.signal)) {
           next = revision + 1;
-          await look();
+          await refresh();
         }
       } catch (error) {
         if (isFabricError(error, "STORE_CLOSED")) return;
@@ -44,7 +44,7 @@ export async function watchRecovery(
         if (!isFabricError(error, "STORE_COMPACTED")) continue;
         next = await store.range(ipamKeys.recovery).then(
           async ({ revision }) => {
-            await look();
+            await refresh();
             return revision + 1;
           },
           () => next,
@@ -53,7 +53,7 @@ export async function watchRecovery(
     }
   };
   const { revision } = await store.range(ipamKeys.recovery);
-  await look();
+  await refresh();
   void follow(revision + 1);
   return {
     component: () =>

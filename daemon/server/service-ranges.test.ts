@@ -8,7 +8,7 @@ import { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";
 const clock = new ManualClock();
 
 async function choose(
-  wanted?: readonly string[],
+  desired?: readonly string[],
   used: readonly string[] = [],
   current: readonly string[] = [],
 ) {
@@ -19,7 +19,7 @@ async function choose(
   });
   return chooseServiceRanges({
     pools,
-    wanted: wanted?.map(parseCidr),
+    desired: desired?.map(parseCidr),
     current: current.map(parseCidr),
     used: () =>
       used.map((cidr): UsedRange => ({ cidr: parseCidr(cidr), kind: "route", use: `the route to ${cidr}` })),
@@ -44,8 +44,8 @@ describe("the ranges of service addresses", () => {
     [["10.2.0.0/16", "10.3.0.0/16"], "one range per address family"],
     [["10.2.0.0/30"], "too small"],
     [["224.0.0.0/24"], "multicast"],
-  ])("%j is refused", async (wanted, reason) => {
-    await expect(choose(wanted, ["192.0.2.0/25"])).rejects.toMatchObject({
+  ])("%j is refused", async (desired, reason) => {
+    await expect(choose(desired, ["192.0.2.0/25"])).rejects.toMatchObject({
       code: "DAEMON_OPTION_INVALID",
       message: expect.stringContaining(reason),
     });

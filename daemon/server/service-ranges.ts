@@ -19,7 +19,7 @@ import { drawServiceRanges } from "../../registry/index.ts";
 export interface ServiceRangesOptions {
   readonly pools: Pick<PoolAuthority, "networks">;
   /** Set by the operator. */
-  readonly wanted: readonly Cidr[] | undefined;
+  readonly desired: readonly Cidr[] | undefined;
   /** Those in the store; empty for a new fabric. */
   readonly current: readonly Cidr[];
   /** Default: the ranges used by this host. */
@@ -28,14 +28,14 @@ export interface ServiceRangesOptions {
 
 /** @throws DAEMON_OPTION_INVALID */
 export async function chooseServiceRanges(options: ServiceRangesOptions): Promise<readonly Cidr[]> {
-  const { pools, wanted, current, used = usedRanges } = options;
-  if (current.length > 0 && (wanted === undefined || wanted.join() === current.join())) return current;
+  const { pools, desired, current, used = usedRanges } = options;
+  if (current.length > 0 && (desired === undefined || desired.join() === current.join())) return current;
   const networks = await pools.networks();
-  if (wanted === undefined) return drawn(networks, used());
-  const problem = faultOf(wanted) ?? conflictOf(wanted, networks, used());
-  if (problem === undefined) return wanted;
-  throw new FabricError("DAEMON_OPTION_INVALID", `read --service-range ${wanted.join(" ")}: ${problem}`, {
-    details: { wanted },
+  if (desired === undefined) return drawn(networks, used());
+  const problem = faultOf(desired) ?? conflictOf(desired, networks, used());
+  if (problem === undefined) return desired;
+  throw new FabricError("DAEMON_OPTION_INVALID", `read --service-range ${desired.join(" ")}: ${problem}`, {
+    details: { wanted: desired },
   });
 }
 
@@ -67,10 +67,10 @@ const futureUse = "240.0.0.0/4";
 /** 14 usable addresses. */
 const rangeBitsMin = 4;
 
-function faultOf(wanted: readonly Cidr[]): string | undefined {
-  if (new Set(wanted.map(cidrFamily)).size < wanted.length)
+function faultOf(desired: readonly Cidr[]): string | undefined {
+  if (new Set(desired.map(cidrFamily)).size < desired.length)
     return "give at most one range per address family";
-  for (const range of wanted) {
+  for (const range of desired) {
     const prefixMax = familyBits(cidrFamily(range)) - rangeBitsMin;
     if (cidrPrefix(range) > prefixMax) return `${range} is too small; choose a /${prefixMax} or larger`;
     const reserved = reservedRanges.find(([each]) => each !== futureUse && cidrOverlaps(each, range));
@@ -80,11 +80,11 @@ function faultOf(wanted: readonly Cidr[]): string | undefined {
 }
 
 function conflictOf(
-  wanted: readonly Cidr[],
+  desired: readonly Cidr[],
   networks: readonly NetworkRecord[],
   used: readonly UsedRange[],
 ): string | undefined {
-  for (const range of wanted) {
+  for (const range of desired) {
     const network = networks.find(({ pools }) => pools.some(({ cidr }) => cidrOverlaps(cidr, range)));
     if (network) return `${range} overlaps a pool of network "${network.name}"; choose an unused range`;
     const use = usesOf(range, used).find(({ cidr }) => cidr !== range);

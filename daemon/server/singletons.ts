@@ -47,12 +47,6 @@ export interface Singletons {
 export function runSingletons(options: SingletonsOptions): Singletons {
   const { store, shared, pools, name, clock, log } = options;
   if (!shared) return { working: true, close: startWork(options, store).close };
-  // Servers that may be elected later also track when each node last renewed.
-  const looking = every(reclaimEveryMs, clock, () =>
-    election.leading
-      ? undefined
-      : pools.checkNodeLeases().catch((error: unknown) => log.warn({ error }, "check node leases")),
-  );
   const election = new Election({
     store,
     key: lockKey,
@@ -64,12 +58,18 @@ export function runSingletons(options: SingletonsOptions): Singletons {
     },
     onFailure: (error) => log.warn({ error }, "elect the server that reclaims blocks and expires sessions"),
   });
+  // Servers that may be elected later also track when each node last renewed.
+  const leaseCheck = every(reclaimEveryMs, clock, () =>
+    election.leading
+      ? undefined
+      : pools.checkNodeLeases().catch((error: unknown) => log.warn({ error }, "check node leases")),
+  );
   return {
     get working() {
       return election.leading;
     },
     close: async () => {
-      looking.cancel();
+      leaseCheck.cancel();
       await election.close();
     },
   };
@@ -79,12 +79,12 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   const { registry, pools, serviceRanges, clock, log } = options;
   const failed = (what: string) => (error: unknown) => log.error({ error }, `${what}; retrying`);
   const writer = new RegistryWriter({ store, registry, clock });
-  const keeping = { registry, writer, clock };
-  const keepers = [
-    expireSessions({ ...keeping, onFailure: failed("expire a session") }),
-    expireKeys({ ...keeping, onFailure: failed("expire a key") }),
+  const common = { registry, writer, clock };
+  const workers = [
+    expireSessions({ ...common, onFailure: failed("expire a session") }),
+    expireKeys({ ...common, onFailure: failed("expire a key") }),
     new AclSweeper({
-      ...keeping,
+      ...common,
       writer: new AclWriter({ store, registry, clock }),
       onFailure: failed("delete an expired token"),
     }),
@@ -95,8 +95,10 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       onFailure: failed("trim the key history"),
     }),
     new AddressAssigner({
-      ...{ store, registry, clock },
-      rangesAfter: (current) => chooseServiceRanges({ pools, current, wanted: serviceRanges }),
+      store,
+      registry,
+      clock,
+      rangesAfter: (current) => chooseServiceRanges({ pools, current, desired: serviceRanges }),
       onFailure: failed("give a service its address"),
     }),
   ];
@@ -115,7 +117,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   return {
     close: async () => {
       reclaim.cancel();
-      await Promise.all([...keepers, authority].map((worker) => worker.close()));
+      await Promise.all([...workers, authority].map((worker) => worker.close()));
     },
   };
 }

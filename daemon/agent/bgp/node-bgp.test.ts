@@ -30,7 +30,10 @@ afterEach(async () => {
 
 const network = (name: string, change: object) => ({ name, pools: [], backend: "auto", ...change });
 const block = (name: string, cidr: string, node: string, serial: number) => ({
-  ...{ network: name, cidr, node, serial },
+  network: name,
+  cidr,
+  node,
+  serial,
 });
 
 function situation(change: Partial<BgpSituation> = {}, peers = [{ name: "tor1", address: "10.1.0.1" }]) {

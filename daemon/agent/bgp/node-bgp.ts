@@ -73,7 +73,7 @@ export class NodeBgp {
   readonly #speaker: BgpSpeaker;
   readonly #servers: ServerAddresses;
   #last: BgpSituation | undefined;
-  #held = nothing;
+  #ownPrefixes = nothing;
   #announced = nothing;
 
   constructor({ kernel, clock, runDir, servers = [], log, program }: NodeBgpOptions) {
@@ -96,8 +96,8 @@ export class NodeBgp {
     if (!isSeen || last.self.underlay !== situation.self.underlay) this.#configure(situation);
     const { remaining } = situation;
     this.#announced = remaining
-      ? this.#held.filter(({ cidr }) => remaining.some((ip) => cidrContains(cidr, ip)))
-      : this.#held;
+      ? this.#ownPrefixes.filter(({ cidr }) => remaining.some((ip) => cidrContains(cidr, ip)))
+      : this.#ownPrefixes;
     return this.#announced;
   }
 
@@ -122,7 +122,7 @@ export class NodeBgp {
     this.#last = situation;
     const { view, self, items, isMember } = situation;
     const hasPeer = view.peers.some((peer) => isPeerOf(peer, self));
-    this.#held = hasPeer && isMember ? announcedBy(self.name, view, items) : nothing;
+    this.#ownPrefixes = hasPeer && isMember ? announcedBy(self.name, view, items) : nothing;
     this.#speaker.want(hasPeer ? () => this.#desired(situation) : undefined);
   }
 
@@ -150,7 +150,7 @@ export class NodeBgp {
       refused: poolsOf(false),
       precedence: {
         ...(await readHostRoutes(this.#kernel, families)),
-        ownBlocks: this.#held.map(({ cidr }) => cidr),
+        ownBlocks: this.#ownPrefixes.map(({ cidr }) => cidr),
         essential: [...servers, ...routers],
         pools: poolsOf(true),
       },
@@ -159,7 +159,7 @@ export class NodeBgp {
 }
 
 /** Returns the node's claims in networks that are announced. A newer claim of the same prefix has a lower metric. */
-export function announcedBy(
+function announcedBy(
   node: string,
   { networks }: Pick<FabricView, "networks">,
   items: BgpSituation["items"],

@@ -20,13 +20,13 @@ const off: RightsAnswer = { ...denying, enabled: false };
 
 async function agent(says: Record<string, Said>, journal = new MemoryStore()) {
   const clock = new ManualClock();
-  const asked: string[] = [];
+  const requests: string[] = [];
   const delays: Record<string, Promise<void>> = {};
   const ask = async (request: ApiRequest): Promise<ApiResponse> => {
     const secret = String(request.headers["x-consul-token"] ?? "");
     if (request.target.includes("index="))
       return new Promise((_, reject) => request.signal?.addEventListener("abort", () => reject(gone())));
-    asked.push(secret);
+    requests.push(secret);
     const said = says[secret] ?? "unknown";
     await delays[secret];
     if (said === "gone") throw gone();
@@ -41,7 +41,7 @@ async function agent(says: Record<string, Said>, journal = new MemoryStore()) {
     rights.close();
     await following;
   });
-  return { rights, says, asked, clock, journal, ownToken, delays };
+  return { rights, says, requests, clock, journal, ownToken, delays };
 }
 
 function gone(): FabricError {
@@ -54,14 +54,14 @@ async function reads(rights: NodeRights, secret: string): Promise<boolean> {
 }
 
 test("a token is requested once, and again after its TTL", async () => {
-  const { rights, asked, clock } = await agent({ "": denying, t: reading });
+  const { rights, requests, clock } = await agent({ "": denying, t: reading });
   expect(await reads(rights, "")).toBe(false);
   expect(await reads(rights, "t")).toBe(true);
   expect(await reads(rights, "t")).toBe(true);
-  expect(asked.filter((secret) => secret === "t")).toHaveLength(1);
+  expect(requests.filter((secret) => secret === "t")).toHaveLength(1);
   await clock.advance(tokenTtlMs + 1);
   expect(await reads(rights, "t")).toBe(true);
-  expect(asked.filter((secret) => secret === "t")).toHaveLength(2);
+  expect(requests.filter((secret) => secret === "t")).toHaveLength(2);
 });
 
 test("without a server a known token stays valid, and a new one is refused", async () => {
@@ -84,10 +84,10 @@ test("a deleted token is refused, and removed from the cache", async () => {
 });
 
 test("no further requests are sent when ACLs are disabled", async () => {
-  const { rights, asked } = await agent({ "": off });
+  const { rights, requests } = await agent({ "": off });
   expect(await reads(rights, "")).toBe(true);
   expect(await reads(rights, "t")).toBe(true);
-  expect(asked).toEqual([""]);
+  expect(requests).toEqual([""]);
 });
 
 test("the known rights of the own token apply after a restart without a server", async () => {
@@ -102,48 +102,48 @@ test("the known rights of the own token apply after a restart without a server",
 test("a node that never reached a server does not decide about rights", async () => {
   const { rights, clock } = await agent({ "": "gone" });
   const own = expect(rights.own).rejects.toMatchObject({ code: "API_NO_SERVER" });
-  const asked = reads(rights, "");
-  const refused = expect(asked).rejects.toMatchObject({ code: "API_NO_SERVER" });
+  const requests = reads(rights, "");
+  const refused = expect(requests).rejects.toMatchObject({ code: "API_NO_SERVER" });
   await Promise.resolve();
   await clock.advance(2001);
   await Promise.all([own, refused]);
 });
 
 test("a new token of the agent itself applies immediately", async () => {
-  const { rights, asked, ownToken } = await agent({ "": denying, t: reading });
+  const { rights, requests, ownToken } = await agent({ "": denying, t: reading });
   expect(await reads(rights, "")).toBe(false);
   const changed = new Promise<void>((resolve) => rights.onChange(resolve));
   ownToken.set("t");
   await changed;
-  expect(asked).toEqual(["", "t"]);
+  expect(requests).toEqual(["", "t"]);
   expect(await reads(rights, "")).toBe(true);
 });
 
 test("a replacement for an unknown token is requested without a delay", async () => {
-  const { rights, asked, ownToken } = await agent({ t: reading });
+  const { rights, requests, ownToken } = await agent({ t: reading });
   expect(await reads(rights, "")).toBe(false);
   ownToken.set("t");
   await expect.poll(async () => (await rights.own).spec.accessor).toBe("a");
   expect(await reads(rights, "")).toBe(true);
-  expect(asked).toEqual(["", "t"]);
+  expect(requests).toEqual(["", "t"]);
 });
 
 test("concurrent requests with one token share one question", async () => {
-  const { rights, asked } = await agent({ "": denying, t: reading });
+  const { rights, requests } = await agent({ "": denying, t: reading });
   await reads(rights, "");
   expect(await Promise.all([reads(rights, "t"), reads(rights, "t")])).toEqual([true, true]);
-  expect(asked).toEqual(["", "t"]);
+  expect(requests).toEqual(["", "t"]);
 });
 
 test("an answer that was under way during a change of rights is not reused", async () => {
-  const { rights, asked, ownToken, delays } = await agent({ "": denying, own: denying, t: reading });
+  const { rights, requests, ownToken, delays } = await agent({ "": denying, own: denying, t: reading });
   await reads(rights, "");
   delays["t"] = new Promise((resolve) => rights.onChange(resolve));
   const slow = reads(rights, "t");
   ownToken.set("own");
   await slow;
   await reads(rights, "t");
-  expect(asked).toEqual(["", "t", "own", "t"]);
+  expect(requests).toEqual(["", "t", "own", "t"]);
 });
 
 test("without a server, tokens still expire, including the agent's own", async () => {

@@ -7,10 +7,12 @@
  * `extend-cache`); an unknown or expired token is refused then. An agent that never reached a server does not know
  * whether ACLs are enabled, and returns no data.
  */
+
 import { hash } from "node:crypto";
 import type { ApiHandler, ApiResponse, RightsAnswer } from "../../../api/index.ts";
-import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
+import { Backoff, type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import { allRights, hasExpired, noRights, Rights, unknownSecret } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { LiveSetting } from "../../process/live-setting.ts";
@@ -26,7 +28,8 @@ export const tokenTtlMs = 30_000;
 export const agentTokensMax = 1024;
 
 const journalKey = "acl-rights";
-const [retryMinMs, retryMaxMs] = [250, 5000];
+const retryMinMs = 250;
+const retryMaxMs = 5000;
 const firstAnswerMs = 2000;
 /** Stale, so that rights outlast the store. A server still asks the store before it refuses an unknown token. */
 const path = "/v1/heddle/acl/rights?stale";
@@ -45,19 +48,19 @@ export interface NodeRightsOptions {
   readonly log: (error: unknown) => void;
 }
 
-interface Held {
+interface CachedRights {
   readonly rights: Rights;
   readonly atMs: number;
 }
 
 export class NodeRights {
   readonly #options: NodeRightsOptions;
-  readonly #held = new Map<string, Held>();
-  /** Open questions by secret. A change of any right discards them, because their answers may predate it. */
-  readonly #asking = new Map<string, Promise<Rights>>();
+  readonly #cache = new Map<string, CachedRights>();
+  /** Pending requests by secret. A change of any right discards them, because their answers may predate it. */
+  readonly #pending = new Map<string, Promise<Rights>>();
   #changes = 0;
   readonly #ending = new AbortController();
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   readonly #known = Promise.withResolvers<void>();
   #own: Rights | undefined;
   /** The token to which `#own` belongs. It differs from the current one until a server has responded. */
@@ -84,8 +87,7 @@ export class NodeRights {
   }
 
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** @throws REGISTRY_TOKEN_UNKNOWN, API_NO_SERVER when no server can be asked */
@@ -97,24 +99,25 @@ export class NodeRights {
       if (!this.#own) return this.#first(secret);
       if (secret === this.#ownSecret) return hasExpired(this.#own.spec, clock) ? noRights : this.#own;
     }
-    const held = this.#held.get(secret);
-    if (held && hasExpired(held.rights.spec, clock)) {
+    const cached = this.#cache.get(secret);
+    if (cached && hasExpired(cached.rights.spec, clock)) {
       // The servers refuse it too, unless the secret now belongs to a new token.
-      this.#held.delete(secret);
+      this.#cache.delete(secret);
       throw unknownSecret();
     }
-    if (held && clock.monotonicMs() - held.atMs < tokenTtlMs) return held.rights;
-    const asking =
-      this.#asking.get(secret) ?? this.#ask(secret, held).finally(() => this.#asking.delete(secret));
-    this.#asking.set(secret, asking);
-    return asking;
+    if (cached && clock.monotonicMs() - cached.atMs < tokenTtlMs) return cached.rights;
+    const pending =
+      this.#pending.get(secret) ?? this.#ask(secret, cached).finally(() => this.#pending.delete(secret));
+    this.#pending.set(secret, pending);
+    return pending;
   }
 
   /** Keeps the rights up to date until `close`; never rejects. */
   async follow(): Promise<void> {
     const { signal } = this.#ending;
     const { ownToken, log } = this.#options;
-    let [index, retryMs] = [0, retryMinMs];
+    let index = 0;
+    const backoff = new Backoff(retryMinMs, retryMaxMs);
     while (!signal.aborted) {
       const renewal = new AbortController();
       const stop = ownToken.onChange(() => renewal.abort());
@@ -128,7 +131,7 @@ export class NodeRights {
         index = response.status === 200 ? Number(response.headers["x-consul-index"] ?? 0) : 0;
         this.#set(answer, secret);
         await writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
-        if (index > 0) retryMs = retryMinMs;
+        if (index > 0) backoff.reset();
       } catch (error) {
         index = 0;
         if (!isFabricError(error, "CONTROL_UNAVAILABLE") && !until.aborted) log(error);
@@ -140,8 +143,7 @@ export class NodeRights {
         continue;
       }
       if (index > 0) continue;
-      await this.#pause(retryMs);
-      retryMs = Math.min(retryMs * 2, retryMaxMs);
+      await this.#pause(backoff.nextMs());
     }
   }
 
@@ -166,25 +168,25 @@ export class NodeRights {
     throw unknownYet();
   }
 
-  async #ask(secret: string, held: Held | undefined): Promise<Rights> {
+  async #ask(secret: string, cached: CachedRights | undefined): Promise<Rights> {
     const changes = this.#changes;
     let response: ApiResponse;
     try {
       response = await this.#request(secret, "", AbortSignal.timeout(firstAnswerMs));
       if (response.status !== 200 && response.status !== 403) throw unexpected(response);
     } catch {
-      if (held && !hasExpired(held.rights.spec, this.#options.clock)) return held.rights;
+      if (cached && !hasExpired(cached.rights.spec, this.#options.clock)) return cached.rights;
       throw unknownYet();
     }
-    this.#held.delete(secret);
+    this.#cache.delete(secret);
     if (response.status === 403) throw unknownSecret();
     const rights = rightsOf(parse(response));
-    if (this.#held.size >= agentTokensMax) {
-      const [oldest = ""] = this.#held.keys();
-      this.#held.delete(oldest);
+    if (this.#cache.size >= agentTokensMax) {
+      const [oldest = ""] = this.#cache.keys();
+      this.#cache.delete(oldest);
     }
     const atMs = changes === this.#changes ? this.#options.clock.monotonicMs() : Number.NEGATIVE_INFINITY;
-    this.#held.set(secret, { rights, atMs });
+    this.#cache.set(secret, { rights, atMs });
     return rights;
   }
 
@@ -206,10 +208,10 @@ export class NodeRights {
     this.#expireOwn(answer);
     this.#known.resolve();
     this.#changes += 1;
-    this.#asking.clear();
-    for (const [secret, held] of this.#held)
-      this.#held.set(secret, { ...held, atMs: Number.NEGATIVE_INFINITY });
-    for (const listener of this.#listeners) listener();
+    this.#pending.clear();
+    for (const [secret, cached] of this.#cache)
+      this.#cache.set(secret, { ...cached, atMs: Number.NEGATIVE_INFINITY });
+    this.#listeners.notify();
   }
 
   /** Ends the own rights without a server. Reads the time at least every `tokenTtlMs`, because it may jump. */

@@ -60,12 +60,12 @@ export async function connectedOnce(
   client: ControlClient,
   fabric: ViewHandle,
   clock: Clock,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<void> {
-  const told = whenConnected(client)
+  const ready = whenConnected(client)
     .then(() => fabric.whenReady())
     .catch(() => undefined);
-  await waitAtMost(clock, patienceMs, told);
+  await waitAtMost(clock, timeoutMs, ready);
 }
 
 /** Resolves immediately while the node is connected, otherwise after the next welcome. */
@@ -79,7 +79,7 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 
 export function serverComponent({ state }: ControlClient): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
-  const heard =
+  const contact =
     lastContactMs === undefined ? "never heard" : `last contact ${Math.round(lastContactMs)} ms ago`;
   const lostStore =
     storeSilentMs === undefined
@@ -90,7 +90,7 @@ export function serverComponent({ state }: ControlClient): ComponentStatus {
     state: connected && storeSilentMs === undefined ? "ok" : "degraded",
     summary: connected
       ? `connected to ${welcome?.server} at ${address}${lostStore}`
-      : `not connected (${heard}): ${error?.message ?? address}`,
+      : `not connected (${contact}): ${error?.message ?? address}`,
     details: { address, views, revision: welcome?.revision, lastContactMs },
   };
 }

@@ -109,7 +109,7 @@ export class Dataplane {
       kernel,
       journal: hostStateJournal(journal),
       clock,
-      onVxlan: (used) => nodeAddress.want(used),
+      onVxlan: (used) => nodeAddress.setNeeded(used),
       onPass: (state, isRulesetReplaced) => {
         for (const part of hooks) part.applied?.(state, isRulesetReplaced);
       },
@@ -200,7 +200,7 @@ export class Dataplane {
     };
     for (const part of hooks) state = part.desired?.(state, node) ?? state;
     this.reconciler.setDesired(this.#isMember ? state : { ...state, remotes: [] }, isApplied);
-    this.nodeAddress.look();
+    this.nodeAddress.reconcile();
   }
 
   /** Resolves when the packet filter has all current published ports. */

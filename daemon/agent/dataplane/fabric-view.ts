@@ -68,8 +68,8 @@ export function readFabricView(items: ReadonlyMap<string, unknown>): FabricView 
   const peers: BgpPeer[] = [];
   let damaged = 0;
   const hold = (node: string, network: string, cidr: Cidr) => {
-    const held = prefixes.get(node);
-    if (held) held.push({ network, cidr });
+    const nodePrefixes = prefixes.get(node);
+    if (nodePrefixes) nodePrefixes.push({ network, cidr });
     else prefixes.set(node, [{ network, cidr }]);
   };
   for (const [key, record] of items) {

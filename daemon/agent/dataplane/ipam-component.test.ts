@@ -3,7 +3,8 @@ import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { type IpamFacts, ipamComponent } from "./ipam-component.ts";
 
 const pool = parseCidr("10.9.0.0/24");
-const [block, other] = [parseCidr("10.9.0.0/26"), parseCidr("10.9.0.64/26")];
+const block = parseCidr("10.9.0.0/26");
+const other = parseCidr("10.9.0.64/26");
 const lease = (ip: string) => ({
   network: "web",
   ip: parseIp(ip),

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac } from "../../../base/addr/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
-import { leftovers, type Surroundings } from "./leftovers.ts";
+import { type HostFacts, leftovers } from "./leftovers.ts";
 
 const request = {
   containerId: "c1",
@@ -28,14 +28,14 @@ const attached: Endpoint = {
     gateways: [],
   },
 };
-const alive: Surroundings = {
+const alive: HostFacts = {
   isLeased: () => true,
   linkNames: new Set(["hd0123456789ab"]),
   netnsExists: () => true,
 };
 
 describe("leftovers()", () => {
-  test.each<[string, Endpoint, Partial<Surroundings>, number]>([
+  test.each<[string, Endpoint, Partial<HostFacts>, number]>([
     ["keeps a running container", attached, {}, 0],
     [
       "keeps one whose link was lost, because the overlay or a repeated ADD repairs it",

@@ -10,18 +10,18 @@ import { hostInterfaceName, isHostEnd } from "../../../overlay/index.ts";
 import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 
-export interface Surroundings {
+export interface HostFacts {
   /** Returns true if the owner still has leases for all its addresses. */
   readonly isLeased: (endpoint: Extract<Endpoint, { phase: "attached" }>) => boolean;
   readonly linkNames: ReadonlySet<string>;
   readonly netnsExists: (path: string) => boolean;
 }
 
-export function leftovers(endpoints: readonly Endpoint[], around: Surroundings): readonly EndpointRef[] {
-  return endpoints.filter((endpoint) => isLeftover(endpoint, around)).map(({ request }) => request);
+export function leftovers(endpoints: readonly Endpoint[], host: HostFacts): readonly EndpointRef[] {
+  return endpoints.filter((endpoint) => isLeftover(endpoint, host)).map(({ request }) => request);
 }
 
-function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: Surroundings): boolean {
+function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: HostFacts): boolean {
   switch (endpoint.phase) {
     // The runtime retries or deletes an unfinished attach; the endpoint service completes an unfinished detach.
     case "attaching":

@@ -53,20 +53,20 @@ function ipOf(name: string, family: number) {
 const settled = () => clock.advance(1);
 
 test("one address per family is allocated, from the oldest network that has it, and only when needed", async () => {
-  address.look();
+  address.reconcile();
   await settled();
   expect(address.addresses).toEqual([]);
-  address.want(true);
+  address.setNeeded(true);
   await settled();
   expect(address.addresses).toEqual(["10.1.0.9", "fd02::9"]);
   expect(changes).toBe(1);
 });
 
 test("addresses in the journal are reused, and kept when VXLAN is not used any more", async () => {
-  address.want(true);
+  address.setNeeded(true);
   await settled();
-  address.want(false);
-  address.want(true);
+  address.setNeeded(false);
+  address.setNeeded(true);
   await settled();
   expect(address.addresses).toHaveLength(2);
   expect(changes).toBe(1);
@@ -76,14 +76,14 @@ test("networks that do not use VXLAN, or are being deleted, are skipped", async 
   networks = networks.map((each, i) =>
     i === 0 ? { ...each, backend: "direct" } : { ...each, deleting: true },
   );
-  address.want(true);
+  address.setNeeded(true);
   await settled();
   expect(address.addresses).toEqual([]);
 });
 
 test("a full pool is retried", async () => {
   isFull = true;
-  address.want(true);
+  address.setNeeded(true);
   await settled();
   expect(address.addresses).toEqual([]);
   isFull = false;
@@ -92,7 +92,7 @@ test("a full pool is retried", async () => {
 });
 
 test("the address moves to another network, for a while, when its network is being deleted", async () => {
-  address.want(true);
+  address.setNeeded(true);
   await settled();
   await address.leave("old");
   await settled();
@@ -102,7 +102,7 @@ test("the address moves to another network, for a while, when its network is bei
   await settled();
   expect(address.addresses).toEqual([]);
   await clock.advance(300_000);
-  address.look();
+  address.reconcile();
   await settled();
   expect(address.addresses).toEqual(["10.1.0.9"]);
 });

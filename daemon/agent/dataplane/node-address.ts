@@ -19,7 +19,8 @@ import type { Log } from "../../process/log.ts";
 const owner: LeaseOwner = { containerId: "heddle:node", ifname: vxlanDevice };
 
 /** Delay after a failed attempt, and how long a network that is being deleted is not used. */
-const [retryMs, avoidMs] = [30_000, 300_000];
+const retryMs = 30_000;
+const avoidMs = 300_000;
 
 export interface NodeAddressOptions {
   readonly ipam: Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "fenceStatus">;
@@ -33,7 +34,7 @@ export class NodeAddress {
   /** Network → time until which it is not used. */
   readonly #avoided = new Map<string, number>();
   readonly #listeners = new Listeners();
-  #isWanted = false;
+  #isNeeded = false;
   #running: Promise<void> = Promise.resolve();
   #retry: Timer | undefined;
 
@@ -52,13 +53,13 @@ export class NodeAddress {
   }
 
   /** Allocates missing addresses, now and after a change of networks or node lease. */
-  want(isWanted: boolean): void {
-    this.#isWanted = isWanted;
-    this.look();
+  setNeeded(isNeeded: boolean): void {
+    this.#isNeeded = isNeeded;
+    this.reconcile();
   }
 
-  look(): void {
-    if (this.#isWanted && this.#retry === undefined && this.#missing().size > 0)
+  reconcile(): void {
+    if (this.#isNeeded && this.#retry === undefined && this.#missing().size > 0)
       void this.#run(() => this.#take());
   }
 
@@ -69,11 +70,11 @@ export class NodeAddress {
     await this.#run(async () => {
       if ((await ipam.release(network, owner)).length > 0) this.#listeners.notify();
     });
-    this.look();
+    this.reconcile();
   }
 
   stop(): void {
-    this.#isWanted = false;
+    this.#isNeeded = false;
     this.#retry?.cancel();
   }
 
@@ -113,7 +114,7 @@ export class NodeAddress {
   #tryLater(): void {
     this.#retry ??= this.#options.clock.setTimer(retryMs, () => {
       this.#retry = undefined;
-      this.look();
+      this.reconcile();
     });
   }
 

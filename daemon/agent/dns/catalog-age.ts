@@ -29,7 +29,7 @@ export class CatalogAge {
   readonly #staleAfterMs: number;
   readonly #onTurn: () => void;
   readonly #unsubscribe: () => void;
-  #lastHeardAtMs: number | undefined;
+  #lastContactAtMs: number | undefined;
   #stale = false;
   #timer: Timer | undefined;
 
@@ -44,15 +44,15 @@ export class CatalogAge {
 
   /** Wall time; undefined while names are current. */
   get sinceMs(): number | undefined {
-    return this.#stale ? this.#lastHeardAtMs : undefined;
+    return this.#stale ? this.#lastContactAtMs : undefined;
   }
 
   /** Records that content of this age is used in a response. */
   noteAge(ageMs: number): void {
     const fromMs = this.#clock.wallMs() - ageMs;
-    if (this.#lastHeardAtMs === undefined || ageMs < this.#staleAfterMs) return;
-    if (this.#stale && fromMs >= this.#lastHeardAtMs) return;
-    this.#lastHeardAtMs = Math.min(fromMs, this.#lastHeardAtMs);
+    if (this.#lastContactAtMs === undefined || ageMs < this.#staleAfterMs) return;
+    if (this.#stale && fromMs >= this.#lastContactAtMs) return;
+    this.#lastContactAtMs = Math.min(fromMs, this.#lastContactAtMs);
     this.#tell();
   }
 
@@ -68,8 +68,8 @@ export class CatalogAge {
   }
 
   #lost(silentMs: number): void {
-    if (this.#lastHeardAtMs !== undefined) return;
-    this.#lastHeardAtMs = this.#clock.wallMs() - silentMs;
+    if (this.#lastContactAtMs !== undefined) return;
+    this.#lastContactAtMs = this.#clock.wallMs() - silentMs;
     const delayMs = Math.max(this.#staleAfterMs - silentMs, this.#staleAfterMs * graceOfStaleAfter);
     this.#timer = this.#clock.setTimer(delayMs, () => this.#tell());
   }
@@ -82,7 +82,7 @@ export class CatalogAge {
 
   #found(): void {
     this.#timer?.cancel();
-    this.#lastHeardAtMs = undefined;
+    this.#lastContactAtMs = undefined;
     if (!this.#stale) return;
     this.#stale = false;
     this.#onTurn();

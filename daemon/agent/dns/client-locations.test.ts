@@ -78,9 +78,11 @@ describe("whereIs()", () => {
     const cidr = fc
       .tuple(fc.nat(255), fc.integer({ min: 20, max: 32 }))
       .map(([last, prefix]): Cidr => cidrFromIp(parseIp(`10.0.0.${last}`), prefix));
-    const held = fc.array(fc.record({ cidr, node: fc.constantFrom("n1", "n2", "n3") }), { maxLength: 8 });
+    const nodePrefixes = fc.array(fc.record({ cidr, node: fc.constantFrom("n1", "n2", "n3") }), {
+      maxLength: 8,
+    });
     fc.assert(
-      fc.property(held, cidr, (prefixes, subnet) => {
+      fc.property(nodePrefixes, cidr, (prefixes, subnet) => {
         const zones: Record<string, string> = { n1: "z1", n2: "z1", n3: "z2" };
         const specs = Object.fromEntries(
           Object.entries(zones).map(([name, zone]) => {

@@ -14,7 +14,7 @@ import {
 import type { ClientLocation } from "../../../dns/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 
-interface Held {
+interface PrefixEntry {
   readonly first: bigint;
   readonly last: bigint;
   readonly node: string;
@@ -25,7 +25,9 @@ interface Held {
 
 export class ClientLocations {
   readonly #view: () => FabricView;
-  #made: { readonly of: FabricView; readonly tables: Readonly<Record<4 | 6, readonly Held[]>> } | undefined;
+  #made:
+    | { readonly of: FabricView; readonly tables: Readonly<Record<4 | 6, readonly PrefixEntry[]>> }
+    | undefined;
 
   constructor(view: () => FabricView) {
     this.#view = view;
@@ -39,21 +41,22 @@ export class ClientLocations {
     const { first, last } = rangeOf(subnet);
     let node: string | undefined;
     let zone: string | undefined;
-    let [nodes, zones] = [0, 0];
+    let nodes = 0;
+    let zones = 0;
     for (let at = countUpTo(table, last) - 1; at >= 0; at--) {
-      const held = table[at];
-      if (!held || held.reach < first || (nodes > 1 && zones > 1)) break;
-      if (held.last < first) continue;
-      if (held.node !== node) [node, nodes] = [held.node, nodes + 1];
-      if (held.zone !== zone) [zone, zones] = [held.zone, zones + 1];
+      const entry = table[at];
+      if (!entry || entry.reach < first || (nodes > 1 && zones > 1)) break;
+      if (entry.last < first) continue;
+      if (entry.node !== node) [node, nodes] = [entry.node, nodes + 1];
+      if (entry.zone !== zone) [zone, zones] = [entry.zone, zones + 1];
     }
     if (zones !== 1 || zone === undefined) return undefined;
     return nodes === 1 && node !== undefined ? { node, zone } : { zone };
   }
 }
 
-function tableOf({ nodes, prefixes }: FabricView, family: 4 | 6): Held[] {
-  const table: Held[] = [];
+function tableOf({ nodes, prefixes }: FabricView, family: 4 | 6): PrefixEntry[] {
+  const table: PrefixEntry[] = [];
   for (const { name, fabric } of nodes.values()) {
     if (!fabric) continue;
     const cidrs = [...fabric.underlay.map(hostCidr), ...(prefixes.get(name) ?? []).map(({ cidr }) => cidr)];
@@ -63,7 +66,7 @@ function tableOf({ nodes, prefixes }: FabricView, family: 4 | 6): Held[] {
   }
   table.sort((a, b) => (a.first < b.first ? -1 : a.first > b.first ? 1 : 0));
   let reach = -1n;
-  for (const held of table) held.reach = reach = held.last > reach ? held.last : reach;
+  for (const entry of table) entry.reach = reach = entry.last > reach ? entry.last : reach;
   return table;
 }
 
@@ -73,8 +76,9 @@ function rangeOf(cidr: Cidr): { readonly first: bigint; readonly last: bigint } 
 }
 
 /** Returns how many entries start at or before the number. */
-function countUpTo(table: readonly Held[], number: bigint): number {
-  let [low, high] = [0, table.length];
+function countUpTo(table: readonly PrefixEntry[], number: bigint): number {
+  let low = 0;
+  let high = table.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((table[middle]?.first ?? 0n) <= number) low = middle + 1;

@@ -21,7 +21,7 @@ import {
 import { Failback } from "../../../registry/index.ts";
 import { instancesOf, nodeOf, type ViewItems } from "../../process/view-answers.ts";
 
-export interface LinkedViewsOptions {
+export interface FederatedViewsOptions {
   /** The view `datacenters`. */
   readonly list: ViewHandle;
   readonly clock: Clock;
@@ -29,12 +29,12 @@ export interface LinkedViewsOptions {
   readonly announce: (change: CatalogChange) => void;
 }
 
-export class LinkedViews {
+export class FederatedViews {
   readonly catalog: FederatedCatalog;
-  readonly #options: LinkedViewsOptions;
+  readonly #options: FederatedViewsOptions;
   #names: readonly string[];
 
-  constructor(options: LinkedViewsOptions) {
+  constructor(options: FederatedViewsOptions) {
     const { list, clock, announce } = options;
     this.#options = options;
     this.#names = this.summaries().map(({ name }) => name);

@@ -7,7 +7,7 @@ import { allRights, Rights } from "../../../registry/index.ts";
 import { GuardedCatalog, type RightsNow, whyAllHidden } from "./guarded-catalog.ts";
 
 const instance = { node: "n1" } as ServiceInstance;
-const held = {
+const unguarded = {
   service: () => [instance],
   node: () => ({ name: "n1" }),
   nodes: () => [{ name: "n1" }],
@@ -23,7 +23,8 @@ const held = {
   },
 } as unknown as CatalogReader;
 
-const guarded = (own: RightsNow["own"]) => new GuardedCatalog(held, { own, onChange: () => () => undefined });
+const guarded = (own: RightsNow["own"]) =>
+  new GuardedCatalog(unguarded, { own, onChange: () => () => undefined });
 const reads = (catalog: GuardedCatalog) => [
   () => catalog.service("web", "dc1"),
   () => catalog.node("n1", "dc1"),
@@ -40,7 +41,8 @@ test("no name is reported as missing while the rights are unknown", async () => 
 });
 
 test("rights that arrive late have the same effect as known ones", async () => {
-  const [late, there] = [reads(guarded(Promise.resolve(allRights))), reads(guarded(allRights))];
+  const late = reads(guarded(Promise.resolve(allRights)));
+  const there = reads(guarded(allRights));
   for (const [index, read] of late.entries()) expect(await read()).toEqual(await there[index]?.());
 });
 

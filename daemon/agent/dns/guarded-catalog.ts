@@ -28,31 +28,31 @@ export interface RightsNow {
 
 export class GuardedCatalog implements CatalogReader {
   readonly federation: FederatedCatalog | undefined;
-  readonly #held: CatalogReader;
+  readonly #catalog: CatalogReader;
   readonly #rights: RightsNow;
 
-  constructor(held: CatalogReader, rights: RightsNow) {
-    this.#held = held;
+  constructor(catalog: CatalogReader, rights: RightsNow) {
+    this.#catalog = catalog;
     this.#rights = rights;
-    this.federation = held.federation && guardedLinks(held.federation, rights);
+    this.federation = catalog.federation && guardedLinks(catalog.federation, rights);
   }
 
   service(name: string, datacenter: string): MaybePromise<readonly ServiceInstance[] | undefined> {
     return then(this.#rights.own, (rights) =>
       sees(rights, "service", name)
-        ? then(this.#held.service(name, datacenter), (found) => found && instancesFor(rights, found))
+        ? then(this.#catalog.service(name, datacenter), (found) => found && instancesFor(rights, found))
         : undefined,
     );
   }
 
   node(name: string, datacenter: string): MaybePromise<NodeAnswer | undefined> {
     return then(this.#rights.own, (rights) =>
-      sees(rights, "node", name) ? this.#held.node(name, datacenter) : undefined,
+      sees(rights, "node", name) ? this.#catalog.node(name, datacenter) : undefined,
     );
   }
 
   query(name: string, datacenter: string): MaybePromise<QueryAnswer | undefined> {
-    return this.#filtered(this.#held.query(name, datacenter), (found, rights) => {
+    return this.#filtered(this.#catalog.query(name, datacenter), (found, rights) => {
       if (!found) return undefined;
       const seen = sees(rights, "service", found.service) ? instancesFor(rights, found.instances) : [];
       return { ...found, instances: seen };
@@ -61,22 +61,22 @@ export class GuardedCatalog implements CatalogReader {
 
   serviceAddresses(name: string, datacenter: string): MaybePromise<readonly Ip[]> {
     return then(this.#rights.own, (rights) =>
-      sees(rights, "service", name) ? this.#held.serviceAddresses(name, datacenter) : [],
+      sees(rights, "service", name) ? this.#catalog.serviceAddresses(name, datacenter) : [],
     );
   }
 
   nodes(datacenter: string): MaybePromise<readonly NodeAnswer[]> {
-    return this.#filtered(this.#held.nodes(datacenter), (found, rights) =>
+    return this.#filtered(this.#catalog.nodes(datacenter), (found, rights) =>
       found.filter(({ name }) => sees(rights, "node", name)),
     );
   }
 
   container(name: string, network: string, datacenter: string): MaybePromise<readonly Ip[]> {
-    return this.#held.container(name, network, datacenter);
+    return this.#catalog.container(name, network, datacenter);
   }
 
   reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]> {
-    return then(this.#held.reverse(ip), (found) =>
+    return then(this.#catalog.reverse(ip), (found) =>
       found.every(({ kind }) => kind === "container")
         ? found
         : then(this.#rights.own, (rights) =>
@@ -86,22 +86,22 @@ export class GuardedCatalog implements CatalogReader {
   }
 
   keys(path: string): MaybePromise<KeyTree> {
-    return this.#filtered(this.#held.keys(path), ({ values, complete }, rights) => ({
+    return this.#filtered(this.#catalog.keys(path), ({ values, complete }, rights) => ({
       values: new Map([...values].filter(([key]) => sees(rights, "key", key))),
       complete,
     }));
   }
 
   datacenters(): readonly string[] {
-    return this.#held.datacenters();
+    return this.#catalog.datacenters();
   }
 
   staleSinceMs(): number | undefined {
-    return this.#held.staleSinceMs?.();
+    return this.#catalog.staleSinceMs?.();
   }
 
   ageMs(source: string): number | undefined {
-    return this.#held.ageMs?.(source);
+    return this.#catalog.ageMs?.(source);
   }
 
   /** Reveals no more than Consul's `X-Consul-Results-Filtered-By-ACLs`: neither names nor numbers of hidden entries. */
@@ -113,28 +113,28 @@ export class GuardedCatalog implements CatalogReader {
     if ((resource === "service" || resource === "node") && !sees(rights, resource, name))
       return mayNotRead(`${resource} ${JSON.stringify(name)}`);
     if (rights === allRights || source.startsWith("remote/")) return undefined;
-    const [datacenter = ""] = this.#held.datacenters();
+    const [datacenter = ""] = this.#catalog.datacenters();
     const count = async (catalog: CatalogReader) => {
       if (kind === "service") return (await catalog.service(name, datacenter))?.length;
       if (kind === "query") return (await catalog.query(name, datacenter))?.instances.length;
       if (kind === "keys") return (await catalog.keys(name)).values.size;
       return kind === "reverse" ? (await catalog.reverse(parseIp(name))).length : undefined;
     };
-    if ((await count(this)) === (await count(this.#held))) return undefined;
+    if ((await count(this)) === (await count(this.#catalog))) return undefined;
     return mayNotRead(
       kind === "service" ? `the nodes of some instances of ${JSON.stringify(name)}` : `all of ${source}`,
     );
   }
 
   onChange(listener: (change: CatalogChange) => void): () => void {
-    const stops = [this.#held.onChange(listener), this.#rights.onChange(() => listener({ kind: "all" }))];
+    const stops = [this.#catalog.onChange(listener), this.#rights.onChange(() => listener({ kind: "all" }))];
     return () => {
       for (const stop of stops) stop();
     };
   }
 
   #filtered<T, R>(found: MaybePromise<T>, filter: (found: T, rights: Rights) => R): MaybePromise<R> {
-    return then(found, (held) => then(this.#rights.own, (rights) => filter(held, rights)));
+    return then(found, (value) => then(this.#rights.own, (rights) => filter(value, rights)));
   }
 }
 

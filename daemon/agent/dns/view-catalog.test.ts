@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
 import type { CatalogChange } from "../../../dns/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -13,11 +14,10 @@ class Views {
   refuses = false;
   subscriptions = 0;
   state: ContactState = { connected: true };
-  readonly #contact = new Set<(state: ContactState) => void>();
+  readonly #contact = new Listeners<[state: ContactState]>();
 
   onState(listener: (state: ContactState) => void): () => void {
-    this.#contact.add(listener);
-    return () => void this.#contact.delete(listener);
+    return this.#contact.add(listener);
   }
 
   setConnected(connected: boolean, lastContactMs = 0): void {
@@ -26,7 +26,7 @@ class Views {
 
   setState(state: ContactState): void {
     this.state = state;
-    for (const listener of this.#contact) listener(this.state);
+    this.#contact.notify(this.state);
   }
 
   /** True if the content is only from an earlier run. */
@@ -121,7 +121,7 @@ test("content from an earlier run is used immediately without a server, and with
 });
 
 test("names of an earlier run are opened again, up to the limit, and kept for the next run on close", () => {
-  const held = [
+  const cached = [
     "fabric",
     "reverse/x",
     "service/c1.shop.docker",
@@ -129,7 +129,7 @@ test("names of an earlier run are opened again, up to the limit, and kept for th
     "reverse/10.0.0.1",
     "service/web",
   ];
-  catalog.warm(held);
+  catalog.warm(cached);
   expect([...views.open]).toEqual(["service/c1.shop.docker", "node/n1", "reverse/10.0.0.1"]);
   catalog.close();
   expect([[...views.open], views.forgotten]).toEqual([[], []]);
@@ -160,30 +160,30 @@ test("a short loss of the server is not reported", async () => {
 });
 
 test("names count as out of date since the last contact, even if the loss was detected later", async () => {
-  const heardAtMs = clock.wallMs() - 3000;
+  const contactAtMs = clock.wallMs() - 3000;
   views.setConnected(false, 3000);
   await clock.advance(1999);
   expect(catalog.staleSinceMs()).toBeUndefined();
   await clock.advance(1);
-  expect(catalog.staleSinceMs()).toBe(heardAtMs);
+  expect(catalog.staleSinceMs()).toBe(contactAtMs);
 });
 
 test("a server that has lost its store counts as silent until the store is back", async () => {
-  const heardAtMs = clock.wallMs() - 5000;
+  const contactAtMs = clock.wallMs() - 5000;
   views.setState({ connected: true, storeSilentMs: 5000 });
   await clock.advance(1000);
-  expect(catalog.staleSinceMs()).toBe(heardAtMs);
+  expect(catalog.staleSinceMs()).toBe(contactAtMs);
   views.setState({ connected: true, storeSilentMs: undefined });
   expect(catalog.staleSinceMs()).toBeUndefined();
 });
 
 test("a long silence still leaves a grace period to find the next server", async () => {
-  const heardAtMs = clock.wallMs() - 60_000;
+  const contactAtMs = clock.wallMs() - 60_000;
   views.setConnected(false, 60_000);
   await clock.advance(999);
   expect(catalog.staleSinceMs()).toBeUndefined();
   await clock.advance(1);
-  expect(catalog.staleSinceMs()).toBe(heardAtMs);
+  expect(catalog.staleSinceMs()).toBe(contactAtMs);
 });
 
 test("the first answer reports old content from an earlier run, but not recent content", async () => {

@@ -6,9 +6,11 @@
  *
  * Content from an earlier run is used only without a server. With one, the response waits for the server's content.
  */
+
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import {
   datacenterViews,
   type KeyViewItem,
@@ -36,7 +38,7 @@ import { containerNameKind, containerServiceName, parseContainerService } from "
 import { instancesOf, isUp, nodeOf } from "../../process/view-answers.ts";
 import type { UnreachableNodes } from "../service-addresses/unreachable-nodes.ts";
 import { CatalogAge, type ServerContact } from "./catalog-age.ts";
-import { LinkedViews } from "./federated-views.ts";
+import { FederatedViews } from "./federated-views.ts";
 
 /** The part of the control client that this module uses. */
 export interface ViewOpener extends ServerContact {
@@ -72,7 +74,7 @@ interface ViewCatalogOptions {
 interface OpenView {
   readonly handle: ViewHandle;
   readonly change: CatalogChange;
-  askedAtMs: number;
+  usedAtMs: number;
 }
 
 export class ViewCatalog implements CatalogReader {
@@ -82,9 +84,9 @@ export class ViewCatalog implements CatalogReader {
   readonly #limits: ViewCatalogLimits;
   /** In order of the last query, the oldest first. */
   readonly #views = new Map<string, OpenView>();
-  readonly #listeners = new Set<(change: CatalogChange) => void>();
+  readonly #listeners = new Listeners<[change: CatalogChange]>();
   readonly #age: CatalogAge;
-  readonly #links: LinkedViews | undefined;
+  readonly #links: FederatedViews | undefined;
   readonly #unreachableAt: ((node: string) => readonly Ip[]) | undefined;
   #sweep: Timer | undefined;
 
@@ -98,7 +100,7 @@ export class ViewCatalog implements CatalogReader {
       this.#announce({ kind: "all" }),
     );
     this.#links = isFederated
-      ? new LinkedViews({
+      ? new FederatedViews({
           list: opener.subscribe(datacenterViews.list),
           clock,
           read: (view, change, read) => this.#read(view, change, read),
@@ -212,8 +214,7 @@ export class ViewCatalog implements CatalogReader {
   }
 
   onChange(listener: (change: CatalogChange) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   close(): void {
@@ -248,7 +249,7 @@ export class ViewCatalog implements CatalogReader {
   /** Returns the view, opened if necessary, and marks it as the last used. */
   #use(view: string, change: CatalogChange): ViewHandle {
     const open = this.#views.get(view) ?? this.#open(view, change);
-    open.askedAtMs = this.#clock.monotonicMs();
+    open.usedAtMs = this.#clock.monotonicMs();
     this.#views.delete(view);
     this.#views.set(view, open);
     return open.handle;
@@ -263,7 +264,7 @@ export class ViewCatalog implements CatalogReader {
     const change =
       content.kind === "service" ? { ...content, instances: () => instancesOf(handle.items) } : content;
     handle.onChange(() => this.#announce(change));
-    return { handle, change: content, askedAtMs: 0 };
+    return { handle, change: content, usedAtMs: 0 };
   }
 
   async #firstContent(handle: ViewHandle): Promise<void> {
@@ -296,8 +297,8 @@ export class ViewCatalog implements CatalogReader {
   #armSweep(): void {
     this.#sweep = this.#clock.setTimer(this.#limits.idleMs / 4, () => {
       const beforeMs = this.#clock.monotonicMs() - this.#limits.idleMs;
-      for (const [view, { askedAtMs }] of [...this.#views]) {
-        if (askedAtMs > beforeMs) break;
+      for (const [view, { usedAtMs }] of [...this.#views]) {
+        if (usedAtMs > beforeMs) break;
         this.#letGo(view);
       }
       this.#armSweep();
@@ -305,7 +306,7 @@ export class ViewCatalog implements CatalogReader {
   }
 
   #announce(change: CatalogChange): void {
-    for (const listener of this.#listeners) listener(change);
+    this.#listeners.notify(change);
   }
 }
 
@@ -313,7 +314,8 @@ export class ViewCatalog implements CatalogReader {
 function changeOf(view: string): CatalogChange | undefined {
   if (view === "nodes") return { kind: "nodes" };
   const slash = view.indexOf("/");
-  const [kind, name] = [view.slice(0, slash), view.slice(slash + 1)];
+  const kind = view.slice(0, slash);
+  const name = view.slice(slash + 1);
   if (kind === "node" || kind === "query" || kind === "service-address" || kind === "remote")
     return { kind, name };
   if (kind === "reverse" && isIp(name)) return { kind, ip: parseIp(name) };

@@ -131,8 +131,8 @@ function fabricPlan({ dataplane, client, fabric, clock }: DockerNetworkOptions):
     network: (name) => dataplane.view.networks.get(name),
     isClaimed: (ip) => {
       const cidr = hostCidr(ip);
-      return [...dataplane.view.prefixes.values()].some((held) =>
-        held.some((prefix) => prefix.cidr === cidr),
+      return [...dataplane.view.prefixes.values()].some((prefixes) =>
+        prefixes.some((prefix) => prefix.cidr === cidr),
       );
     },
     create: (spec) =>
@@ -164,17 +164,17 @@ function seenNetwork(
   signal: AbortSignal,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const look = () => {
+    const check = () => {
       if (!dataplane.view.networks.has(name)) return;
       stop();
       resolve();
     };
-    const stop = fabric.onChange(look);
+    const stop = fabric.onChange(check);
     signal.addEventListener("abort", () => {
       stop();
       reject(signal.reason as Error);
     });
-    look();
+    check();
   });
 }
 

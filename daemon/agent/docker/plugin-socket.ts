@@ -40,7 +40,7 @@ export class PluginSocket {
   readonly #options: PluginSocketOptions;
   #state: PluginSocketState = { kind: "no engine" };
   #timer: Timer | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
 
   constructor(options: PluginSocketOptions) {
     this.#options = options;
@@ -63,13 +63,13 @@ export class PluginSocket {
   /** Ends the watch. The socket closes with the driver. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#polling;
   }
 
   #watch(): void {
     this.#timer = this.#options.clock.setTimer(socketLookMs, () => {
       this.#watch();
-      this.#looking = this.#looking.then(async () => {
+      this.#polling = this.#polling.then(async () => {
         if (this.#hasEngine() && !existsSync(this.path)) await this.#tryToListen();
       });
     });

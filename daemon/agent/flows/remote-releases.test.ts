@@ -8,7 +8,7 @@ import { ReleaseLog, releaseLimits } from "./release-log.ts";
 import { RemoteReleases } from "./remote-releases.ts";
 
 const block = parseCidr("10.1.0.0/24");
-const heldBy = (node: string) => new Map([[node, [{ network: "shop", cidr: block }]]]);
+const prefixesOf = (node: string) => new Map([[node, [{ network: "shop", cidr: block }]]]);
 const first = parseIp("10.1.0.2");
 const second = parseIp("10.1.0.3");
 
@@ -29,12 +29,12 @@ async function nodes() {
       onFailure: (error) => expect.fail(String(error)),
     });
   const reader = new RemoteReleases("n2");
-  reader.logged([], heldBy("n1"));
+  reader.logged([], prefixesOf("n1"));
   const items = async (log: ReleaseLog) => {
     await clock.advance(releaseLimits.releasePauseMs);
     return log.records().map((service) => ({ node: { name: "n1" }, service }) as ServiceViewItem);
   };
-  const read = async (log: ReleaseLog) => reader.logged(await items(log), heldBy("n1"));
+  const read = async (log: ReleaseLog) => reader.logged(await items(log), prefixesOf("n1"));
   return { log: await open(), open, newJournal, reader, items, read };
 }
 
@@ -70,18 +70,18 @@ test("the first content, an older record, a client's record and another node's a
   const { log, reader, items, read } = await nodes();
   log.released([first]);
   const older = await items(log);
-  expect(new RemoteReleases("n2").logged(older, heldBy("n1"))).toEqual([]);
+  expect(new RemoteReleases("n2").logged(older, prefixesOf("n1"))).toEqual([]);
   const planted = older.map((item) => ({ ...item, service: { ...item.service, kind: "" } }));
-  expect(reader.logged(planted, heldBy("n1"))).toEqual([]);
+  expect(reader.logged(planted, prefixesOf("n1"))).toEqual([]);
   await read(log);
   log.released([parseIp("10.1.9.9")]);
   expect(await read(log)).toEqual([]);
-  expect(reader.logged(older, heldBy("n1"))).toEqual([]);
+  expect(reader.logged(older, prefixesOf("n1"))).toEqual([]);
 });
 
 test("a block has ended when another node claims it, and not when its claim returns", () => {
   const reader = new RemoteReleases("n2");
-  for (const plan of [heldBy("n1"), new Map(), heldBy("n1"), new Map()])
+  for (const plan of [prefixesOf("n1"), new Map(), prefixesOf("n1"), new Map()])
     expect(reader.claimed(plan)).toEqual([]);
-  expect(reader.claimed(heldBy("n3"))).toEqual([{ cidr: block, isReused: true }]);
+  expect(reader.claimed(prefixesOf("n3"))).toEqual([{ cidr: block, isReused: true }]);
 });

@@ -43,8 +43,8 @@ export class RemoteReleases {
       // A store that was restored from a backup has an older record for a moment.
       if (unread <= 0) continue;
       this.#positions.set(node.name, { log, count });
-      const held = (prefixes.get(node.name) ?? []).map(({ cidr }) => cidr);
-      if (!isFirst) releases.push(...readLog(service.tags, unread, held));
+      const blocks = (prefixes.get(node.name) ?? []).map(({ cidr }) => cidr);
+      if (!isFirst) releases.push(...readLog(service.tags, unread, blocks));
     }
     return releases;
   }
@@ -54,8 +54,8 @@ export class RemoteReleases {
     const previous = this.#holders;
     const releases: RemoteRelease[] = [];
     this.#holders = new Map();
-    for (const [node, held] of prefixes)
-      for (const { cidr } of held) {
+    for (const [node, blocks] of prefixes)
+      for (const { cidr } of blocks) {
         const before = previous.get(cidr) ?? this.#vacated.get(cidr) ?? node;
         if (before !== node && before !== this.#self) releases.push({ cidr, isReused: true });
         this.#holders.set(cidr, node);
@@ -69,13 +69,13 @@ export class RemoteReleases {
   }
 }
 
-function readLog(tags: readonly string[], unread: number, held: readonly Cidr[]): readonly RemoteRelease[] {
-  if (unread > tags.length) return held.map((cidr) => ({ cidr, isReused: true }));
+function readLog(tags: readonly string[], unread: number, blocks: readonly Cidr[]): readonly RemoteRelease[] {
+  if (unread > tags.length) return blocks.map((cidr) => ({ cidr, isReused: true }));
   return tags.slice(-unread).flatMap((tag) => {
     const text = tag.replace(reusedSuffix, "");
     if (!isIp(text)) return [];
     const ip = parseIp(text);
-    return held.some((cidr) => cidrContains(cidr, ip))
+    return blocks.some((cidr) => cidrContains(cidr, ip))
       ? [{ cidr: hostCidr(ip), isReused: text !== tag }]
       : [];
   });

@@ -45,7 +45,8 @@ interface Judged extends UsedRange {
 const journalKey = "addresses-in-pools";
 const paceMs = 5000;
 /** Each pool adds a route to the dump, so a series of new networks gets a pause that grows with the routes. */
-const [pausePerRouteMs, pauseMaxMs] = [1, 250];
+const pausePerRouteMs = 1;
+const pauseMaxMs = 250;
 const { rangeLookMs, rangePeersMax, rangePeerMs } = hostChangeLimits;
 
 export class RangeWatch {
@@ -57,7 +58,7 @@ export class RangeWatch {
   #pools = "";
   #pausedUntilMs = 0;
   #next: { readonly dueMs: number; readonly timer: Timer } | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
 
   static async open(options: RangeWatchOptions): Promise<RangeWatch> {
     return new RangeWatch(options, (await readJson<readonly Judged[]>(options.journal, journalKey)) ?? []);
@@ -87,24 +88,24 @@ export class RangeWatch {
   follow(churn: { readonly delayMs: number } = { delayMs: 0 }): void {
     const events = this.#options.kernel.events(["address", "route"], this.#ending.signal);
     void (async () => {
-      for await (const _ of events) this.#lookIn(Math.max(paceMs, churn.delayMs));
+      for await (const _ of events) this.#schedulePoll(Math.max(paceMs, churn.delayMs));
     })();
-    this.#lookIn(rangeLookMs);
+    this.#schedulePoll(rangeLookMs);
   }
 
   /** Handles a change of the fabric: a new pool is checked immediately, unless a check has just run. */
   networksChanged(): void {
     if (this.#poolsNow() === this.#pools) return;
-    this.#lookIn(Math.max(0, this.#pausedUntilMs - this.#options.clock.monotonicMs()));
+    this.#schedulePoll(Math.max(0, this.#pausedUntilMs - this.#options.clock.monotonicMs()));
   }
 
   /** Checks the ranges now. Never rejects. */
   poll(): Promise<void> {
     const { log } = this.#options;
-    this.#looking = this.#looking
+    this.#polling = this.#polling
       .then(() => this.#poll())
       .catch((error: unknown) => log.warn({ error }, "check the address ranges that this host uses"));
-    return this.#looking;
+    return this.#polling;
   }
 
   close(): void {
@@ -112,14 +113,14 @@ export class RangeWatch {
     this.#next?.timer.cancel();
   }
 
-  #lookIn(delayMs: number): void {
+  #schedulePoll(delayMs: number): void {
     const { clock } = this.#options;
     const dueMs = clock.monotonicMs() + delayMs;
     if (this.#ending.signal.aborted || (this.#next && this.#next.dueMs <= dueMs)) return;
     this.#next?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#next = undefined;
-      void this.poll().then(() => this.#lookIn(rangeLookMs));
+      void this.poll().then(() => this.#schedulePoll(rangeLookMs));
     });
     this.#next = { dueMs, timer };
   }
@@ -133,7 +134,7 @@ export class RangeWatch {
     await this.#judge(addresses(), routes);
     const foreign = this.#judged.filter((each) => !each.isOfFabric);
     const shared = sharedRanges(networks(), { routes, links, addresses: foreign });
-    if (textOf(shared) === textOf(this.#shared)) return;
+    if (fingerprint(shared) === fingerprint(this.#shared)) return;
     this.#shared = shared;
     this.#listeners.notify(shared);
   }
@@ -161,7 +162,7 @@ export class RangeWatch {
   }
 }
 
-function textOf(ranges: readonly UsedRange[]): string {
+function fingerprint(ranges: readonly UsedRange[]): string {
   return ranges
     .map(({ cidr }) => cidr)
     .toSorted()

@@ -5,7 +5,7 @@ import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { hostWatchLimits } from "./limits.ts";
 import { HostWatch } from "./watch.ts";
 
-/** A host whose only possible obstacle is a full disk. */
+/** A host whose only possible problem is a full disk. */
 function watched() {
   const clock = new ManualClock();
   const disk = { freeBytes: 0, totalBytes: 2 ** 34 };
@@ -30,7 +30,7 @@ function watched() {
 }
 
 describe("HostWatch", () => {
-  test("logs an obstacle once, and again when it reappears", async () => {
+  test("logs a problem once, and again when it reappears", async () => {
     const { watch, clock, disk, logged } = watched();
     watch.start();
     await clock.advance(hostWatchLimits.hostFirstLookMs);
@@ -45,7 +45,7 @@ describe("HostWatch", () => {
     watch.stop();
   });
 
-  test("shows an up-to-date status while an obstacle is known", async () => {
+  test("shows an up-to-date status while a problem is known", async () => {
     const { watch, disk } = watched();
     expect(await watch.status()).toMatchObject({ name: "host", state: "degraded" });
     disk.freeBytes = 2 ** 33;

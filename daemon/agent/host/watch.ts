@@ -1,5 +1,5 @@
 /**
- * The agent's checks of its own host: at startup, periodically, and when a status is requested. Each obstacle is logged
+ * The agent's checks of its own host: at startup, periodically, and when a status is requested. Each problem is logged
  * when it appears. One run takes about 0.1 s of CPU time, in separate programs.
  */
 import type { ComponentStatus } from "../../../api/index.ts";
@@ -19,8 +19,8 @@ export interface HostWatchOptions {
 export class HostWatch {
   readonly #options: HostWatchOptions;
   #reports: readonly CheckReport[] = [];
-  #lookedMs: number | undefined;
-  #looking: Promise<void> | undefined;
+  #polledAtMs: number | undefined;
+  #polling: Promise<void> | undefined;
   #known = new Set<string>();
   #timer: Timer | undefined;
   #isStopped = false;
@@ -31,7 +31,7 @@ export class HostWatch {
 
   /** Checks the host soon, and then every `hostLookMs`. */
   start(): void {
-    this.#lookIn(hostWatchLimits.hostFirstLookMs);
+    this.#schedulePoll(hostWatchLimits.hostFirstLookMs);
   }
 
   stop(): void {
@@ -43,44 +43,44 @@ export class HostWatch {
   async status(): Promise<ComponentStatus> {
     const { clock, uses } = this.#options;
     const { hostLookAgeMs, hostLookWaitMs } = hostWatchLimits;
-    const ageMs = clock.monotonicMs() - (this.#lookedMs ?? Number.NEGATIVE_INFINITY);
-    // A known obstacle may have just been fixed.
+    const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
+    // A known problem may have just been fixed.
     if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.poll());
-    const obstacles = this.#reports.flatMap((report) => report.problems);
-    const [first] = obstacles;
+    const problems = this.#reports.flatMap((report) => report.problems);
+    const [first] = problems;
     return {
       name: "host",
-      state: first ? "degraded" : this.#lookedMs === undefined ? "starting" : "ok",
-      summary: first ? summaryOf(first, obstacles.length) : "nothing is in the way",
-      details: { obstacles: obstacles.map(({ summary, fix: cure }) => ({ summary, cure })), uses: uses() },
+      state: first ? "degraded" : this.#polledAtMs === undefined ? "starting" : "ok",
+      summary: first ? summaryOf(first, problems.length) : "nothing is in the way",
+      details: { obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })), uses: uses() },
     };
   }
 
-  #lookIn(delayMs: number): void {
+  #schedulePoll(delayMs: number): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.setTimer(delayMs, () => {
-      void this.poll().then(() => this.#lookIn(hostWatchLimits.hostLookMs));
+      void this.poll().then(() => this.#schedulePoll(hostWatchLimits.hostLookMs));
     });
   }
 
   /** Runs the checks, one run at a time. Never rejects. */
   poll(): Promise<void> {
-    this.#looking ??= this.#inspect().finally(() => {
-      this.#looking = undefined;
+    this.#polling ??= this.#inspect().finally(() => {
+      this.#polling = undefined;
     });
-    return this.#looking;
+    return this.#polling;
   }
 
   async #inspect(): Promise<void> {
     const { host, uses, clock, log } = this.#options;
     this.#reports = await inspect(host, uses());
-    this.#lookedMs = clock.monotonicMs();
-    const obstacles = this.#reports.flatMap(({ name, problems: found }) =>
-      found.map((obstacle) => ({ key: `${name} ${obstacle.fix}`, obstacle })),
+    this.#polledAtMs = clock.monotonicMs();
+    const problems = this.#reports.flatMap(({ name, problems: found }) =>
+      found.map((problem) => ({ key: `${name} ${problem.fix}`, problem })),
     );
-    for (const { key, obstacle } of obstacles)
-      if (!this.#known.has(key)) log.warn({ cure: obstacle.fix }, `host: ${obstacle.summary}`);
-    this.#known = new Set(obstacles.map(({ key }) => key));
+    for (const { key, problem } of problems)
+      if (!this.#known.has(key)) log.warn({ cure: problem.fix }, `host: ${problem.summary}`);
+    this.#known = new Set(problems.map(({ key }) => key));
   }
 }
 

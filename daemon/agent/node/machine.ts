@@ -17,7 +17,8 @@ const files = {
 
 export function thisMachine(read: (path: string) => string = readText): Machine {
   const first = (paths: readonly string[]) => paths.map(read).find((text) => text !== "");
-  const [installation, hardware] = [first(files.installation), first(files.hardware)];
+  const installation = first(files.installation);
+  const hardware = first(files.hardware);
   return { ...(installation !== undefined && { installation }), ...(hardware !== undefined && { hardware }) };
 }
 

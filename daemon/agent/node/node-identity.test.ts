@@ -18,10 +18,8 @@ const root = mkdtempSync(join(tmpdir(), "heddle-identity-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const log = { info: vi.fn(), warn: vi.fn() };
-const [metal, other]: Machine[] = [
-  { installation: "a", hardware: "1" },
-  { installation: "b", hardware: "2" },
-];
+const metal: Machine = { installation: "a", hardware: "1" };
+const other: Machine = { installation: "b", hardware: "2" };
 
 /** A machine with a data directory, with or without a previous node. */
 class Host {
@@ -40,8 +38,14 @@ class Host {
   async hold(node: string): Promise<void> {
     const cidr = parseCidr("10.1.0.0/26");
     const claim = {
-      ...{ node, network: "default", networkCreatedAtMs: 1, pool: parseCidr("10.1.0.0/16"), cidr },
-      ...{ epoch: 1, serial: 1, reserved: [] },
+      node,
+      network: "default",
+      networkCreatedAtMs: 1,
+      pool: parseCidr("10.1.0.0/16"),
+      cidr,
+      epoch: 1,
+      serial: 1,
+      reserved: [],
     };
     await storeLeaseJournal(this.journal, leasesPrefix).commit([
       { op: "put", record: { kind: "block", claim, releasing: false } },

@@ -58,7 +58,8 @@ type Kept = Omit<NodeIdentity, "name"> & { readonly name?: string };
 /** @throws DAEMON_OPTION_INVALID, DAEMON_NODE_RENAMED, DAEMON_IDENTITY_DAMAGED, FILES_DIRECTORY_FAILED, FILES_WRITE_FAILED */
 export async function nodeIdentity(options: IdentityOptions): Promise<NodeIdentity> {
   const { dataDir, journal, kernel, log, insecure = false, host = thisHost() } = options;
-  const [kept, machine] = [readNode(dataDir), readMachine(dataDir)];
+  const kept = readNode(dataDir);
+  const machine = readMachine(dataDir);
   const certified = insecure ? undefined : await certifiedNode(identityPath(dataDir));
   const known = kept?.name ?? (await nodeOfLease(journal)) ?? certified;
   const attached = (await kernel.links()).filter(isHostEnd).length;

@@ -77,8 +77,8 @@ beforeEach(async () => {
   });
 });
 
-async function welcome(storeId = "s1", heldEpoch = nodeLease.current?.epoch): Promise<ServerWelcome> {
-  const { epoch } = await pools.joinNode("n1", heldEpoch);
+async function welcome(storeId = "s1", ownEpoch = nodeLease.current?.epoch): Promise<ServerWelcome> {
+  const { epoch } = await pools.joinNode("n1", ownEpoch);
   const sentAtMs = clock.monotonicMs();
   return {
     server: "s",
@@ -204,7 +204,8 @@ test("the address plan of another store invalidates all addresses, and epochs of
 
 test("overlapping welcomes from two stores end in the later store with its own epoch", async () => {
   await nodeLease.joined(await welcome());
-  const [a, b] = [await welcome("s2"), { ...(await welcome("s3")), epoch: 977 }];
+  const a = await welcome("s2");
+  const b = { ...(await welcome("s3")), epoch: 977 };
   await Promise.all([nodeLease.joined(a), nodeLease.joined(b)]);
   expect(nodeLease.current).toEqual({ storeId: "s3", epoch: 977 });
   expect(

@@ -46,14 +46,14 @@ export function chooseUnderlay(host: HostNetwork, current: readonly Ip[]): Under
 }
 
 function uplinkAddress(family: Family, host: HostNetwork, current: readonly Ip[]): Ip | undefined {
-  const held = current.find((ip) => familyOf(ip) === family && !isLoopback(ip));
-  const isHeld = ({ ip }: Address) => ip === held;
+  const previous = current.find((ip) => familyOf(ip) === family && !isLoopback(ip));
+  const isPrevious = ({ ip }: Address) => ip === previous;
   const path = host.paths[family];
   const route = defaultRoute(family, host);
   const linkIndex = route?.linkIndex ?? path?.linkIndex;
-  if (linkIndex === undefined) return usable(host).find(isHeld)?.ip;
+  if (linkIndex === undefined) return usable(host).find(isPrevious)?.ip;
   const on = usable(host).filter((each) => each.linkIndex === linkIndex && familyOf(each.ip) === family);
-  if (on.some(isHeld)) return held;
+  if (on.some(isPrevious)) return previous;
   const source = usable(host).find(({ ip }) => ip === path?.source);
   if (source?.linkIndex === linkIndex) return source.ip;
   // Hosts that run BGP have their address on loopback. Other links without an address only borrow their source address.

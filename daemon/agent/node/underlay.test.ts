@@ -7,15 +7,23 @@ import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { NodeUnderlay } from "./underlay.ts";
 
 const log = { info: vi.fn(), warn: vi.fn() };
-const [old, next] = [parseIp("192.0.2.10"), parseIp("192.0.2.20")];
+const old = parseIp("192.0.2.10");
+const next = parseIp("192.0.2.20");
 const address = (op: "address.put" | "address.delete", ip: Ip, link = "eth0"): KernelOperation => ({
-  ...{ op, link, ip, prefix: 24 },
+  op,
+  link,
+  ip,
+  prefix: 24,
 });
 const defaultBy = (via: string, link = "eth0"): KernelOperation => ({
   op: "route.put",
   route: {
-    ...{ to: parseCidr(via.includes(":") ? "::/0" : "0.0.0.0/0"), link, via: parseIp(via) },
-    ...{ type: "unicast", protocol: 3, table: 254 },
+    to: parseCidr(via.includes(":") ? "::/0" : "0.0.0.0/0"),
+    link,
+    via: parseIp(via),
+    type: "unicast",
+    protocol: 3,
+    table: 254,
   },
 });
 
@@ -34,13 +42,13 @@ async function start(operations: readonly KernelOperation[], advertise?: string)
     ...(advertise !== undefined && { advertise }),
   });
   following = underlay;
-  const told: string[] = [];
-  underlay.onChange((addresses) => told.push(addresses.join()));
+  const notified: string[] = [];
+  underlay.onChange((addresses) => notified.push(addresses.join()));
   underlay.follow();
   await clock.advance(1000);
   return {
     underlay,
-    told,
+    notified,
     /** Applies changes to the host, then advances the clock. */
     change: async (ms: number, ...changes: readonly KernelOperation[]) => {
       await applyAll(kernel, changes);
@@ -52,19 +60,19 @@ async function start(operations: readonly KernelOperation[], advertise?: string)
 
 describe("NodeUnderlay", () => {
   test("reports a new address within a second", async () => {
-    const { underlay, told, change, state } = await start([
+    const { underlay, notified, change, state } = await start([
       address("address.put", old),
       defaultBy("192.0.2.1"),
     ]);
     expect(underlay.addresses).toEqual([old]);
     await change(1000, address("address.delete", old), address("address.put", next), defaultBy("192.0.2.1"));
     expect(underlay.addresses).toEqual([next]);
-    expect(told).toEqual([next]);
+    expect(notified).toEqual([next]);
     expect(state()).toBe("ok");
   });
 
   test("keeps the last address during a gap, and reports its loss", async () => {
-    const { underlay, told, change, state } = await start([
+    const { underlay, notified, change, state } = await start([
       address("address.put", old),
       defaultBy("192.0.2.1"),
     ]);
@@ -72,13 +80,14 @@ describe("NodeUnderlay", () => {
     expect(underlay.addresses).toEqual([old]);
     expect(state()).toBe("degraded");
     await change(1000, address("address.put", old), defaultBy("192.0.2.1"));
-    expect([told, state()]).toEqual([[], "ok"]);
+    expect([notified, state()]).toEqual([[], "ok"]);
   });
 
   test("uses the address of another link only when its own one stays missing", async () => {
     const other = parseIp("10.0.0.1");
     const { underlay, change } = await start([
-      ...[address("address.put", old), defaultBy("192.0.2.1")],
+      address("address.put", old),
+      defaultBy("192.0.2.1"),
       address("address.put", other, "eth1"),
     ]);
     await change(5000, address("address.delete", old));
@@ -89,23 +98,25 @@ describe("NodeUnderlay", () => {
 
   test("keeps its IPv4 address during a gap in which only IPv6 is available", async () => {
     const ipv6 = parseIp("2001:db8::10");
-    const { underlay, told, change, state } = await start([
-      ...[address("address.put", old), defaultBy("192.0.2.1"), address("address.put", ipv6, "eth1")],
+    const { underlay, notified, change, state } = await start([
+      address("address.put", old),
+      defaultBy("192.0.2.1"),
+      address("address.put", ipv6, "eth1"),
       defaultBy("2001:db8::1", "eth1"),
     ]);
     expect(underlay.addresses).toEqual([old, ipv6]);
     await change(60_000, address("address.delete", old));
     expect([underlay.addresses, state()]).toEqual([[old, ipv6], "degraded"]);
     await change(1000, address("address.put", next), defaultBy("192.0.2.1"));
-    expect([told, state()]).toEqual([[`${next},${ipv6}`], "ok"]);
+    expect([notified, state()]).toEqual([[`${next},${ipv6}`], "ok"]);
   });
 
   test("starts without an address, and uses the first one that appears", async () => {
-    const { underlay, told, change, state } = await start([]);
+    const { underlay, notified, change, state } = await start([]);
     expect([underlay.addresses, state()]).toEqual([["127.0.0.1"], "degraded"]);
     expect(underlay.component(true).state).toBe("ok");
     await change(1000, address("address.put", old), defaultBy("192.0.2.1"));
-    expect([told, state()]).toEqual([[old], "ok"]);
+    expect([notified, state()]).toEqual([[old], "ok"]);
   });
 
   test("keeps the address set by the operator, and waits for it on a host without any", async () => {

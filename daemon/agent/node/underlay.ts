@@ -13,6 +13,7 @@ import type { ComponentStatus } from "../../../api/index.ts";
 import { familyOf, type Ip, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import type { Kernel, RoutePath } from "../../../kernel/index.ts";
 import type { Log } from "../../process/log.ts";
 import { hostChangeLimits } from "./limits.ts";
@@ -36,13 +37,13 @@ const mainTable = 254;
 
 export class NodeUnderlay {
   readonly #options: NodeUnderlayOptions;
-  readonly #listeners = new Set<(addresses: Underlay) => void>();
+  readonly #listeners = new Listeners<[addresses: Underlay]>();
   readonly #ending = new AbortController();
   #addresses: Underlay;
   /** Monotonic time of the loss; undefined while the host has the addresses. */
   #lostAtMs: number | undefined;
   #next: { readonly dueMs: number; readonly timer: Timer } | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
 
   /** @throws DAEMON_OPTION_INVALID when the host has addresses, but not the one to be advertised */
   static async open(options: NodeUnderlayOptions): Promise<NodeUnderlay> {
@@ -73,17 +74,16 @@ export class NodeUnderlay {
 
   /** Returns a function that unsubscribes. */
   onChange(listener: (addresses: Underlay) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Watches until `close`. */
   follow(churn: { readonly delayMs: number } = { delayMs: 0 }): void {
     const events = this.#options.kernel.events(["address", "route", "link"], this.#ending.signal);
     void (async () => {
-      for await (const _ of events) this.#lookIn(Math.max(settleMs, churn.delayMs));
+      for await (const _ of events) this.#schedulePoll(Math.max(settleMs, churn.delayMs));
     })();
-    this.#lookIn(0);
+    this.#schedulePoll(0);
   }
 
   close(): void {
@@ -108,21 +108,21 @@ export class NodeUnderlay {
   }
 
   /** Schedules a check. At most one is pending, at the earliest requested time. */
-  #lookIn(delayMs: number): void {
+  #schedulePoll(delayMs: number): void {
     const { clock, log } = this.#options;
     const dueMs = clock.monotonicMs() + delayMs;
     if (this.#ending.signal.aborted || (this.#next && this.#next.dueMs <= dueMs)) return;
     this.#next?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#next = undefined;
-      this.#looking = this.#looking
-        .then(() => this.#look())
+      this.#polling = this.#polling
+        .then(() => this.#poll())
         .catch((error: unknown) => log.warn({ error }, "find the underlay address"));
     });
     this.#next = { dueMs, timer };
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { kernel, clock, advertise } = this.#options;
     if (advertise !== undefined) {
       const isThere = (await kernel.addresses()).some(({ ip }) => ip === this.#addresses[0]);
@@ -131,14 +131,14 @@ export class NodeUnderlay {
     }
     const { addresses, isGuess } = await observe(kernel, this.#addresses);
     const [first, ...others] = addresses;
-    const [held] = this.#addresses;
-    const isNew = isLoopback(held);
+    const [previous] = this.#addresses;
+    const isNew = isLoopback(previous);
     // Other nodes use IPv4 tunnels to this one as long as they have IPv4, so IPv6 alone would not be reachable.
-    const hasLostIpv4 = !isNew && first !== undefined && familyOf(held) === 4 && familyOf(first) === 6;
+    const hasLostIpv4 = !isNew && first !== undefined && familyOf(previous) === 4 && familyOf(first) === 6;
     const isTooEarly = isGuess && !isNew && !this.#isLostFor(underlayGuessMs);
     if (first === undefined || hasLostIpv4 || isTooEarly) {
       if (!isNew) this.#lostAtMs ??= clock.monotonicMs();
-      if (isTooEarly) this.#lookIn(underlayGuessMs);
+      if (isTooEarly) this.#schedulePoll(underlayGuessMs);
       return;
     }
     this.#lostAtMs = undefined;
@@ -156,7 +156,7 @@ export class NodeUnderlay {
       "the address of this host changed; notifying the other nodes",
     );
     this.#addresses = addresses;
-    for (const listener of this.#listeners) listener(addresses);
+    this.#listeners.notify(addresses);
   }
 }
 

@@ -9,7 +9,7 @@ const settings = ["bridge-nf-call-iptables", "bridge-nf-call-ip6tables"];
 
 export const bridgeNetfilterOff = {
   cause: "br_netfilter is off, so policies close the containers of layer-2 networks that they select",
-  cure: `run \`modprobe br_netfilter\` and \`sysctl -w ${settings.map((name) => `net.bridge.${name}=1`).join(" ")}\``,
+  fix: `run \`modprobe br_netfilter\` and \`sysctl -w ${settings.map((name) => `net.bridge.${name}=1`).join(" ")}\``,
 } as const;
 
 export async function hasBridgeNetfilter(kernel: Pick<Kernel, "sysctl">): Promise<boolean> {

@@ -1,5 +1,5 @@
 /**
- * Labels of Docker's containers by the endpoint's id, which is never used again. The network driver is not told them, so
+ * Labels of Docker's containers by the endpoint's id, which is never used again. The network driver does not receive them, so
  * they are known when the registrar has inspected the started container. They are kept on disk, because a restarted agent
  * must not close containers until the engine responds.
  */

@@ -191,8 +191,8 @@ export class NodePolicies {
   /** Reports a missing br_netfilter; empty if the node has it or does not need it. */
   async segmentComponents(): Promise<readonly ComponentStatus[]> {
     if (!this.#filter.status.hasSegments || (await hasBridgeNetfilter(this.#options.kernel))) return [];
-    const { cause, cure } = bridgeNetfilterOff;
-    return [{ name: "bridge filter", state: "degraded", summary: `${cause}; ${cure}` }];
+    const { cause, fix } = bridgeNetfilterOff;
+    return [{ name: "bridge filter", state: "degraded", summary: `${cause}; ${fix}` }];
   }
 
   /** Resolves when the packet filter has the policies of a new endpoint; otherwise its interface would stay closed. */
@@ -251,7 +251,7 @@ export class NodePolicies {
     return policy;
   }
 
-  /** What this node knows, to explain a decision about one of its endpoints. */
+  /** Returns the facts that explain a decision about one of its endpoints. */
   facts(): Pick<FilterInput, "policies" | "endpoints" | "remoteMembers"> & {
     readonly problem: string | undefined;
   } {
@@ -289,9 +289,9 @@ export class NodePolicies {
       // A routed endpoint without a verdict is closed. A port needs its verdict until it has left the bridge.
       if (phase === "detaching" && !port) return [];
       const key = `${request.containerId}/${request.ifname}`;
-      const held = phase === "attaching" ? this.#arriving.get(key) : undefined;
-      if (held) arriving.set(key, held);
-      const ips = phase === "attaching" ? (held ?? []) : endpoint.addresses.map(({ ip }) => ip);
+      const reserved = phase === "attaching" ? this.#arriving.get(key) : undefined;
+      if (reserved) arriving.set(key, reserved);
+      const ips = phase === "attaching" ? (reserved ?? []) : endpoint.addresses.map(({ ip }) => ip);
       const labels = this.#labelsOf(endpoint);
       return [
         { network: request.network, networkLabels: network?.labels, ips, labels, ...(port && { port }) },

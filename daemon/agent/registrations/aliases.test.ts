@@ -7,16 +7,17 @@ import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { until } from "../../../test/fixtures/api.ts";
 import { aliasNodesMax, aliasSource } from "./aliases.ts";
 
-async function world() {
+async function setUp() {
   const clock = new ManualClock();
   const state = await AgentState.open({ store: new MemoryStore(), node: "n1" });
   /** Requests to the server about other nodes; each one blocks until there is a newer state. */
-  const asked: ApiRequest[] = [];
-  let [index, reachable] = [1, true];
+  const requests: ApiRequest[] = [];
+  let index = 1;
+  let reachable = true;
   let checks: object[] = [];
   let wake: () => void = () => undefined;
   const ask = async (request: ApiRequest) => {
-    asked.push(request);
+    requests.push(request);
     const seen = Number(/index=(\d+)/.exec(request.target)?.[1] ?? -1);
     while (seen === index && reachable)
       await new Promise<void>((resolve, reject) => {
@@ -45,12 +46,12 @@ async function world() {
     reachable = !lost;
     wake();
   };
-  return { state, clock, follow, says, lose, asked };
+  return { state, clock, follow, says, lose, requests };
 }
 
 describe("an alias of its own node", () => {
   test("follows the checks of the instance and the node, but neither other checks nor itself", async () => {
-    const { state, follow } = await world();
+    const { state, follow } = await setUp();
     const { reports } = follow({ service: "db" });
     expect(reports).toEqual(["critical: Service db could not be found on node n1"]);
     await state.registerService({ name: "db" }, false);
@@ -81,7 +82,7 @@ describe("an alias of its own node", () => {
   });
 
   test("sends no updates after it was stopped", async () => {
-    const { state, follow } = await world();
+    const { state, follow } = await setUp();
     const { reports, stop } = follow({ node: "N1", service: "db" });
     stop();
     await state.registerService({ name: "db" }, false);
@@ -91,24 +92,25 @@ describe("an alias of its own node", () => {
 
 describe("an alias of another node", () => {
   test("uses one query per node, whatever the number of aliases, until the last one ends", async () => {
-    const { follow, says, asked } = await world();
+    const { follow, says, requests } = await setUp();
     says("passing");
-    const [one, two] = [follow({ node: "n2", service: "db" }), follow({ node: "N2", service: "db" })];
+    const one = follow({ node: "n2", service: "db" });
+    const two = follow({ node: "N2", service: "db" });
     await until(() => one.reports.length > 0 && two.reports.length > 0);
     expect(one.reports).toEqual(["passing: All checks passing."]);
     says("critical");
     await until(() => two.reports.length === 2);
     expect(one.reports.at(-1)).toBe('critical: Aliased check "check" failing: why');
-    await until(() => asked.length === 5);
-    expect(asked.filter(({ target }) => target.startsWith("/v1/health/"))).toHaveLength(2);
+    await until(() => requests.length === 5);
+    expect(requests.filter(({ target }) => target.startsWith("/v1/health/"))).toHaveLength(2);
     one.stop();
-    expect(asked.at(-1)?.signal?.aborted).toBe(false);
+    expect(requests.at(-1)?.signal?.aborted).toBe(false);
     two.stop();
-    expect(asked.at(-1)?.signal?.aborted).toBe(true);
+    expect(requests.at(-1)?.signal?.aborted).toBe(true);
   });
 
   test("keeps its status while no server can be reached, and catches up afterwards", async () => {
-    const { follow, says, lose, clock } = await world();
+    const { follow, says, lose, clock } = await setUp();
     says("passing");
     const { reports } = follow({ node: "n2", service: "db" });
     await until(() => reports.length === 1);
@@ -123,7 +125,7 @@ describe("an alias of another node", () => {
   });
 
   test("is critical beyond the maximum number of nodes", async () => {
-    const { follow } = await world();
+    const { follow } = await setUp();
     for (let at = 0; at < aliasNodesMax; at++) follow({ node: `other${at}` });
     expect(follow({ node: "one-more" }).reports).toEqual([
       `critical: this agent already watches ${aliasNodesMax} other nodes; use fewer`,

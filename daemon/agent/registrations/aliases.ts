@@ -75,13 +75,13 @@ export function aliasSource({ node: ownNode, state, clock, ask }: AliasOptions):
   };
 
   const followLocal = (follower: Follower): (() => void) => {
-    const look = () =>
+    const update = () =>
       follower.update({
         checks: state.checks().map(({ record }) => record),
         serviceIds: state.services().map(({ id }) => id),
       });
-    look();
-    return state.onChange(look);
+    update();
+    return state.onChange(update);
   };
 
   return (checkId, alias, report) => {

@@ -14,7 +14,9 @@ function host() {
   const root = mkdtempSync(join(tmpdir(), "heddle-services-"));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const servicesDir = join(root, "services");
-  const [store, clock, logged] = [new MemoryStore(), new ManualClock(), [] as string[]];
+  const store = new MemoryStore();
+  const clock = new ManualClock();
+  const logged = [] as string[];
   const keep = (fields: object, message: string) => void logged.push(`${message} ${JSON.stringify(fields)}`);
   const log: Log = { debug: keep, info: keep, warn: keep, error: keep };
   const start = async (enableScripts = false) => {
@@ -41,7 +43,7 @@ function host() {
       writeFileSync(join(servicesDir, name), text);
     },
     remove: (name: string) => rmSync(join(servicesDir, name)),
-    /** Waits until the agent has noticed the change: it looks at the folder twice. */
+    /** Waits until the agent has noticed the change: it polls the folder twice. */
     noticed: (condition: () => boolean) =>
       vi.waitFor(async () => {
         await clock.advance(definitionLookMs);

@@ -47,7 +47,7 @@ export class DefinitionFolder {
   /** The origins in the journal. */
   #kept = "[]";
   #files: readonly ReadFile[] = [];
-  /** Signature of the folder when it was read, and at the last look. */
+  /** Signature of the folder when it was read, and at the last poll. */
   #read = "";
   #seen = "";
   #problems: readonly unknown[] = [];
@@ -59,8 +59,8 @@ export class DefinitionFolder {
 
   /** Reads the folder once, and then follows it. */
   static async open(options: DefinitionFolderOptions): Promise<DefinitionFolder> {
-    const held = await readJson<readonly (readonly [Subject, Origin])[]>(options.store, originsKey);
-    const folder = new DefinitionFolder(options, new Map(held));
+    const stored = await readJson<readonly (readonly [Subject, Origin])[]>(options.store, originsKey);
+    const folder = new DefinitionFolder(options, new Map(stored));
     await folder.#readAll();
     folder.#follow();
     return folder;
@@ -88,7 +88,7 @@ export class DefinitionFolder {
     if (first === undefined) return;
     const more = this.#problems.length - 1;
     const rest = more > 0 ? `; ${more} more problems are in the log` : "";
-    throw new FabricError("FILES_READ_FAILED", `${textOf(first)}${rest}`, { cause: first });
+    throw new FabricError("FILES_READ_FAILED", `${messageOf(first)}${rest}`, { cause: first });
   }
 
   /** Returns an empty list if there are no definition files. */
@@ -98,8 +98,9 @@ export class DefinitionFolder {
     const services = [...this.#origins.keys()].filter((subject) => subject.startsWith("service ")).length;
     const checks = this.#origins.size - services;
     const counted = `services: ${services}, checks: ${checks}, from ${this.#options.folder}`;
-    const flaws = first === undefined ? "" : `; ${this.#problems.length} problems, first: ${textOf(first)}`;
-    const problems = this.#problems.map(textOf);
+    const flaws =
+      first === undefined ? "" : `; ${this.#problems.length} problems, first: ${messageOf(first)}`;
+    const problems = this.#problems.map(messageOf);
     const state = first === undefined ? "ok" : "degraded";
     const warnings = warningsOf(this.#files);
     const notes = warnings.length === 0 ? "" : `; ${warnings.length} warnings, first: ${warnings[0]}`;
@@ -127,11 +128,11 @@ export class DefinitionFolder {
 
   #arm(): void {
     this.#timer = this.#options.clock.setTimer(definitionLookMs, () => {
-      void this.#look().finally(() => this.#timer && this.#arm());
+      void this.#poll().finally(() => this.#timer && this.#arm());
     });
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const now = await signatureOf(this.#options.folder).catch(String);
     const isSettled = now === this.#seen;
     this.#seen = now;
@@ -198,7 +199,7 @@ export class DefinitionFolder {
       const changed = { registered: plan.register.length, removed: plan.deregister.length };
       if (changed.registered + changed.removed > 0) log.info(changed, "definition files applied");
     } catch (error) {
-      // Read again at the next look.
+      // Read again at the next poll.
       this.#read = "";
       problems.push(error);
     }
@@ -228,7 +229,8 @@ export class DefinitionFolder {
   /** A service takes its checks with it. */
   async #deregister(subject: Subject): Promise<void> {
     const { registrations } = this.#options;
-    const [kind, id] = [subject.slice(0, subject.indexOf(" ")), subject.slice(subject.indexOf(" ") + 1)];
+    const kind = subject.slice(0, subject.indexOf(" "));
+    const id = subject.slice(subject.indexOf(" ") + 1);
     if (kind === "service" && registrations.services().some((service) => service.id === id))
       await registrations.deregisterService(id);
     if (kind === "check" && registrations.checks().some((check) => check.id === id))
@@ -251,10 +253,10 @@ export class DefinitionFolder {
 
   /** Logs each problem once, until it is solved. */
   #report(problems: readonly unknown[]): void {
-    const known = new Set(this.#problems.map(textOf));
+    const known = new Set(this.#problems.map(messageOf));
     this.#problems = problems;
     for (const error of problems)
-      if (!known.has(textOf(error))) this.#options.log.warn({ error }, "a service definition is not used");
+      if (!known.has(messageOf(error))) this.#options.log.warn({ error }, "a service definition is not used");
   }
 }
 
@@ -262,8 +264,4 @@ function warningsOf(files: readonly ReadFile[]): readonly string[] {
   return files.flatMap(({ path, definitions }) =>
     definitions.flatMap(({ warnings }) => warnings.map((warning) => `${path}: ${warning}`)),
   );
-}
-
-function textOf(error: unknown): string {
-  return messageOf(error);
 }

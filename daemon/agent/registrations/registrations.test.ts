@@ -15,8 +15,9 @@ async function agent(store: MemoryStore, clock: ManualClock) {
   return { ...opened, status: () => opened.state.check("beat")?.record };
 }
 
-async function beaten() {
-  const [store, clock] = [new MemoryStore(), new ManualClock()];
+async function afterHeartbeat() {
+  const store = new MemoryStore();
+  const clock = new ManualClock();
   const first = await agent(store, clock);
   await first.backend.registerCheck(ttlCheck, "");
   await clock.advance(8000);
@@ -29,7 +30,7 @@ async function beaten() {
 }
 
 test("a TTL check expires 10 s after its last update, whether the agent ran or not", async () => {
-  const { store, clock } = await beaten();
+  const { store, clock } = await afterHeartbeat();
   await clock.advance(4000);
   const { status } = await agent(store, clock);
   await clock.advance(5999);
@@ -39,14 +40,14 @@ test("a TTL check expires 10 s after its last update, whether the agent ran or n
 });
 
 test("a TTL check that expired while the agent was stopped is critical from the start", async () => {
-  const { store, clock } = await beaten();
+  const { store, clock } = await afterHeartbeat();
   await clock.advance(14_000);
   const output = "TTL expired (last output before timeout follows): ok";
   expect((await agent(store, clock)).status()).toMatchObject({ status: "critical", output });
 });
 
 test("a wall clock that was set back does not extend a TTL", async () => {
-  const { store, clock } = await beaten();
+  const { store, clock } = await afterHeartbeat();
   clock.jumpWall(-86_400_000);
   const { status } = await agent(store, clock);
   await clock.advance(10_000);
@@ -54,7 +55,7 @@ test("a wall clock that was set back does not extend a TTL", async () => {
 });
 
 test("a status without a time in the journal, as from older releases, is kept for one TTL", async () => {
-  const { store, clock } = await beaten();
+  const { store, clock } = await afterHeartbeat();
   const key = "registration/checks/beat";
   const { items } = await store.range(key);
   const { ttlFromMs, ...old } = JSON.parse(Buffer.from(items[0]?.value ?? []).toString());
@@ -72,7 +73,9 @@ test("a status without a time in the journal, as from older releases, is kept fo
 });
 
 test("a check in the journal of the first release runs, and its entry keeps its form", async () => {
-  const [store, clock, key] = [new MemoryStore(), new ManualClock(), "registration/checks/up"];
+  const store = new MemoryStore();
+  const clock = new ManualClock();
+  const key = "registration/checks/up";
   const entry =
     '{"record":{"node":"n1","id":"up","name":"up","status":"passing","notes":"","output":"","serviceId":"","serviceName":"","serviceTags":[],"type":"tcp","interval":"10s","timeout":""},' +
     '"definition":{"name":"up","probe":{"kind":"tcp","host":"127.0.0.1","port":1,"tls":false,"intervalMs":10000},"id":"up"}}';

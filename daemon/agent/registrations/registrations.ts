@@ -128,7 +128,8 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
 
 /** Nothing if the whole journal was restored. */
 function unusableComponents({ unusable }: AgentState): readonly ComponentStatus[] {
-  const [services, checks] = [[...unusable.services], [...unusable.checks]];
+  const services = [...unusable.services];
+  const checks = [...unusable.checks];
   const [first, ...more] = [
     ...services.map((id) => `service ${JSON.stringify(id)}`),
     ...checks.map((id) => `check ${JSON.stringify(id)}`),

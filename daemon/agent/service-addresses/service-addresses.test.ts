@@ -26,7 +26,8 @@ function node() {
   const items = new Map<string, unknown>();
   let tell: (change: ViewChange) => void = () => undefined;
   const view = {
-    ...{ items, ready: true },
+    items,
+    ready: true,
     onChange: (listener: typeof tell) => {
       tell = listener;
       return () => undefined;

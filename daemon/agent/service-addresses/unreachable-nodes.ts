@@ -9,6 +9,7 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 import { printEndpoint } from "../../../kernel/index.ts";
 import { type RemoteNode, wireguardLimits } from "../../../overlay/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
@@ -22,7 +23,7 @@ export interface UnreachableNodesOptions {
 
 export class UnreachableNodes {
   readonly #options: UnreachableNodesOptions;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #remotes: readonly RemoteNode[] = [];
   #addresses: ReadonlyMap<string, readonly Ip[]> = new Map();
   #timer: Timer | undefined;
@@ -47,14 +48,13 @@ export class UnreachableNodes {
 
   /** Calls the listener after each change. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Sets the other nodes with their tunnels. */
   follow(remotes: readonly RemoteNode[]): void {
     this.#remotes = remotes;
-    this.#look();
+    this.#poll();
   }
 
   close(): void {
@@ -62,17 +62,17 @@ export class UnreachableNodes {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #poll(): void {
     const { wireguard, clock } = this.#options;
     const far = wireguard.spansNetworks ? this.#remotes.filter(({ tunnel }) => tunnel?.avoidsVxlan) : [];
     this.#timer?.cancel();
     // An endpoint changes without a change of the tunnels.
     if (far.length > 0 && !this.#isClosed)
-      this.#timer = clock.setTimer(wireguardLimits.turnEveryMs, () => this.#look());
+      this.#timer = clock.setTimer(wireguardLimits.turnEveryMs, () => this.#poll());
     const addresses = far.length > 0 ? this.#unreachable(far) : new Map();
     if (JSON.stringify([...addresses]) === JSON.stringify([...this.#addresses])) return;
     this.#addresses = addresses;
-    for (const listener of this.#listeners) listener();
+    this.#listeners.notify();
   }
 
   #unreachable(far: readonly RemoteNode[]): ReadonlyMap<string, readonly Ip[]> {

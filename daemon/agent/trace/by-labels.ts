@@ -86,7 +86,7 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
     const isBridged = name === question.to.network?.name && hasSegment({ backend });
     if (!decision || decision.fix !== undefined || !isBridged || (await hasBridgeNetfilter(kernel)))
       return decision;
-    return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.cure };
+    return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.fix };
   };
 }
 

@@ -17,7 +17,7 @@ export interface WireguardFacts {
   readonly paths: readonly MeshPath[];
 }
 
-export const silentPathCure =
+export const silentPathFix =
   "check that its agent runs, and that both nodes reach the UDP port of a node with --public-address and --relay";
 
 export function wireguardComponents(facts: WireguardFacts): readonly ComponentStatus[] {
@@ -57,7 +57,7 @@ function pathsComponent(paths: readonly MeshPath[]): ComponentStatus {
 
 function silentFault(path: MeshPath): string {
   const { reason } = path.way === "silent" ? path : path.wireguard;
-  return `node ${path.node}: ${reason}; ${silentPathCure}`;
+  return `node ${path.node}: ${reason}; ${silentPathFix}`;
 }
 
 /** 1,360 bytes are IPv6's minimum and WireGuard's overhead. */

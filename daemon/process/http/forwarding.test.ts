@@ -27,15 +27,15 @@ async function behindAgent(streamsMax = 8) {
   const fabric = new TestFabric();
   fabrics.push(fabric);
   const start = async () => {
-    const held: { api?: ReturnType<typeof createApi> } = {};
+    const late: { api?: ReturnType<typeof createApi> } = {};
     const handle = (request: Parameters<ReturnType<typeof createApi>>[0]) =>
-      held.api?.(request) ?? Promise.reject();
+      late.api?.(request) ?? Promise.reject();
     const server = await fabric.server({
       http: serveForwarded(handle),
       httpStream: serveForwardedStreams(handle),
     });
     const { registry, writer } = server;
-    held.api = createApi({
+    late.api = createApi({
       self,
       clock: systemClock,
       server: { registry, writer, streamsMax },

@@ -58,17 +58,17 @@ export async function openHttpsCertificate(
   }
   if (!hasOwn) {
     if (!fabric) throw withoutAuthority();
-    const keeper = await ServingCertificateRenewal.open({
+    const renewal = await ServingCertificateRenewal.open({
       ...fabric,
       clock: systemClock,
       onFailure: (error) => log.warn({ error }, "get a certificate for HTTPS; retrying"),
     });
-    const stop = fabric.onAuthority(() => void keeper.renew());
+    const stop = fabric.onAuthority(() => void renewal.renew());
     teardown.add("certificate of HTTPS", () => {
       stop();
-      keeper.close();
+      renewal.close();
     });
-    parts.push(keeper);
+    parts.push(renewal);
   }
   return together(parts);
 }

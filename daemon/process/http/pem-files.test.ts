@@ -11,7 +11,9 @@ const failed = (what: RegExp) =>
 
 describe("the files of HTTPS", () => {
   let directory: string;
-  let [cert, key, clientAuthority]: [string, string, string] = ["", "", ""];
+  let cert: string;
+  let key: string;
+  let clientAuthority: string;
   let own: { readonly cert: string; readonly key: string };
   let clock: ManualClock;
   let failures: unknown[];

@@ -8,6 +8,7 @@ import type { ServingCertificate } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readPem } from "../../../base/files/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
 
 /** Paths of the files. */
 export interface PemPaths {
@@ -23,7 +24,7 @@ export class PemFiles {
   readonly #paths: PemPaths;
   readonly #clock: Clock;
   readonly #onFailure: (error: unknown) => void;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #used: Partial<ServingCertificate>;
   #failure = "";
   #timer: Timer | undefined;
@@ -42,8 +43,7 @@ export class PemFiles {
   }
 
   onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return this.#listeners.add(listener);
   }
 
   /** Reads the files now. */
@@ -53,7 +53,7 @@ export class PemFiles {
       this.#failure = "";
       if (JSON.stringify(found) === JSON.stringify(this.#used)) return;
       this.#used = found;
-      for (const listener of this.#listeners) listener();
+      this.#listeners.notify();
     } catch (error) {
       const failure = String(error);
       if (failure !== this.#failure) this.#onFailure(error);

@@ -80,11 +80,11 @@ export const poolsPart = serverPart({
         for (const hooks of parts.hooks) await hooks.askForEmptyBlocks?.(request);
       },
     });
-    const { defaultPool: wanted, serviceRanges } = options;
-    const containerPools = await createDefaultNetwork({ store, pools, log, ...(wanted && { wanted }) });
+    const { defaultPool: desired, serviceRanges } = options;
+    const containerPools = await createDefaultNetwork({ store, pools, log, ...(desired && { desired }) });
     // An invalid option ends the start.
     if (serviceRanges)
-      await chooseServiceRanges({ pools, current: registry.serviceRanges, wanted: serviceRanges });
+      await chooseServiceRanges({ pools, current: registry.serviceRanges, desired: serviceRanges });
     return { value: { pools, containerPools } };
   },
 });

@@ -1,6 +1,6 @@
 /** Describes a path that probes have chosen, with its reason and the previous path. */
 import type { PathWithHistory } from "../../../../overlay/index.ts";
-import { silentPathCure } from "../../wireguard/status.ts";
+import { silentPathFix } from "../../wireguard/status.ts";
 import type { PathFacts } from "../facts.ts";
 import { type Finding, passed, warning } from "../hop.ts";
 
@@ -8,7 +8,7 @@ export function throughWireguard(node: string | undefined, { link, probed }: Pat
   const tunnel = `to node ${node} through the WireGuard tunnel ${link}`;
   const choice = probed?.wireguard;
   if (!choice) return passed(tunnel);
-  if (choice.way === "silent") return warning(`${tunnel}${showChoice(choice)}`, silentPathCure);
+  if (choice.way === "silent") return warning(`${tunnel}${showChoice(choice)}`, silentPathFix);
   const hop = choice.relay === undefined ? `at ${choice.endpoint}` : `by relay ${choice.relay}`;
   return passed(`${tunnel} ${hop}${showChoice(choice)}`);
 }

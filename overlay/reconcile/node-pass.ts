@@ -216,17 +216,31 @@ export class NodePass {
     const problems = await this.#refreshTables();
     const observed = await observe(this.#options.kernel, { remotes: [] }, this.#paths);
     const operations = planPurge(state, observed, { keepsForwarding: this.#userChain.isThere });
+    const tables = [
+      { family: nftFamily, name: nftTableName, exists: this.#packetTable.exists },
+      { family: frameFamily, name: nftTableName, exists: this.#frameTable.exists },
+      {
+        family: nftFamily,
+        name: servicesTableName,
+        exists: await this.#hasTable(nftFamily, servicesTableName),
+      },
+      {
+        family: segmentFamily,
+        name: policyTableName,
+        exists: await this.#hasTable(segmentFamily, policyTableName),
+      },
+      { family: nftFamily, name: policyTableName, exists: await this.#hasTable(nftFamily, policyTableName) },
+    ].filter(({ exists }) => exists);
     const ruleset = [
-      ...(this.#packetTable.exists ? deleteTable() : []),
-      ...(this.#frameTable.exists ? deleteTable(nftTableName, frameFamily) : []),
-      ...((await this.#hasTable(nftFamily, servicesTableName)) ? deleteTable(servicesTableName) : []),
-      ...((await this.#hasTable(segmentFamily, policyTableName))
-        ? deleteTable(policyTableName, segmentFamily)
-        : []),
+      ...tables.flatMap(({ family, name }) => deleteTable(name, family)),
+      // Also if nft could not list it.
       ...deleteTable(policyTableName),
       ...this.#userChain.removal,
     ];
-    const words = wordsOf(operations, observed);
+    const words = [
+      ...wordsOf(operations, observed),
+      ...tables.map(({ family, name }) => `nft delete table ${family} ${name}`),
+    ];
     return { operations, words, ruleset, problems, usesVxlan: false, observed };
   }
 

@@ -26,9 +26,10 @@ export async function ask(name: string, type: string, options: DnsOptions): Prom
     type: record.data.kind === "UNKNOWN" ? `TYPE${record.data.type}` : record.data.kind,
     data: dataText(record.data),
   }));
+  const isAnswered = rcode === "NOERROR" || rcode === "NXDOMAIN";
   print(options, { rcode, answers }, () =>
     answers.length === 0
-      ? `${rcode}: no ${type.toUpperCase()} record`
+      ? `${rcode}: ${isAnswered ? `no ${type.toUpperCase()} record` : "the query failed"}`
       : answers.map((record) => `${record.name}\t${record.ttl}\t${record.type}\t${record.data}`).join("\n"),
   );
   if (rcode !== "NOERROR") process.exitCode = rcode === "NXDOMAIN" ? 4 : 1;

@@ -25,7 +25,7 @@ export function defineBgp(program: Command): void {
     .argument("<name>", "name of the peer")
     .option("--address <ip>", "address of the router")
     .option("--mesh", "instead of a router: each node is a peer of all others")
-    .option("--as <number>", "AS number of the router (default: that of the nodes)")
+    .option("--as <number>", "AS number of the router (required with --address)")
     .option("--local-as <number>", "AS number of the nodes (default: 64512)")
     .option("--node <name...>", "only these nodes have the peer (default: all)")
     .option("--zone <name...>", "only nodes of these zones have the peer (default: all)")

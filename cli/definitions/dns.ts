@@ -2,7 +2,8 @@
 import type { Command } from "commander";
 import { define, remote } from "./options.ts";
 
-const exitStatus = "\nExit status: 4 if the name does not exist, 1 if the query fails or is refused.";
+const exitStatus =
+  "\nExit status: 4 if the name does not exist, 1 if the query fails or is refused, 3 if no server answers.";
 
 export function defineDns(program: Command): void {
   remote(

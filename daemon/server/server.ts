@@ -48,7 +48,7 @@ export interface RunningServer {
 }
 
 /**
- * Starts `heddle server`. `onRolledBack` is names when the store was restored to an earlier state: this server stops
+ * Starts `heddle server`. `onRolledBack` is called when the store was restored to an earlier state: this server stops
  * working, and the caller must start another one.
  * @throws DAEMON_INSECURE, and errors of parts that cannot start
  */

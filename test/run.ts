@@ -30,12 +30,11 @@ async function runLong(filters: readonly string[]): Promise<number> {
 async function runShort(filters: readonly string[]): Promise<number> {
   if (filters.length > 0) {
     if (filters.some((filter) => filter.includes("packages"))) await prepareDebianRoot(minimalDebian);
-    if (filters.some((filter) => /manual|tutorials/.test(filter))) await prepareDebianRoot(manualDebian);
     return runVitest(filters);
   }
-  // On a new machine, the Debian systems are built while the checks run.
+  // On a new machine, the Debian system is built while the checks run.
   const check = spawn(process.execPath, ["test/check.ts"], { stdio: "inherit" });
-  await Promise.all([once(check, "exit"), prepareDebianRoot(minimalDebian), prepareDebianRoot(manualDebian)]);
+  await Promise.all([once(check, "exit"), prepareDebianRoot(minimalDebian)]);
   return check.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
 }
 

@@ -18,12 +18,12 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
-    shortSteps: ["an address is requested", "the container joins", "the endpoint is deleted"],
+    shortSteps: ["an address is requested", "the container joins"],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
-    shortSteps: ["the endpoint is created", "a container with --ip is stopped"],
+    shortSteps: ["the endpoint is created"],
   },
 });
 

@@ -181,7 +181,7 @@ async function openCluster(): Promise<TestCluster> {
   });
 }
 
-describe("a store that is lost without a backup", () => {
+longDescribe("a store that is lost without a backup", () => {
   let lab: TestCluster;
   let [h1, h2]: [Host, Host] = [] as never;
   let members: Member[] = [];

@@ -269,7 +269,7 @@ describe("the first broken hop is named when", () => {
       }
   });
 
-  test("the uplink carries less than the container sends", async () => {
+  longTest("the uplink carries less than the container sends", async () => {
     mtuOf(h1, 1400);
     await names({ hop: "mtu", text: "1450 bytes, but the path carries 1350" });
     mtuOf(h1, 1500);
@@ -305,7 +305,7 @@ describe("the first broken hop is named when", () => {
     await works(db.ipv4);
   });
 
-  test("a firewall of the other node drops the packets", async () => {
+  longTest("a firewall of the other node drops the packets", async () => {
     h2.run(["nft", "add table inet office"]);
     h2.run(["nft", "add chain inet office guard { type filter hook forward priority 0 ; }"]);
     h2.run(["nft", `add rule inet office guard tcp dport ${port} drop`]);
@@ -335,7 +335,7 @@ describe("the first broken hop is named when", () => {
   test("nothing listens on the port", () =>
     names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }));
 
-  test("the container was stopped, and when it was removed", async () => {
+  longTest("the container was stopped, and when it was removed", async () => {
     const { container, ipv4 } = await cluster.attach(h2);
     await works(ipv4);
     await container.dispose();

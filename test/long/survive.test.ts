@@ -5,10 +5,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { reaches } from "../e2e/conditions.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { reaches } from "./conditions.ts";
 
 let cluster: TestCluster;
 let [h1, h2]: [Host, Host] = [] as never;

@@ -2,8 +2,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, test } from "vitest";
+import { Reader } from "../manual/reader.ts";
 import { projectRoot } from "../rules/source-files.ts";
-import { Reader } from "./reader.ts";
 
 const reader = new Reader();
 afterAll(() => reader.dispose());

@@ -9,11 +9,9 @@ restartMatrix(lab, {
   "stopped engine": {
     kill: () => lab.engine(h1).stop(),
     start: () => lab.engine(h1).start(),
-    shortSteps: ["a container runs"],
   },
   "killed engine": {
     kill: () => lab.engine(h1).killHard(),
     start: () => lab.engine(h1).start(),
-    shortSteps: ["the container leaves"],
   },
 });

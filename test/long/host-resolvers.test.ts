@@ -3,10 +3,10 @@
  * the host and in its containers, and a missing name fails immediately.
  */
 import { afterEach, describe, expect, test } from "vitest";
+import { Trial } from "../hosts/trial.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { startResolved } from "../lab/root/services.ts";
-import { Trial } from "./trial.ts";
 
 interface Kind {
   readonly name: string;

@@ -18,7 +18,7 @@ import { policyTableName, segmentFamily } from "../policy/index.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 
 /** The releases to which a node can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0";
+export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0";
 
 interface Unknown {
   readonly tables: readonly (readonly [family: string, name: string])[];
@@ -39,6 +39,7 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
     hasDevice: (name) => name !== vxlanDevice,
   },
   "0.2.0": { tables: [[segmentFamily, nftTableName]], hasEntry: () => false, hasDevice: () => false },
+  "0.3.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */

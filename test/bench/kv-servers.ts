@@ -46,7 +46,7 @@ export function withServersOverEtcd<T>(
     return ready({ name, port, process }, "/v1/status/leader");
   };
   const current = over("heddle", join(projectRoot, "cli/heddle"), 8500);
-  const before = over("before", programOf(earlierReleases.previous), 8600);
+  const before = over("before", programOf(earlierReleases.second), 8600);
   return withServers<"etcd" | "heddle" | "before", T>([startEtcd, current, before], ([etcd, ...servers]) =>
     measure(etcd as KvServer, servers as KvServer<"heddle" | "before">[]),
   );

@@ -63,7 +63,7 @@ async function becomes(state: "open" | "closed", from: Container | Host, address
 test.each(["s1", "h1", "h2"] as const)(
   "a member that a client added under the previous release ends with the upgrade of %s",
   async (upgraded) => {
-    await start(earlierReleases.previous, ["vxlan"]);
+    await start(earlierReleases.second, ["vxlan"]);
     const db = await fabric.attach("h2", "vxlan", "app=db");
     const web = await fabric.attach("h1", "vxlan", "app=web");
     const other = await fabric.attach("h1", "vxlan", "app=other");

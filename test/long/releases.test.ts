@@ -10,7 +10,7 @@ import { current, type HostName, MixedFabric, type Release, type Workload } from
 import { PingStream } from "../lab/ping-stream.ts";
 import { earlierReleases } from "../lab/releases.ts";
 
-const { first, previous } = earlierReleases;
+const { first, second } = earlierReleases;
 const backendsOfFirst = ["auto", "direct", "vxlan"];
 const allBackends = [...backendsOfFirst, "bgp", "bridge", "wireguard"];
 
@@ -175,8 +175,8 @@ describe("an upgrade and its rollback lose no packet", () => {
   ] as const)(
     "from 0.2.0 with all backends, a policy and a service address, in the order %s",
     async (order, options) => {
-      await start(previous, allBackends, options);
-      await upgradeAndRollBack(previous, order, [await addPolicy(), await addService()]);
+      await start(second, allBackends, options);
+      await upgradeAndRollBack(second, order, [await addPolicy(), await addService()]);
     },
   );
 });
@@ -201,7 +201,7 @@ describe("a feature that a host lacks", () => {
     expect(refusal("policy", "apply", policyFile())).toContain("node h2 (0.1.0) lacks network policies");
     await reports("h1", "ok", "0.1.0");
 
-    await fabric.install("h2", previous);
+    await fabric.install("h2", second);
     expect(refusal("policy", "apply", policyFile())).toBe("accepted");
     const label = ["network", "update", "auto", "--label", "stage=dev"];
     expect(create("--label", "stage=dev")).toContain("node h2 (0.2.0) lacks network labels");
@@ -210,7 +210,7 @@ describe("a feature that a host lacks", () => {
     await fabric.install("h2", current);
     expect(refusal(...label)).toBe("accepted");
     await expect(fabric.down("h2", "--rollback", "0.2.0")).rejects.toThrow("lacks network labels");
-    await fabric.install("h2", previous, "--rollback", "0.2.0", "--force");
+    await fabric.install("h2", second, "--rollback", "0.2.0", "--force");
     for (const name of ["s1", "h1"] as const)
       await reports(name, "degraded", "h2 (0.2.0) lacks network labels");
   });

@@ -15,6 +15,7 @@ export { type CachedView, storeViewCache, type ViewCache } from "./agent/view-ca
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
 export * from "./federation/index.ts";
+export { isSocket } from "./grpc/address.ts";
 export { grpcLimits } from "./grpc/limits.ts";
 export {
   type ByteStream,

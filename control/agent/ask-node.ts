@@ -4,6 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { isSocket } from "../grpc/address.ts";
 import { statusCode } from "../grpc/status.ts";
 import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";
@@ -38,7 +39,7 @@ export async function askOtherNode(
     const others = servers.filter((server) => server !== address);
     if (!isAbsent(error) || others.length === 0) throw explained(error, target);
     for (const server of others) {
-      const tls = server.startsWith("unix:") ? undefined : await trust?.credentials(server);
+      const tls = isSocket(server) ? undefined : await trust?.credentials(server);
       const channel = openChannel(server, tls);
       try {
         await channel.reached(controlClientLimits.handshakeTimeoutMs);

@@ -1,5 +1,7 @@
 /** Where an agent gets the certificate of its HTTPS listener, and when it needs a new one. */
+
 import type { AgentTrust, ControlClient } from "../../../control/index.ts";
+import { isSocket } from "../../../control/index.ts";
 import type { FabricIssuer } from "../../process/http/https-certificate.ts";
 import type { NodeUnderlay } from "../node/underlay.ts";
 import { whenConnected } from "./server-connection.ts";
@@ -10,7 +12,7 @@ export function agentIssuer(
   servers: readonly string[],
   { client, ...files }: Pick<FabricIssuer, "directory" | "mustName"> & { readonly client: ControlClient },
 ): FabricIssuer | undefined {
-  if (!trust || servers.every((server) => server.startsWith("unix:"))) return undefined;
+  if (!trust || servers.every(isSocket)) return undefined;
   return {
     ...files,
     onAuthority: (listener) => trust.onAuthority(listener),

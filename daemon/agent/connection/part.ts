@@ -3,8 +3,10 @@ import { join } from "node:path";
 import { Listeners } from "../../../base/listeners/index.ts";
 import {
   AgentTrust,
+  askOtherNode,
   ControlClient,
   fabricView,
+  isSocket,
   type RegistrationSource,
   storeViewCache,
 } from "../../../control/index.ts";
@@ -21,6 +23,7 @@ import { AgentTokens } from "./agent-tokens.ts";
 import { connectionMetrics } from "./connection-meter.ts";
 import type { ConnectionHooks } from "./hooks.ts";
 import { NodeRights } from "./node-rights.ts";
+import { answerByKind } from "./questions.ts";
 import {
   connectedOnce,
   controlLog,
@@ -62,13 +65,13 @@ export const connectionPart = agentPart({
       onJoined: async (welcome) => await lease()?.onJoined(welcome),
       onRenewed: (nodeLease) => lease()?.onRenewed(nodeLease),
       onEmptyBlocksWanted: (request) => lease()?.onEmptyBlocksWanted(request),
-      onQuestion: async (json) => (await parts.hooks.find((hooks) => hooks.answer)?.answer?.(json)) ?? "null",
+      onQuestion: (json) => answerByKind(parts.hooks, json),
       registrations: withRecords(registrations, parts.hooks, recordChanges),
       cache,
       log: controlLog(log, (error) => wireguard.refused(error)),
     });
     teardown.add("control", () => client.close());
-    if (trust && servers.some((server) => !server.startsWith("unix:"))) followAuthorities(trust, client);
+    if (trust && servers.some((server) => !isSocket(server))) followAuthorities(trust, client);
     const fabric = client.subscribe(fabricView);
     return {
       value: {
@@ -78,6 +81,8 @@ export const connectionPart = agentPart({
         identityDirectory,
         cache,
         recordsChanged: () => recordChanges.notify(),
+        ask: (target: string, json: string) =>
+          askOtherNode(client, { servers, ...(trust && { trust }) }, { target, json }),
       },
       start: () => {
         client.start();
@@ -123,7 +128,7 @@ async function openTrust(
   const trust = await AgentTrust.open({
     node,
     directory,
-    servers: servers.filter((server) => !server.startsWith("unix:")),
+    servers: servers.filter((server) => !isSocket(server)),
     clock,
     ...(joinToken !== undefined && { token: joinToken }),
     log: (event) => logTrust(log, event),

@@ -1,8 +1,10 @@
 /** The addresses of an agent's servers. Names are resolved in the background, and a failure keeps the previous result. */
+
 import { lookup } from "node:dns/promises";
 import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { bgpLimits } from "../../../bgp/index.ts";
+import { isSocket } from "../../../control/index.ts";
 
 export class ServerAddresses {
   readonly #clock: Clock;
@@ -11,7 +13,7 @@ export class ServerAddresses {
 
   /** `servers` are `HOST:PORT` or `unix:PATH`. */
   constructor(servers: readonly string[], clock: Clock) {
-    const remote = servers.filter((server) => !server.startsWith("unix:"));
+    const remote = servers.filter((server) => !isSocket(server));
     this.#clock = clock;
     this.#byHost = new Map(remote.map((server) => [server.replace(/^\[|\]?:\d+$/g, ""), []]));
   }

@@ -7,6 +7,7 @@ import {
   authoritiesItem,
   type ControlClient,
   type ControlEvent,
+  isSocket,
   type RegistrationSource,
   type TrustSummary,
   trustView,
@@ -25,7 +26,7 @@ export function knownServers(
   own: string,
 ): readonly { readonly host: string; readonly port: number }[] {
   return [...new Set([connected, ...all])].flatMap((address) => {
-    if (address.startsWith("unix:")) return [{ host: own, port: 0 }];
+    if (isSocket(address)) return [{ host: own, port: 0 }];
     const match = /^\[?(.*?)\]?:(\d+)$/.exec(address);
     return match ? [{ host: match[1] ?? "", port: Number(match[2]) }] : [];
   });

@@ -1,6 +1,8 @@
 /** The parts that make up the node itself: its addresses on the host's network, its journal and its identity. */
+
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { isSocket } from "../../../control/index.ts";
 import { WriteWatch } from "../../process/write-watch.ts";
 import { agentPart } from "../agent-part.ts";
 import { journalPath, openAgentJournal } from "./agent-journal.ts";
@@ -13,7 +15,7 @@ export const underlayPart = agentPart({
     if (options.node !== undefined) parseNodeName(options.node);
     const underlay = await NodeUnderlay.open({ ...options, kernel, clock });
     teardown.add("underlay", () => underlay.close());
-    const isAlone = options.servers.every((address) => address.startsWith("unix:"));
+    const isAlone = options.servers.every(isSocket);
     return { value: underlay, status: () => [underlay.component(isAlone)] };
   },
 });

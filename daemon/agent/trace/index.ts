@@ -1,5 +1,4 @@
 /** The part for `heddle trace` on this node: its own traces, and the questions of other nodes. */
-import { askOtherNode } from "../../../control/index.ts";
 import { systemHost } from "../../../host/index.ts";
 import { echo, tryConnect } from "../../../kernel/index.ts";
 import { agentPart } from "../agent-part.ts";
@@ -31,10 +30,8 @@ export const tracePart = agentPart({
     { options, kernel, clock, log },
     { engine, connection, dataplane, ranges, policies, bgp, services, dns },
   ) {
-    const { client, trust } = connection;
-    const access = { servers: options.servers, ...(trust && { trust }) };
     const tracer = new Tracer({
-      node: client.node.name,
+      node: connection.client.node.name,
       clock,
       log,
       kernel,
@@ -57,8 +54,9 @@ export const tracePart = agentPart({
         ),
       ],
       probes: { echo, tryConnect },
-      ask: (target, json) => askOtherNode(client, access, { target, json }),
+      ask: connection.ask,
     });
-    return { value: tracer, answer: (json) => tracer.answer(json) };
+    const answer = (json: string) => tracer.answer(json);
+    return { value: tracer, answers: { send: answer, receive: answer } };
   },
 });

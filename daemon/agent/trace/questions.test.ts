@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { nodeQuestion, readMessage, receiveAnswer } from "./questions.ts";
+import { readMessage } from "../connection/questions.ts";
+import { nodeQuestion, receiveAnswer } from "./questions.ts";
 
 const end = { kind: "container", address: "10.1.2.7", node: "n2" };
 const hop = { node: "n2", hop: "route", state: "passed", text: "route 10.1.0.0/16" };

@@ -2,7 +2,6 @@
 import * as z from "zod";
 import { traceEndShape, traceHopShape } from "../../../api/index.ts";
 import { isIp, parseIp } from "../../../base/addr/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
 
 const port = z.int().min(1).max(65_535).exactOptional();
 const end = z.object({ ...traceEndShape.shape, address: z.string().refine(isIp).transform(parseIp) });
@@ -34,16 +33,3 @@ export type SendAnswer = z.infer<typeof sendAnswer>;
 
 export const receiveAnswer = z.object({ own: end, hops });
 export type ReceiveAnswer = z.infer<typeof receiveAnswer>;
-
-/** @throws CONTROL_PROTOCOL */
-export function readMessage<T>(shape: z.ZodType<T>, text: string): T {
-  try {
-    return shape.parse(JSON.parse(text));
-  } catch (cause) {
-    throw new FabricError(
-      "CONTROL_PROTOCOL",
-      "read a trace of another node: its release uses another format; install the same release on all nodes",
-      { cause },
-    );
-  }
-}

@@ -8,6 +8,7 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { Log } from "../../process/log.ts";
+import { readMessage } from "../connection/questions.ts";
 import { TracePace } from "./admission.ts";
 import { endAt, nodeEnd } from "./ends.ts";
 import type { TraceEnd } from "./facts.ts";
@@ -20,7 +21,6 @@ import {
   type NodeQuestion,
   nodeQuestion,
   type ReceiveAnswer,
-  readMessage,
   receiveAnswer,
   type SendAnswer,
   sendAnswer,

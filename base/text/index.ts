@@ -1,2 +1,3 @@
 /** Functions on text that several layers need. */
 export { editDistance } from "./edit-distance.ts";
+export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";

@@ -54,7 +54,7 @@ export type {
 } from "./heddle/fabric-backend.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
-export { type FabricNode, nodeOf } from "./heddle/shapes.ts";
+export { type CheckShape, type FabricNode, nodeOf } from "./heddle/shapes.ts";
 export {
   type Trace,
   type TraceHop,

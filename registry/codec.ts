@@ -102,6 +102,7 @@ export const checkSchema = z.object({
   externalProbe: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean(), texts, z.record(z.string(), texts)]))
     .exactOptional(),
+  changedAtMs: z.number().exactOptional(),
 });
 
 const sessionSchema = z.object({
@@ -233,6 +234,7 @@ export function encodeCheck(check: CheckRecord): Uint8Array {
     interval: check.interval,
     timeout: check.timeout,
     ...(check.externalProbe && { externalProbe: sorted(check.externalProbe) }),
+    changedAtMs: check.changedAtMs,
   });
 }
 

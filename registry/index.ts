@@ -55,6 +55,7 @@ export {
   changePath,
 } from "./change/change.ts";
 export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
+export { withoutChangeTime } from "./catalog/change-time.ts";
 export { checkSchema, nodeSchema, serviceSchema } from "./codec.ts";
 export { type Coordinate, coordinateDimensions, distanceSeconds } from "./coordinate/coordinate.ts";
 export { nearestFirst, type QueryOrigin, sourceNode } from "./coordinate/proximity.ts";

@@ -128,6 +128,8 @@ export interface CheckRecord {
   readonly timeout: string;
   /** Consul's `Definition`, for the external program that runs the check. Absent for checks of agents. */
   readonly externalProbe?: ExternalProbe;
+  /** Unix time at which the catalog received this status (catalog/change-time.ts). Absent if unknown, and on agents. */
+  readonly changedAtMs?: number;
 }
 
 /** Stored under `kv/<key>` in a binary format (kv-codec.ts). */

@@ -5,6 +5,7 @@
  * Applying an event twice, or after a load that already contains it, changes nothing: an event counts only if its
  * revision is above that of the current entry. A record that cannot be decoded is counted and treated as absent.
  */
+import { decodeLiveSince } from "./catalog/change-time.ts";
 import type { StoreEvent, StoreItem } from "../store/index.ts";
 import { AclState } from "./acl/acl-state.ts";
 import type { BatchChanges, MarkedTopic } from "./batch-changes.ts";
@@ -85,12 +86,13 @@ export class RegistryState {
     return this.#damaged;
   }
 
-  apply(event: StoreEvent): void {
+  /** @param nowMs time at which the event arrived */
+  apply(event: StoreEvent, nowMs?: number): void {
     const parts = parseKey(event.kind === "put" ? event.item.key : event.key);
     if (!parts) return;
     this.#recorder.touch(parts);
     if (event.kind === "put") this.#put(parts, event.item);
-    else this.#delete(parts, event.modRevision);
+    else this.#delete(parts, event.modRevision, nowMs);
   }
 
   put(item: StoreItem): void {
@@ -111,8 +113,8 @@ export class RegistryState {
     if (parts) this.#delete(parts, revision);
   }
 
-  #delete(parts: KeyParts, revision: number): void {
-    if (revision >= this.#storedRevision(parts)) this.#remove(parts, revision);
+  #delete(parts: KeyParts, revision: number, nowMs?: number): void {
+    if (revision >= this.#storedRevision(parts)) this.#remove(parts, revision, nowMs);
   }
 
   /** Marks sessions that are missing from a load as ending, since their end released their keys. */
@@ -178,6 +180,7 @@ export class RegistryState {
           node: parts.node,
           alive: true,
           revision: item.createRevision,
+          changedAtMs: decodeLiveSince(item.value),
           ...(item.lease !== undefined && { lease: item.lease }),
         });
         return true;
@@ -259,13 +262,13 @@ export class RegistryState {
     }
   }
 
-  #remove(parts: KeyParts, revision: number): void {
+  #remove(parts: KeyParts, revision: number, nowMs?: number): void {
     switch (parts.kind) {
       case "node":
         this.catalog.deleteNode(parts.node);
         break;
       case "live":
-        this.catalog.setLiveness({ node: parts.node, alive: false, revision });
+        this.catalog.setLiveness({ node: parts.node, alive: false, revision, changedAtMs: nowMs });
         break;
       case "server":
         this.servers.delete(parts.id);

@@ -2,13 +2,15 @@
  * Implements RegistryWrites on top of a store. Each write resolves when it is durable and this process's registry has
  * applied it, so that clients read their own writes.
  */
+import { livenessCheckId } from "./model.ts";
+import { encodeLiveSince, withChangeTime } from "./catalog/change-time.ts";
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Quota } from "../base/queue/index.ts";
 import type { Store, Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
-import { encodeCheck, encodeService } from "./codec.ts";
+import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
 import { EventWriter, eventsMax } from "./event/event-writer.ts";
 import type { HistoryRule } from "./history/history-model.ts";
@@ -76,7 +78,7 @@ export class RegistryWriter implements RegistryWrites {
     const keeping = withHistory(options.store, options.registry, options.clock);
     const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
     this.#kv = new KvWriter(keeping, options.registry, valueBytesMax);
-    this.#txns = new TxnWriter(keeping, options.registry, valueBytesMax);
+    this.#txns = new TxnWriter(keeping, options.registry, options.clock, valueBytesMax);
     this.#history = new HistoryWriter(options.store, options.registry);
     this.#snapshots = new SnapshotWriter(options.store, options.registry);
     const newId = options.newId ?? randomUUID;
@@ -109,7 +111,7 @@ export class RegistryWriter implements RegistryWrites {
   async syncNode(node: string, epoch: number, sync: NodeSync): Promise<WriteResult> {
     return this.#perNode.run(node, async () => {
       const stored = sync.full ? await this.#storedBytes(node) : this.#rememberedBytes(node, sync);
-      const desired = desiredBytes(node, sync);
+      const desired = desiredBytes(node, sync, stored, this.#clock.wallMs());
       const writes: Write[] = [];
       for (const [key, value] of desired)
         if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
@@ -149,7 +151,10 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async setLive(node: string, lease: string): Promise<WriteResult> {
-    const put: Write = { op: "put", key: liveKey(node), value: new Uint8Array(0), lease };
+    const sinceMs = this.#registry.isLive(node)
+      ? this.#registry.checkOfNode(node, livenessCheckId)?.changedAtMs
+      : this.#clock.wallMs();
+    const put: Write = { op: "put", key: liveKey(node), value: encodeLiveSince(sinceMs), lease };
     return this.#seen(await this.#catalog.writeBelow(node, undefined, [put]));
   }
 
@@ -234,7 +239,7 @@ export class RegistryWriter implements RegistryWrites {
     return this.#perNode.run(node, async () => {
       const stored = this.#rememberedBytes(node, sync);
       const writes: Write[] = [];
-      for (const [key, value] of desiredBytes(node, sync))
+      for (const [key, value] of desiredBytes(node, sync, stored, this.#clock.wallMs()))
         if (!same(stored.get(key), value)) writes.push({ op: "put", key, value });
       return this.#seen(await this.#catalog.writeBelow(node, undefined, writes));
     });
@@ -269,11 +274,15 @@ export class RegistryWriter implements RegistryWrites {
 }
 
 /** Services precede checks, so that a check never enters the catalog before its service. */
-function desiredBytes(node: string, sync: NodeSync): Map<string, Uint8Array> {
+function desiredBytes(node: string, sync: NodeSync, stored: ReadonlyMap<string, Uint8Array>, nowMs: number): Map<string, Uint8Array> {
   const desired = new Map<string, Uint8Array>();
   for (const service of sync.services)
     desired.set(serviceKey(node, service.id), encodeService({ ...service, node }));
-  for (const check of sync.checks) desired.set(checkKey(node, check.id), encodeCheck({ ...check, node }));
+  for (const check of sync.checks) {
+    const key = checkKey(node, check.id);
+    const before = stored.get(key);
+    desired.set(key, encodeCheck(withChangeTime({ ...check, node }, before && decodeCheck(before), nowMs)));
+  }
   return desired;
 }
 

@@ -73,7 +73,7 @@ export class Registry implements RegistryReads {
     const target = {
       load: (items: readonly StoreItem[], revision: number, until: number) =>
         registry.#load(items, revision, until),
-      apply: (batch: WatchBatch) => registry.#apply(batch),
+      apply: (batch: WatchBatch) => registry.#apply(batch, options.clock.wallMs()),
       following: (following: boolean) => registry.#freshness.setWatching(following),
     };
     const loaded = await loadFrom(options.store, target);
@@ -366,10 +366,10 @@ export class Registry implements RegistryReads {
     this.#changes.reset(until);
   }
 
-  #apply(batch: WatchBatch): void {
+  #apply(batch: WatchBatch, nowMs: number): void {
     this.#freshness.setWatching(true);
     for (const event of batch.events) {
-      this.#state.apply(event);
+      this.#state.apply(event, nowMs);
       this.#lockDelays.apply(event);
     }
     this.#finish(batch.revision);

@@ -8,6 +8,7 @@ import type { SelfInfo } from "../agent/agent-backend.ts";
 import type { ReadContext } from "../blocking/blocking.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
 import { bgpOperations } from "./bgp.ts";
+import { checksOperation } from "./checks.ts";
 import { discoverOperation } from "./discover.ts";
 import { StreamCount } from "./event-stream.ts";
 import { explainOperation } from "./explain.ts";
@@ -48,7 +49,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
       streams: new StreamCount(streamsMax),
     }),
   ({ context }) => kvOperations(context),
-  ({ context }) => [discoverOperation(context)],
+  ({ context }) => [discoverOperation(context), checksOperation(context)],
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),

@@ -154,6 +154,7 @@ describe("responses", () => {
     ["POST", "/v1/heddle/trace", "", 400, { from: "web", to: "192.0.2.1", port: 0 }],
     ["GET", "/v1/heddle/openapi.json", "", 200, undefined],
     ["GET", "/v1/heddle/history-rules", "", 200, undefined],
+    ["GET", "/v1/heddle/checks", "?status=passing", 200, undefined],
     ["GET", "/v1/heddle/discover", "?need=/gem", 200, undefined],
     ["GET", "/v1/heddle/discover", "", 400, undefined],
   ] as const)("of %s %s%s with %i match the document", async (method, path, query, expected, body) => {

@@ -15,6 +15,10 @@ export const models = z.registry<{ id: string; description?: string }>();
 const revision = z.int().min(0);
 const texts = z.record(z.string(), z.string());
 const status = z.enum(["passing", "warning", "critical"]);
+const changedAtMs = z
+  .number()
+  .exactOptional()
+  .describe("Unix time in milliseconds at which the catalog received this status; absent if unknown.");
 
 export const errorShape = z
   .strictObject({ code: z.string(), message: z.string(), details: z.record(z.string(), z.unknown()) })
@@ -75,6 +79,7 @@ export const checkShape = z
     type: z.string(),
     serviceId: z.string().describe("Empty for a check of the node."),
     serviceName: z.string(),
+    changedAtMs,
   })
   .register(models, { id: "Check" });
 
@@ -93,7 +98,7 @@ export const instanceShape = z
     meta: texts,
     weights: z.strictObject({ passing: z.int(), warning: z.int() }),
     status: status.describe("Worst status of the instance's checks and its node's checks."),
-    checks: z.array(z.strictObject({ id: z.string(), name: z.string(), status, output: z.string() })),
+    checks: z.array(z.strictObject({ id: z.string(), name: z.string(), status, output: z.string(), changedAtMs })),
   })
   .register(models, { id: "Instance" });
 
@@ -132,7 +137,11 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
 
 export function checkOf(check: CheckEntry): CheckShape {
   const { node, id, name, status: state, output, notes, type, serviceId, serviceName } = check;
-  return { node, id, name, status: state, output, notes, type, serviceId, serviceName };
+  return { node, id, name, status: state, output, notes, type, serviceId, serviceName, ...changeTimeOf(check) };
+}
+
+function changeTimeOf({ changedAtMs: atMs }: CheckEntry): Pick<CheckShape, "changedAtMs"> {
+  return atMs === undefined ? {} : { changedAtMs: atMs };
 }
 
 export function instanceOf({ node, service, checks }: ServiceInstance): InstanceShape {
@@ -153,6 +162,7 @@ export function instanceOf({ node, service, checks }: ServiceInstance): Instance
       name: check.name,
       status: check.status,
       output: check.output,
+      ...changeTimeOf(check),
     })),
   };
 }

@@ -147,7 +147,8 @@ export function livenessCheck(state: CatalogState, node: NodeEntry): CheckEntry 
   const liveness = state.liveness.get(key);
   const cached = state.livenessChecks.get(key);
   if (cached?.node === node && cached.liveness === liveness) return cached.check;
-  const check = derivedLivenessCheck(node, liveness?.alive ?? false, liveness?.revision ?? 0);
+  const { alive = false, revision = 0, changedAtMs } = liveness ?? {};
+  const check = { ...derivedLivenessCheck(node, alive, revision), ...(changedAtMs !== undefined && { changedAtMs }) };
   if (state.nodes.get(key) === node) state.livenessChecks.set(key, { node, liveness, check });
   return check;
 }

@@ -29,6 +29,8 @@ export interface Liveness {
   readonly lease?: string;
   /** Revision of the last change between alive and not alive. */
   readonly revision: number;
+  /** Time of that change. The end of a lease leaves no record, so only servers that saw it know its time. */
+  readonly changedAtMs?: number | undefined;
 }
 
 export type CatalogTopic = Exclude<

@@ -2,6 +2,7 @@
  * Node, service and check operations of a transaction. Deleting a node deletes its entries, and deleting a service
  * deletes its checks. Only agents write their own fabric nodes.
  */
+import { withChangeTime } from "../catalog/change-time.ts";
 import { checkConflict } from "../catalog/plan-registration.ts";
 import { decodeCheck, decodeNode, decodeService, encodeCheck, encodeNode, encodeService } from "../codec.ts";
 import { internalRefusal, isInternal } from "../internal-records.ts";
@@ -83,7 +84,7 @@ export function stepService(registry: RegistryReads, draft: TxnDraft, operation:
   );
 }
 
-export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: CheckOperation): Step {
+export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: CheckOperation, nowMs: number): Step {
   const { record, verb } = operation;
   const node = seeNode(registry, draft, record.node);
   const name = node ?? record.node;
@@ -102,7 +103,7 @@ export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: C
   const conflict = writes && checkConflict(current, record);
   if (conflict) return { refused: conflict };
   const written = {
-    ...record,
+    ...withChangeTime(record, current, nowMs),
     node: name,
     ...(known && { serviceName: known.name, serviceTags: known.tags }),
   };

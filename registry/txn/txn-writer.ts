@@ -3,6 +3,7 @@
  * read are unchanged; otherwise it is planned again. A refusal is returned only by a registry that has caught up with
  * the store.
  */
+import { type Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { OperationResult, Store } from "../../store/index.ts";
 import { assertKey, assertValue } from "../kv/kv-writer.ts";
@@ -18,9 +19,11 @@ const attemptsMax = 16;
 export class TxnWriter {
   readonly #store: Store;
   readonly #registry: RegistryReads;
+  readonly #clock: Clock;
   readonly #valueBytesMax: number;
 
-  constructor(store: Store, registry: RegistryReads, valueBytesMax: number) {
+  constructor(store: Store, registry: RegistryReads, clock: Clock, valueBytesMax: number) {
+    this.#clock = clock;
     this.#valueBytesMax = valueBytesMax;
     this.#store = store;
     this.#registry = registry;
@@ -32,7 +35,7 @@ export class TxnWriter {
     let isSure = false;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       authorize?.();
-      const { txn, errors, outcomesOf } = plan(this.#registry, operations);
+      const { txn, errors, outcomesOf } = plan(this.#registry, operations, this.#clock.wallMs());
       if (errors.length > 0) {
         if (isSure) return { revision: this.#registry.index, outcomes: [], errors };
         await this.#registry.barrier();
@@ -55,16 +58,16 @@ export class TxnWriter {
     assertAcceptable(operations, this.#valueBytesMax);
     authorize?.();
     const registry = this.#registry;
-    const { txn, errors, outcomesOf } = plan(registry, operations);
+    const { txn, errors, outcomesOf } = plan(registry, operations, this.#clock.wallMs());
     if (errors.length > 0) return { revision: registry.index, outcomes: [], errors };
     const results = txn.success.map((read) => readFromMemory(registry, read));
     return { revision: registry.index, outcomes: outcomesOf(results), errors };
   }
 }
 
-function plan(registry: RegistryReads, operations: readonly TxnOperation[]) {
+function plan(registry: RegistryReads, operations: readonly TxnOperation[], nowMs: number) {
   const draft = new TxnDraft();
-  const steps = operations.map((operation) => planStep(registry, draft, operation));
+  const steps = operations.map((operation) => planStep(registry, draft, operation, nowMs));
   return {
     txn: draft.txn(),
     errors: steps.flatMap((step, at): TxnError[] => ("refused" in step ? [{ at, what: step.refused }] : [])),
@@ -73,7 +76,7 @@ function plan(registry: RegistryReads, operations: readonly TxnOperation[]) {
   };
 }
 
-function planStep(registry: RegistryReads, draft: TxnDraft, operation: TxnOperation): Step {
+function planStep(registry: RegistryReads, draft: TxnDraft, operation: TxnOperation, nowMs: number): Step {
   switch (operation.kind) {
     case "kv":
       return stepKv(registry, draft, operation);
@@ -82,7 +85,7 @@ function planStep(registry: RegistryReads, draft: TxnDraft, operation: TxnOperat
     case "service":
       return stepService(registry, draft, operation);
     case "check":
-      return stepCheck(registry, draft, operation);
+      return stepCheck(registry, draft, operation, nowMs);
     default:
       return operation satisfies never;
   }

@@ -109,6 +109,7 @@ const rows = `
 /v1/heddle/bgp/peers | GET | operator:read | - | no no yes
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes
 /v1/heddle/bgp/peers/* | DELETE | operator:write | - | no no yes
+/v1/heddle/checks | GET | - | node:read service:read | empty part yes
 /v1/heddle/discover | GET | - | node:read service:read | empty part yes
 /v1/heddle/explain | GET | agent:read | - | no no yes
 /v1/heddle/exports | GET | operator:read | - | no no yes

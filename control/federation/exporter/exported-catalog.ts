@@ -100,7 +100,7 @@ function exportOf({ node, service, checks }: ServiceInstance): ExportedInstance 
   return {
     node: { name, id, address, datacenter, meta, taggedAddresses },
     service: withoutIndexes(service),
-    checks: checks.map(({ externalProbe: _, ...check }) => ({
+    checks: checks.map(({ externalProbe: _, changedAtMs: _time, ...check }) => ({
       ...withoutIndexes(check),
       output: "",
       notes: "",

@@ -10,6 +10,7 @@ import {
   type RegistryReads,
   type RegistryWrites,
   type ServiceRecord,
+  withoutChangeTime,
 } from "../../../registry/index.ts";
 import type { RegistrationSet, Registrations } from "../../proto/gen/fabric_pb.ts";
 import { registrationDigest } from "../../registration-digest.ts";
@@ -90,7 +91,7 @@ function checksOf({ registry, node }: RegistrationTarget): CheckRecord[] {
   return registry
     .checksOfNode(node)
     .filter((check) => check.id !== livenessCheckId)
-    .map(withoutIndexes);
+    .map((check) => withoutChangeTime(withoutIndexes(check)));
 }
 
 /** Checks the text fields only; the registry validates the rest when it reads the record. */

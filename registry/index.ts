@@ -43,6 +43,7 @@ export {
   defaultAgentLimits,
   type ServiceDefinition,
 } from "./agent/definition.ts";
+export { withoutChangeTime } from "./catalog/change-time.ts";
 export { derivedNodeId, type NodeSpec, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
@@ -55,7 +56,6 @@ export {
   changePath,
 } from "./change/change.ts";
 export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
-export { withoutChangeTime } from "./catalog/change-time.ts";
 export { checkSchema, nodeSchema, serviceSchema } from "./codec.ts";
 export { type Coordinate, coordinateDimensions, distanceSeconds } from "./coordinate/coordinate.ts";
 export { nearestFirst, type QueryOrigin, sourceNode } from "./coordinate/proximity.ts";

@@ -5,11 +5,12 @@
  * Applying an event twice, or after a load that already contains it, changes nothing: an event counts only if its
  * revision is above that of the current entry. A record that cannot be decoded is counted and treated as absent.
  */
-import { decodeLiveSince } from "./catalog/change-time.ts";
+
 import type { StoreEvent, StoreItem } from "../store/index.ts";
 import { AclState } from "./acl/acl-state.ts";
 import type { BatchChanges, MarkedTopic } from "./batch-changes.ts";
 import { CatalogState, fold } from "./catalog/catalog-state.ts";
+import { decodeLiveSince } from "./catalog/change-time.ts";
 import { EntryList } from "./catalog/entry-list.ts";
 import { ChangeRecorder } from "./change/change-recorder.ts";
 import {

@@ -2,14 +2,14 @@
  * Implements RegistryWrites on top of a store. Each write resolves when it is durable and this process's registry has
  * applied it, so that clients read their own writes.
  */
-import { livenessCheckId } from "./model.ts";
-import { encodeLiveSince, withChangeTime } from "./catalog/change-time.ts";
+
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Quota } from "../base/queue/index.ts";
 import type { Store, Write } from "../store/index.ts";
 import { CatalogWriter } from "./catalog/catalog-writer.ts";
+import { encodeLiveSince, withChangeTime } from "./catalog/change-time.ts";
 import { decodeCheck, encodeCheck, encodeService } from "./codec.ts";
 import { writeCoordinate } from "./coordinate/coordinate-writer.ts";
 import { EventWriter, eventsMax } from "./event/event-writer.ts";
@@ -29,6 +29,7 @@ import type {
   ServiceRecord,
   SessionEntry,
 } from "./model.ts";
+import { livenessCheckId } from "./model.ts";
 import { applied } from "./own-write.ts";
 import { QueryWriter, queriesMax } from "./query/query-writer.ts";
 import type { RegistryReads } from "./reads.ts";
@@ -274,7 +275,12 @@ export class RegistryWriter implements RegistryWrites {
 }
 
 /** Services precede checks, so that a check never enters the catalog before its service. */
-function desiredBytes(node: string, sync: NodeSync, stored: ReadonlyMap<string, Uint8Array>, nowMs: number): Map<string, Uint8Array> {
+function desiredBytes(
+  node: string,
+  sync: NodeSync,
+  stored: ReadonlyMap<string, Uint8Array>,
+  nowMs: number,
+): Map<string, Uint8Array> {
   const desired = new Map<string, Uint8Array>();
   for (const service of sync.services)
     desired.set(serviceKey(node, service.id), encodeService({ ...service, node }));

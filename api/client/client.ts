@@ -11,6 +11,7 @@ import {
 } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
@@ -359,7 +360,7 @@ function adviceOn({ kind }: ApiAddress, errno: string): string {
 function timedOut(method: string, path: string, timeoutMs: number): FabricError {
   return new FabricError(
     "API_TIMEOUT",
-    `${method} ${path}: no response within ${timeoutMs} ms; try again, or check \`heddle status\``,
+    `${method} ${path}: no response within ${formatDuration(timeoutMs)}; try again, or check \`heddle status\``,
     {
       details: { timeoutMs },
     },

@@ -16,7 +16,10 @@ async function start() {
     Service: { Service: "db" },
     Check: { CheckID: "db", Name: "db", ServiceID: "db", Status: "warning" },
   });
-  await state.registerService({ name: "web", checks: [{ id: "web", probe: { kind: "ttl", ttlMs: 60_000 } }] });
+  await state.registerService({
+    name: "web",
+    checks: [{ id: "web", probe: { kind: "ttl", ttlMs: 60_000 } }],
+  });
   const sync = () => writer.syncNode("n1", 1, state.snapshot());
   await sync();
   const list = (query = "") => client.json<CheckShape[]>("GET", `/v1/heddle/checks?${query}`);

@@ -24,7 +24,9 @@ export function checksOperation(context: ReadContext): Operation {
         .string()
         .min(1)
         .exactOptional()
-        .describe("Only checks that decide the health of this service: those of its instances and their nodes."),
+        .describe(
+          "Only checks that decide the health of this service: those of its instances and their nodes.",
+        ),
       node: z.string().min(1).exactOptional().describe("Only checks on this node."),
       ...readParameters,
     }),
@@ -35,7 +37,9 @@ export function checksOperation(context: ReadContext): Operation {
         call,
         service === undefined ? { kind: "checks", state: "any" } : { kind: "service", name: service },
         (headers, reads) => {
-          const found = checksOf(reads, service, node).filter((check) => status?.includes(check.status) ?? true);
+          const found = checksOf(reads, service, node).filter(
+            (check) => status?.includes(check.status) ?? true,
+          );
           return jsonList(call, found, checkOf, headers);
         },
       ),
@@ -43,7 +47,8 @@ export function checksOperation(context: ReadContext): Operation {
 }
 
 function checksOf(reads: ContentReads, service?: string, node?: string): readonly CheckEntry[] {
-  if (service === undefined) return node === undefined ? reads.checksInState("any") : reads.checksOfNode(node);
+  if (service === undefined)
+    return node === undefined ? reads.checksInState("any") : reads.checksOfNode(node);
   const checks = reads
     .service(service)
     .filter((instance) => node === undefined || instance.node.name.toLowerCase() === node.toLowerCase())

@@ -98,7 +98,9 @@ export const instanceShape = z
     meta: texts,
     weights: z.strictObject({ passing: z.int(), warning: z.int() }),
     status: status.describe("Worst status of the instance's checks and its node's checks."),
-    checks: z.array(z.strictObject({ id: z.string(), name: z.string(), status, output: z.string(), changedAtMs })),
+    checks: z.array(
+      z.strictObject({ id: z.string(), name: z.string(), status, output: z.string(), changedAtMs }),
+    ),
   })
   .register(models, { id: "Instance" });
 
@@ -137,7 +139,18 @@ export function nodeOf({ name, id, address, meta, fabric }: NodeEntry, alive: bo
 
 export function checkOf(check: CheckEntry): CheckShape {
   const { node, id, name, status: state, output, notes, type, serviceId, serviceName } = check;
-  return { node, id, name, status: state, output, notes, type, serviceId, serviceName, ...changeTimeOf(check) };
+  return {
+    node,
+    id,
+    name,
+    status: state,
+    output,
+    notes,
+    type,
+    serviceId,
+    serviceName,
+    ...changeTimeOf(check),
+  };
 }
 
 function changeTimeOf({ changedAtMs: atMs }: CheckEntry): Pick<CheckShape, "changedAtMs"> {

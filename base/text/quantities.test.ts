@@ -13,7 +13,10 @@ test.each([
 ])("count(%s, %j) is %j", (value, noun, text) => expect(count(value, noun)).toBe(text));
 
 test("count() takes an irregular plural", () => {
-  expect([1, 2].map((nodes) => count(nodes, "node has", "nodes have"))).toEqual(["1 node has", "2 nodes have"]);
+  expect([1, 2].map((nodes) => count(nodes, "node has", "nodes have"))).toEqual([
+    "1 node has",
+    "2 nodes have",
+  ]);
 });
 
 test.each([

@@ -1,5 +1,7 @@
 /** `heddle ca show | status | rotate | reset`: the certificate authority of the fabric. */
+
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -25,7 +27,7 @@ export async function status(options: RemoteOptions): Promise<void> {
     };
     const remaining =
       stepUntilMs === undefined ? "" : `; waiting for ${waitsFor} of them until ${timeOf(stepUntilMs)}`;
-    return `${shown}\n\n${steps[step]}; ${nodes} nodes have a certificate${remaining}`;
+    return `${shown}\n\n${steps[step]}; ${count(nodes, "node has", "nodes have")} a certificate${remaining}`;
   });
 }
 
@@ -55,7 +57,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
     options,
     token,
     () =>
-      `${token.token}\n\nThe token admits ${usesLeft} nodes until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server HOST:8502 --join-token TOKEN${after}`,
+      `${token.token}\n\nThe token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server HOST:8502 --join-token TOKEN${after}`,
   );
 }
 

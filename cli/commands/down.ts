@@ -6,9 +6,11 @@
  *
  * A process of a systemd unit is stopped through systemd, which would otherwise restart it. The unit stays enabled.
  */
+
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import {
   assertMayRollBack,
   planPurge,
@@ -76,7 +78,7 @@ async function stop({ role, pid }: RunningProcess): Promise<void> {
   }
   throw new FabricError(
     "DAEMON_STOP_FAILED",
-    `stop heddle ${role}: process ${pid} did not exit within ${stopTimeoutMs} ms; check its log, then stop it with kill -9 ${pid}`,
+    `stop heddle ${role}: process ${pid} did not exit within ${formatDuration(stopTimeoutMs)}; check its log, then stop it with kill -9 ${pid}`,
   );
 }
 

@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { type ApiClient, assertDone } from "../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { importBytesMax, printable, printableJson, withoutMark } from "../../base/files/index.ts";
+import { count } from "../../base/text/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -61,7 +62,7 @@ export async function importKeys(
   const failure = results.find((result) => result.status === "rejected");
   if (failure) throw incomplete(failure.reason, written, keys.length);
   const names = keys.map(({ key }) => prefix + key);
-  print(options, { imported: names }, () => `imported ${written} keys`);
+  print(options, { imported: names }, () => `imported ${count(written, "key")}`);
 }
 
 function incomplete(cause: unknown, written: number, all: number): unknown {

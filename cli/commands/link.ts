@@ -1,6 +1,7 @@
 /** `heddle link add | ls | rm | revoke`. */
 
 import { printable } from "../../base/files/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import type { AdmittedDatacenter, LinkStatus } from "../../control/index.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, valueOrFile } from "../options.ts";
@@ -31,7 +32,7 @@ export async function list(options: RemoteOptions): Promise<void> {
     name,
     state,
     roundTripMs === undefined ? undefined : `${roundTripMs.toFixed(1)} ms`,
-    ageMs === undefined ? undefined : `${(ageMs / 1000).toFixed(1)} s`,
+    ageMs === undefined ? undefined : formatDuration(ageMs),
     services,
     servers.join(" "),
   ]);

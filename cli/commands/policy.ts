@@ -1,5 +1,7 @@
 /** `heddle policy apply | ls | rm`. */
+
 import { printable } from "../../base/files/index.ts";
+import { count } from "../../base/text/index.ts";
 import {
   assertNetworksExist,
   defaultPolicyNetwork,
@@ -86,5 +88,5 @@ function nameOf({ metadata: { name, namespace = defaultPolicyNetwork } }: Kubern
 
 function rules(of: readonly unknown[] | undefined): string {
   if (!of) return "open";
-  return of.length === 0 ? "closed" : `${of.length} rule${of.length === 1 ? "" : "s"}`;
+  return of.length === 0 ? "closed" : count(of.length, "rule");
 }

@@ -1,7 +1,9 @@
 /** `heddle recover begin | status | finish | cancel`: rebuilds the address plan of a store from the reports of the nodes. */
+
 import { join } from "node:path";
 import type { RecoveryReport } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { count } from "../../base/text/index.ts";
 import { gatheringMark, Recovery } from "../../ipam/index.ts";
 import { openStore } from "../../store/index.ts";
 import { connectServer } from "../connection.ts";
@@ -41,7 +43,8 @@ export async function finish(options: RemoteOptions & { readonly gone?: readonly
   print(
     options,
     report,
-    () => `recovery finished: ${taken.length} nodes keep their addresses and rejoin within seconds`,
+    () =>
+      `recovery finished: ${count(taken.length, "node keeps its addresses and rejoins", "nodes keep their addresses and rejoin")} within seconds`,
   );
 }
 
@@ -55,7 +58,9 @@ function reportText({ phase, nodes, missing, conflicts, networks }: RecoveryRepo
   const rows = nodes.map(({ node, atMs, hasLeft, blocks, statics }) => [
     node,
     new Date(atMs).toISOString(),
-    hasLeft ? "left the fabric" : `${blocks.length} blocks, ${statics.length} static addresses`,
+    hasLeft
+      ? "left the fabric"
+      : `${count(blocks.length, "block")}, ${count(statics.length, "static address")}`,
   ]);
   const ready = missing.length === 0 && conflicts.length === 0;
   return [

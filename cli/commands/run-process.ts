@@ -2,8 +2,10 @@
  * Runs a process: prints its addresses once, reloads settings on SIGHUP, and stops on SIGTERM or SIGINT. SIGHUP never stops
  * it, because containers and DNS still need the process after a terminal is closed.
  */
+
 import type { Cidr } from "../../base/addr/index.ts";
 import { printable } from "../../base/files/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
 import type { Reread } from "../config/configured.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -55,7 +57,7 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     else {
       const state = notJoined
         ? `is running, but has not joined the fabric: ${printable(notJoined)}`
-        : `is ready after ${readyMs} ms`;
+        : `is ready after ${formatDuration(readyMs)}`;
       process.stdout.write(
         `heddle ${role} ${state}\n\n${table(["ENDPOINT", "ADDRESS"], Object.entries(where))}\n${hint}`,
       );

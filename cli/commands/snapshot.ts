@@ -1,10 +1,12 @@
 /** `heddle snapshot save | restore | inspect`: archives of user data or of a complete store. */
+
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { systemReason } from "../../base/files/index.ts";
+import { count, formatNumber } from "../../base/text/index.ts";
 import { restoreWhole, wholeBackup } from "../../daemon/index.ts";
 import { Registry } from "../../registry/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
@@ -42,7 +44,7 @@ export async function save(file: string, options: SaveOptions): Promise<void> {
     print(
       options,
       { file, ...head, records: records.length },
-      () => `saved ${file}: ${records.length} records of revision ${head.revision}`,
+      () => `saved ${file}: ${count(records.length, "record")} of revision ${head.revision}`,
     );
   } finally {
     progress.done();
@@ -79,7 +81,7 @@ async function restoreFile(file: string, options: RestoreOptions, progress: Prog
   const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
   return {
     facts: { file, ...head, records: records.length },
-    text: `restored ${file}: ${records.length} records of revision ${head.revision}${next}`,
+    text: `restored ${file}: ${count(records.length, "record")} of revision ${head.revision}${next}`,
   };
 }
 
@@ -99,15 +101,15 @@ export async function inspect(file: string, options: { readonly json?: boolean }
   const kinds = new Map<string, { count: number; bytes: number }>();
   for (const { key, value } of records) {
     const kind = /^(?:catalog\/|ipam\/|trust\/|acl\/)?[^/]+/.exec(key)?.[0] ?? "";
-    const { count, bytes } = kinds.get(kind) ?? { count: 0, bytes: 0 };
-    kinds.set(kind, { count: count + 1, bytes: bytes + key.length + value.length });
+    const sums = kinds.get(kind) ?? { count: 0, bytes: 0 };
+    kinds.set(kind, { count: sums.count + 1, bytes: sums.bytes + key.length + value.length });
   }
   const rows = [...kinds].map(([kind, sums]) => ({ kind, ...sums }));
   print(options, { ...head, kinds: rows }, () =>
     [
       `${head.version === 2 ? "complete store, including secrets; " : ""}datacenter ${head.datacenter}, revision ${head.revision}, ${head.at}`,
       ...rows.map(
-        ({ kind, count, bytes }) => `${kind.padEnd(20)} ${String(count).padStart(8)} ${bytes} bytes`,
+        (row) => `${row.kind.padEnd(20)} ${formatNumber(row.count).padStart(8)} ${count(row.bytes, "byte")}`,
       ),
     ].join("\n"),
   );

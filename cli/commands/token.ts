@@ -1,4 +1,5 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
+import { count } from "../../base/text/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -21,7 +22,7 @@ export async function create(options: CreateOptions): Promise<void> {
     ...(options.readmit && { readmits: true }),
   });
   const { usesLeft, expiresAtMs, node, datacenter } = token;
-  const nodes = node === undefined ? `${usesLeft} ${usesLeft === 1 ? "node" : "nodes"}` : `node ${node}`;
+  const nodes = node === undefined ? count(usesLeft, "node") : `node ${node}`;
   const [whom, command] =
     datacenter === undefined
       ? [nodes, "heddle agent --server HOST:8502 --join-token TOKEN"]

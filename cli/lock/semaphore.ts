@@ -5,7 +5,9 @@
  *
  * Source: consul/api, semaphore.go.
  */
+
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import {
   type Contender,
   isSemaphore,
@@ -42,7 +44,7 @@ export function semaphore({ client, prefix, session }: Contender, limit: number)
       const slots = slotsOf(entries);
       if (!slots) throw conflict("the key is not a semaphore; leave out -n");
       if (slots.limit !== limit)
-        throw conflict(`the semaphore has ${slots.limit} slots; give -n ${slots.limit}`);
+        throw conflict(`the semaphore has ${count(slots.limit, "slot")}; give -n ${slots.limit}`);
       // The response to an earlier attempt may have been lost.
       if (slots.holders.includes(session)) return "held";
       const isContender =

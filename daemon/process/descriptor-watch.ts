@@ -5,10 +5,12 @@
  * The watch opens a few descriptors, because counting them in /proc needs one too and costs more with each connection.
  * The process cannot answer `heddle status` during a shortage, so the command examines it from outside.
  */
+
 import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import type { ComponentStatus } from "../../api/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { ago } from "../../base/text/index.ts";
 import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
@@ -29,8 +31,7 @@ export class DescriptorWatch {
   /** Nothing unless there was a recent shortage. */
   components(): readonly ComponentStatus[] {
     if (!this.#shortage) return [];
-    const agoSeconds = Math.round((this.#clock.monotonicMs() - this.#shortage.seenMs) / 1000);
-    const summary = `${agoSeconds} s ago: ${this.#shortage.error.message}`;
+    const summary = `${ago(this.#clock.monotonicMs() - this.#shortage.seenMs)}: ${this.#shortage.error.message}`;
     return [{ name: "descriptors", state: "degraded", summary }];
   }
 

@@ -1,5 +1,7 @@
 /** The row `releases` of `heddle status`: which versions run, and who lacks a feature that the fabric uses. */
+
 import type { ComponentStatus } from "../../api/index.ts";
+import { count } from "../../base/text/index.ts";
 import {
   capabilitiesInUse,
   describeShortfall,
@@ -25,7 +27,7 @@ function countVersions(members: readonly Member[]): string {
   const counts = groups.map((group) => {
     const [{ role, version }] = group as [Member];
     const release = version === unknownVersion ? "unknown version" : version;
-    return `${group.length} ${role}${group.length === 1 ? "" : "s"} of ${release}`;
+    return `${count(group.length, role)} of ${release}`;
   });
   return [...counts].join(", ") || "no node is known yet";
 }

@@ -6,10 +6,12 @@
  * Servers may return the question in another case (RFC 4343 section 4.1). A caller that mixes the case to detect forged
  * replies checks it in `accept`.
  */
+
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { FrameReader, frame } from "../listen/index.ts";
 import {
   decodeMessage,
@@ -60,7 +62,7 @@ export function exchangeUdp(server: NameServer, query: Message, options: Exchang
     const fail = (why: string, cause?: unknown) =>
       settle(() => reject(queryFailed(server, query, why, cause)));
     const timer = options.clock.setTimer(options.timeoutMs, () =>
-      fail(`no response within ${options.timeoutMs} ms`),
+      fail(`no response within ${formatDuration(options.timeoutMs)}`),
     );
     socket.on("error", (error) => fail(error.message, error));
     socket.on("message", (data) => {
@@ -87,7 +89,7 @@ export function exchangeTcp(server: NameServer, query: Message, options: Exchang
     const fail = (why: string, cause?: unknown) =>
       settle(() => reject(queryFailed(server, query, why, cause)));
     const timer = options.clock.setTimer(options.timeoutMs, () =>
-      fail(`no response within ${options.timeoutMs} ms`),
+      fail(`no response within ${formatDuration(options.timeoutMs)}`),
     );
     socket.on("error", (error) => fail(error.message, error));
     socket.on("close", () => fail("the server closed the connection"));

@@ -3,11 +3,13 @@
  * (RFC 7766). If the server closes an idle connection, the questions lost with it are sent once more over a new one.
  * TLS verifies the server's name and never falls back to plain text.
  */
+
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { FrameReader, frame } from "../listen/index.ts";
 import { encodeMessage, type Message, messageBytesMax } from "../wire/index.ts";
 import { type NameServer, queryFailed, readReply } from "./exchange.ts";
@@ -52,7 +54,7 @@ export class StreamClient {
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(timeoutMs, () => {
         this.#pending.delete(id);
-        reject(queryFailed(this.#server, query, `no response within ${timeoutMs} ms`));
+        reject(queryFailed(this.#server, query, `no response within ${formatDuration(timeoutMs)}`));
         this.#closeWhenIdle();
       });
       const reused = this.#socket !== undefined;

@@ -2,6 +2,7 @@
  * Runs a program in a container: exit status 0 passes, 1 warns, any other is critical. After the timeout the program
  * may continue to run: a container engine cannot end it, only stop sending its output.
  */
+import { formatDuration } from "../../base/text/index.ts";
 import { errorText } from "./connection.ts";
 import { OutputTail } from "./output.ts";
 import { invalidCheck, type ProbeContext, type ProbeResult, type ProbeType, type Timing } from "./probe.ts";
@@ -41,7 +42,9 @@ async function runInContainer(probe: ExecProbe, context: ProbeContext): Promise<
     const { exitCode } = await exec(probe.container, probe.args, { signal, onOutput });
     return { status: statusOfExit(exitCode), output: tail.text() };
   } catch (error) {
-    const output = signal.aborted ? `Timed out (${timeoutMs} ms) running check` : errorText(error as Error);
+    const output = signal.aborted
+      ? `Timed out (${formatDuration(timeoutMs)}) running check`
+      : errorText(error as Error);
     return { status: "critical", output };
   }
 }

@@ -1,5 +1,7 @@
 /** gRPC's health protocol (grpc.health.v1.Health/Check). grpc-js is loaded with the first run of such a check. */
+
 import { messageOf } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import {
   type ProbeTarget,
@@ -43,7 +45,7 @@ async function checkHealth(probe: GrpcProbe, { signal, timeoutMs }: ProbeContext
       ? { status: "passing", output: `${name}: success` }
       : { status: "critical", output: `${name}: ${status}` };
   } catch (error) {
-    const text = signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error);
+    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : messageOf(error);
     return { status: "critical", output: `${name}: ${text}` };
   }
 }

@@ -6,9 +6,11 @@
  * so that a redirect cannot leak a token. Its `Host` header is only kept for a relative location, since an absolute one
  * names the host itself. The body is only read up to the size that is kept.
  */
+
 import { type IncomingMessage, request as requestHttp, STATUS_CODES } from "node:http";
 import { request as requestHttps } from "node:https";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import { clipText } from "./output.ts";
 import {
@@ -99,7 +101,7 @@ async function request(probe: HttpProbe, context: ProbeContext): Promise<ProbeRe
       hop = next;
     }
   } catch (error) {
-    const text = signal.aborted ? `no answer within ${timeoutMs} ms` : errorText(error as Error);
+    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : errorText(error as Error);
     return { status: "critical", output: clipText(`${target}: ${text}`, limits.outputMaxBytes) };
   }
 }

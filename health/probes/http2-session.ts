@@ -2,9 +2,11 @@
  * Opens one HTTP/2 connection for one probe, in plain text with prior knowledge or with TLS and ALPN. The connection is
  * always closed at the end, whatever the result is.
  */
+
 import { type ClientHttp2Session, connect } from "node:http2";
 import { isIPv6, type Socket } from "node:net";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import type { ProbeContext, ProbeResult } from "./probe.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
@@ -24,7 +26,7 @@ export async function withSession(
     const socket = await openConnection(check, context, ["h2"]);
     return await inSession(check, socket, signal, work);
   } catch (error) {
-    const text = signal.aborted ? `no answer within ${timeoutMs} ms` : errorText(error as Error);
+    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : errorText(error as Error);
     return { status: "critical", output: `${name}: ${text}` };
   }
 }

@@ -3,8 +3,10 @@
  * whole group is killed at the timeout, so that no children of a shell are left behind. The run ends when the program
  * exits, even if a child keeps its output open.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Timer } from "../../base/clock/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { OutputTail } from "./output.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 
@@ -52,7 +54,7 @@ function runScript(probe: ScriptProbe, context: ProbeContext): Promise<ProbeResu
     };
     const onAbort = () => {
       killGroup(child);
-      finish({ status: "critical", output: `Timed out (${timeoutMs} ms) running check` });
+      finish({ status: "critical", output: `Timed out (${formatDuration(timeoutMs)}) running check` });
     };
     child.stdout.on("data", (chunk: Buffer) => tail.push(chunk));
     child.stderr.on("data", (chunk: Buffer) => tail.push(chunk));

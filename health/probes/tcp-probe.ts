@@ -2,6 +2,7 @@
  * Connects, performs a TLS handshake if configured, and disconnects. A refused connection is reported immediately, a
  * missing reply after the timeout.
  */
+import { formatDuration } from "../../base/text/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import { type ProbeTarget, type ProbeTls, readTarget, readTls, targetProblem, tlsOptions } from "./target.ts";
@@ -26,7 +27,7 @@ async function connectTcp(probe: TcpProbe, context: ProbeContext): Promise<Probe
     socket.destroy();
     return { status: "passing", output: `${target}: Success` };
   } catch (error) {
-    const late = `no answer within ${context.timeoutMs} ms`;
+    const late = `no answer within ${formatDuration(context.timeoutMs)}`;
     const text = context.signal.aborted ? late : errorText(error as Error);
     return { status: "critical", output: `${target}: ${text}` };
   }

@@ -2,8 +2,10 @@
  * Sends one empty datagram to each address of the name. Any reply passes. A closed port is refused by its host (ICMP).
  * No reply until the timeout is critical, as in Consul, since a service that hangs behaves the same way.
  */
+
 import { createSocket, type Socket } from "node:dgram";
 import type { LookupAddress } from "node:dns";
+import { formatDuration } from "../../base/text/index.ts";
 import { addressesOf, errorText } from "./connection.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import { type ProbeTarget, readTarget, targetProblem } from "./target.ts";
@@ -27,7 +29,7 @@ async function sendDatagram(probe: UdpProbe, { signal, timeoutMs }: ProbeContext
     await answerOf(await addressesOf(probe.host, signal), probe.port, signal);
     return { status: "passing", output: `${target}: Success` };
   } catch (error) {
-    const text = signal.aborted ? `no answer within ${timeoutMs} ms` : errorText(error as Error);
+    const text = signal.aborted ? `no answer within ${formatDuration(timeoutMs)}` : errorText(error as Error);
     return { status: "critical", output: `${target}: ${text}` };
   }
 }

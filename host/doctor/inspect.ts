@@ -1,5 +1,7 @@
 /** Runs all checks in parallel. A check that fails or times out has the state `unknown` and does not affect the others. */
+
 import { messageOf } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import type { Check, HostProblem } from "./check.ts";
 import { checks } from "./checks/index.ts";
 import type { HostView } from "./host-view.ts";
@@ -34,7 +36,7 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
   const timer = setTimeout(() => late.resolve("late"), checkTimeoutMs);
   try {
     const facts = await Promise.race([check.read(host, uses), late.promise]);
-    if (facts === "late") return unknown(`it took more than ${checkTimeoutMs} ms`);
+    if (facts === "late") return unknown(`it took more than ${formatDuration(checkTimeoutMs)}`);
     if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
     if (facts === undefined) return { name, state: "unknown", problems: [] };
     const problems = check.judge(facts, uses);

@@ -9,6 +9,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import type { RangeResult, Store, Write } from "../../store/index.ts";
 import {
   changeLabels,
@@ -162,10 +163,11 @@ async function setDeleting(store: Store, name: string, deleting: boolean): Promi
 }
 
 function networkInUse(name: string, blocks: RangeResult, statics: RangeResult): FabricError {
-  const count = (range: RangeResult) => `${range.items.length}${range.more ? " or more" : ""}`;
+  const held = (range: RangeResult, noun: string) =>
+    `${range.more ? "at least " : ""}${count(range.items.length, noun)}`;
   return new FabricError(
     "IPAM_NETWORK_IN_USE",
-    `delete network "${name}": nodes hold ${count(blocks)} blocks and ${count(statics)} static addresses of it; stop its containers and wait for the quarantine, or use force if none runs`,
+    `delete network "${name}": nodes hold ${held(blocks, "block")} and ${held(statics, "static address")} of it; stop its containers and wait for the quarantine, or use force if none runs`,
     { details: { network: name, blocks: blocks.items.length, statics: statics.items.length } },
   );
 }

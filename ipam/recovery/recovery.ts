@@ -6,8 +6,10 @@
  * Until the last transaction of `finish`, no node can join and no claim succeeds. An interrupted `finish` is
  * repeated from the start, with the same result.
  */
+
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import type { Store, StoreItem, Write } from "../../store/index.ts";
 import type { BlockClaim, NetworkRecord, NodeLease, StaticClaim } from "../plan/index.ts";
 import { decodeRecord, encodeRecord, ipamKeys, readAll, readTogether, transaction } from "../plan/index.ts";
@@ -217,7 +219,7 @@ function assertComplete({ conflicts, missing }: Rebuilt): void {
     const shown = missing.slice(0, 5).join(", ");
     throw new FabricError(
       "IPAM_RECOVERY_STATE",
-      `finish the recovery: ${missing.length} ${missing.length === 1 ? "node" : "nodes"} have not reported yet (${shown}${missing.length > 5 ? ", …" : ""}); wait for them, or confirm with --gone NODE that no container of a node runs`,
+      `finish the recovery: ${count(missing.length, "node has", "nodes have")} not reported yet (${shown}${missing.length > 5 ? ", …" : ""}); wait for them, or confirm with --gone NODE that no container of a node runs`,
       { details: { missing: missing.slice(0, 100) } },
     );
   }

@@ -6,7 +6,9 @@
  * number. The receive buffer (`receiveBufferBytes`) holds the errors of a whole batch (`batchMax` errors of at
  * most 1.3 KiB each including overhead), so no reply is lost.
  */
+
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { bindSocket, closeDescriptor, openSocket, receive, send, setSocketOption } from "../libc/index.ts";
 import { refusal } from "../refusal.ts";
 import { addressFamily, flag, messageType } from "./constants.ts";
@@ -235,7 +237,7 @@ function noAnswer(what: string, errno: number): FabricError {
   const cause = errno === 0 ? {} : { cause: refusal("receive", errno) };
   return new FabricError(
     "KERNEL_NO_ANSWER",
-    `${what}: Linux sent no complete reply within ${answerTimeoutMs} ms; look for a stuck network driver in dmesg`,
+    `${what}: Linux sent no complete reply within ${formatDuration(answerTimeoutMs)}; look for a stuck network driver in dmesg`,
     cause,
   );
 }

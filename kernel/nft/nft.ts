@@ -4,9 +4,11 @@
  * synchronous sequence inside the target namespace. It reads the ruleset from a file in memory: nft opens
  * /dev/stdin by name, which fails on the socket that Node uses as a child's stdin.
  */
+
 import { spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { openMemoryFile } from "../libc/index.ts";
 import type { RecentRuns } from "./recent-runs.ts";
 
@@ -130,7 +132,7 @@ function cannotStart(program: string, cause: NodeJS.ErrnoException): FabricError
 function tooSlow(args: readonly string[], timeoutMs: number): FabricError {
   return new FabricError(
     "KERNEL_NFT_TIMEOUT",
-    `run nft ${args.join(" ")}: it timed out after ${timeoutMs} ms or was killed; look for another program that holds nftables`,
+    `run nft ${args.join(" ")}: it timed out after ${formatDuration(timeoutMs)} or was killed; look for another program that holds nftables`,
   );
 }
 

@@ -4,12 +4,14 @@
  *
  * Source: WireGuard's cross-platform configuration protocol (device/uapi.go in wireguard-go).
  */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { parseCidr, parseZonedIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { answerTimeoutMs } from "../netlink/netlink-socket.ts";
 import { refusal } from "../refusal.ts";
 import {
@@ -76,7 +78,9 @@ export class UserspaceDevice implements WireguardDevice {
 
   async #ask(verb: "get" | "set", lines: readonly string[]): Promise<string> {
     const socket = connect({ path: wireguardGoSocket(this.#name), timeout: answerTimeoutMs });
-    socket.on("timeout", () => socket.destroy(new Error(`no response within ${answerTimeoutMs} ms`)));
+    socket.on("timeout", () =>
+      socket.destroy(new Error(`no response within ${formatDuration(answerTimeoutMs)}`)),
+    );
     socket.end(`${[`${verb}=1`, ...lines].join("\n")}\n\n`);
     const response = await text(socket).catch((cause: Error) => {
       throw this.#failure(cause.message);

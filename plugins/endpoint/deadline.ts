@@ -2,8 +2,10 @@
  * Limits the wait for a result. After the deadline the caller gets an error, and the operation continues in the
  * background.
  */
+
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 
 /** @throws ENDPOINT_DEADLINE after `deadlineMs`, right after calling `onExpire` */
 export function withinDeadline<T>(
@@ -19,7 +21,7 @@ export function withinDeadline<T>(
       reject(
         new FabricError(
           "ENDPOINT_DEADLINE",
-          `${what}: the operation timed out after ${deadlineMs} ms; try again later`,
+          `${what}: the operation timed out after ${formatDuration(deadlineMs)}; try again later`,
         ),
       );
     });

@@ -148,7 +148,10 @@ export function livenessCheck(state: CatalogState, node: NodeEntry): CheckEntry 
   const cached = state.livenessChecks.get(key);
   if (cached?.node === node && cached.liveness === liveness) return cached.check;
   const { alive = false, revision = 0, changedAtMs } = liveness ?? {};
-  const check = { ...derivedLivenessCheck(node, alive, revision), ...(changedAtMs !== undefined && { changedAtMs }) };
+  const check = {
+    ...derivedLivenessCheck(node, alive, revision),
+    ...(changedAtMs !== undefined && { changedAtMs }),
+  };
   if (state.nodes.get(key) === node) state.livenessChecks.set(key, { node, liveness, check });
   return check;
 }

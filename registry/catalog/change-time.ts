@@ -8,7 +8,11 @@
 import type { CheckRecord } from "../model.ts";
 
 /** Returns the record to store in place of `stored`. */
-export function withChangeTime(check: CheckRecord, stored: CheckRecord | undefined, nowMs: number): CheckRecord {
+export function withChangeTime(
+  check: CheckRecord,
+  stored: CheckRecord | undefined,
+  nowMs: number,
+): CheckRecord {
   const changedAtMs = stored?.status === check.status ? stored.changedAtMs : Math.floor(nowMs);
   return { ...withoutChangeTime(check), ...(changedAtMs !== undefined && { changedAtMs }) };
 }

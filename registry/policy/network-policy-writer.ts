@@ -2,8 +2,10 @@
  * Writes and deletes network policies. Each has a key of its own, so that nodes receive one change at a time. Several are
  * written in transactions of at most `writesPerTxnMax`; a repeated call completes an interrupted one.
  */
+
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import { type KubernetesPolicy, plainPolicy, policyBytesMax } from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
@@ -59,7 +61,7 @@ export class NetworkPolicyWriter {
     if (all.size > networkPoliciesMax)
       throw new FabricError(
         "POLICY_LIMIT",
-        `apply ${policies.length} policies: there would be ${all.size}, the maximum is ${networkPoliciesMax}; remove some, or combine their rules`,
+        `apply ${count(policies.length, "policy")}: there would be ${all.size}, the maximum is ${networkPoliciesMax}; remove some, or combine their rules`,
         { details: { limit: "networkPoliciesMax", max: networkPoliciesMax } },
       );
     let revision = 0;

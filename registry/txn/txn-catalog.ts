@@ -84,7 +84,12 @@ export function stepService(registry: RegistryReads, draft: TxnDraft, operation:
   );
 }
 
-export function stepCheck(registry: RegistryReads, draft: TxnDraft, operation: CheckOperation, nowMs: number): Step {
+export function stepCheck(
+  registry: RegistryReads,
+  draft: TxnDraft,
+  operation: CheckOperation,
+  nowMs: number,
+): Step {
   const { record, verb } = operation;
   const node = seeNode(registry, draft, record.node);
   const name = node ?? record.node;

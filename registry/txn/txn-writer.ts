@@ -3,7 +3,7 @@
  * read are unchanged; otherwise it is planned again. A refusal is returned only by a registry that has caught up with
  * the store.
  */
-import { type Clock } from "../../base/clock/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { OperationResult, Store } from "../../store/index.ts";
 import { assertKey, assertValue } from "../kv/kv-writer.ts";

@@ -8,8 +8,10 @@
  * Cost: concurrent callers share one request. An idle server sends a shared store one request per `storeProbeMs`, and an
  * embedded store none.
  */
+
 import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { type RangeOptions, RevisionWaiters, SharedRound, type Store } from "../../store/index.ts";
 import type { StoreContact } from "../reads.ts";
 
@@ -153,7 +155,7 @@ export class Freshness {
     const lastContactMs = Math.ceil(this.#ageMs());
     return new FabricError(
       "STORE_UNAVAILABLE",
-      `confirm the server's data: no contact with the store for ${lastContactMs} ms; use another server, or read with ?stale or --stale`,
+      `confirm the server's data: no contact with the store for ${formatDuration(lastContactMs)}; use another server, or read with ?stale or --stale`,
       { details: { lastContactMs } },
     );
   }

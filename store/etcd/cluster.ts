@@ -12,10 +12,12 @@
  * Members are only asked for the store's record: some versions of etcd (3.5.28 to 3.5.31, 3.6.0 to 3.6.11) reserve
  * `Maintenance/Status` for the root user.
  */
+
 import { create } from "@bufbuild/protobuf";
 import { type ChannelCredentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { Backoff, backoffMs, type Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
 import { ambiguous, classify, unavailable } from "./call-failure.ts";
@@ -158,7 +160,7 @@ export class Cluster {
         const leftMs = endMs - clock.monotonicMs();
         if (leftMs <= 0) {
           const why = last instanceof Error ? ` (${last.message})` : "";
-          throw unavailable(action, `no member responded within ${timeoutMs} ms${why}`, last);
+          throw unavailable(action, `no member responded within ${formatDuration(timeoutMs)}${why}`, last);
         }
         try {
           await this.admit(member, backoffMs(limits.connectTimeoutMs, leftMs, round));

@@ -85,7 +85,7 @@ test("standard input has the limit and the encodings of a file", () => {
     stderr: expect.stringContaining("read standard input: it has more than 4 MiB"),
   });
   writeFileSync(inDirectory("utf16.txt"), '\uFEFF[{"key": "wide/a", "value": ""}]', "utf16le");
-  expect(piped(inDirectory("utf16.txt"), "kv", "import").stdout).toBe("imported 1 keys\n");
+  expect(piped(inDirectory("utf16.txt"), "kv", "import").stdout).toBe("imported 1 key\n");
 });
 
 test("JSON of keys has escapes for what a terminal would execute", () => {

@@ -101,7 +101,7 @@ longTest("a removal and a purge are refused while a container is connected", () 
   for (const action of ["remove", "purge"]) {
     const { status, stderr } = debian.tryRun(["apt-get", "-y", action, "heddle"]);
     expect(status).not.toBe(0);
-    expect(stderr).toContain("1 container interfaces would lose their network; stop these containers");
+    expect(stderr).toContain("containers would lose their network (interfaces: 1); stop these containers");
     expect(answers(container.address)).toBe(true);
     expect(heddle("kv", "get", "shop/motto")).toBe("woven before");
   }

@@ -13,7 +13,7 @@ const expected: readonly (readonly [command: string, prints: RegExp])[] = [
   ["kv get greeting", /^hello$/],
   ["/v1/agent/service/register", /^$/],
   ["dig ", /^127\.0\.0\.1\n$/],
-  ["heddle status", /^heddle up \d.*\nregistry +ok +1 nodes, 1 services, 0 checks, 1 keys\n/s],
+  ["heddle status", /^heddle up \d.*\nregistry +ok +1 node, 2 services, 1 check, 1 key\n/s],
 ];
 
 describe("README.md", () => {

@@ -2,6 +2,7 @@
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { type BgpSession, bgpLimits, bgpPort, lacksPort, type SpeakerStatus } from "../../../bgp/index.ts";
 
 export function bgpComponent(status: SpeakerStatus, announced: readonly Cidr[]): ComponentStatus {
@@ -10,8 +11,8 @@ export function bgpComponent(status: SpeakerStatus, announced: readonly Cidr[]):
   const learned = sessions.flatMap(({ families }) => families).reduce((sum, each) => sum + each.learned, 0);
   const counts = [
     `${established.length} of ${sessions.length} sessions established`,
-    `${announced.length} prefixes announced`,
-    `${learned} routes learned`,
+    `${count(announced.length, "prefix")} announced`,
+    `${count(learned, "route")} learned`,
     ...(ignored.length > 0 ? [`${ignored.length} not installed`] : []),
   ].join(", ");
   const unresolved = ignored.filter(({ reason }) => reason === "unresolved");

@@ -1,6 +1,8 @@
 /** The agent's connection to its servers, for use by the rest of the agent. */
+
 import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { ago } from "../../../base/text/index.ts";
 import {
   type AgentTrust,
   type AgentTrustEvent,
@@ -80,12 +82,11 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 
 export function serverComponent({ state }: ControlClient): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
-  const contact =
-    lastContactMs === undefined ? "never heard" : `last contact ${Math.round(lastContactMs)} ms ago`;
+  const contact = lastContactMs === undefined ? "never heard" : `last contact ${ago(lastContactMs)}`;
   const lostStore =
     storeSilentMs === undefined
       ? ""
-      : `, which lost its store ${Math.round(storeSilentMs)} ms ago; run \`heddle status\` there`;
+      : `, which lost its store ${ago(storeSilentMs)}; run \`heddle status\` there`;
   return {
     name: "server",
     state: connected && storeSilentMs === undefined ? "ok" : "degraded",

@@ -6,6 +6,7 @@
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { NodeIpam } from "../../../ipam/index.ts";
 
 export type IpamFacts = Pick<NodeIpam, "epoch" | "fenceStatus" | "leases" | "status">;
@@ -16,7 +17,7 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   const leases = ipam.leases();
   const fence = ipam.fenceStatus();
   const lost = claimed ? unclaimed(pools, leases, claimed) : [];
-  const used = `${leases.length} addresses in use`;
+  const used = `${count(leases.length, "address")} in use`;
   const details = { epoch: ipam.epoch(), pools, ...(lost.length > 0 && { unclaimed: lost }) };
   if (fence.kind === "fenced")
     return { name: "ipam", state: "degraded", summary: `no new addresses (${fence.why}), ${used}`, details };

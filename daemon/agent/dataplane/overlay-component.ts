@@ -1,5 +1,7 @@
 /** The overlay in `heddle status`. */
+
 import type { ComponentStatus } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { ReconcilerStatus } from "../../../overlay/index.ts";
 import { type NodePath, nodePathsMax } from "./node-paths.ts";
 
@@ -14,8 +16,8 @@ export function overlayComponent(
     name: "overlay",
     state: problemCount === 0 ? "ok" : "degraded",
     summary: problem
-      ? `${problemCount} problems, first: ${problem.message}`
-      : `${counts.endpoints} endpoints, ${counts.nodesWithBlocks} nodes with blocks${families}`,
+      ? `${count(problemCount, "problem")}, first: ${problem.message}`
+      : `${count(counts.endpoints, "endpoint")}, ${count(counts.nodesWithBlocks, "node")} with blocks${families}`,
     details: { passes, operations, problems, paths, nodes: nodes.slice(0, nodePathsMax), hasIpv6 },
   };
 }

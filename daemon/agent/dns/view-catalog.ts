@@ -11,6 +11,7 @@ import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { formatDuration } from "../../../base/text/index.ts";
 import {
   datacenterViews,
   type KeyViewItem,
@@ -273,7 +274,7 @@ export class ViewCatalog implements CatalogReader {
       giveUp.abort(
         new FabricError(
           "DAEMON_NAME_UNAVAILABLE",
-          `look up ${handle.view}: no server responded within ${this.#limits.firstAnswerMs} ms; check \`heddle status\``,
+          `look up ${handle.view}: no server responded within ${formatDuration(this.#limits.firstAnswerMs)}; check \`heddle status\``,
         ),
       ),
     );

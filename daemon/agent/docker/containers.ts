@@ -7,6 +7,7 @@
 import type { AgentBackend, ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { NodeIpam } from "../../../ipam/index.ts";
 import { type EngineClient, Registrar } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -55,9 +56,11 @@ export async function followContainers(
 function containersComponent(registrar: Registrar): ComponentStatus {
   const status = registrar.status();
   const { engine, socketPath, containers, leftOut, registrations, problems, problemCount, problem } = status;
-  const counted = `${containers} containers, ${registrations} services and names`;
+  const counted = `${count(containers, "container")}, ${count(registrations, "service or name", "services and names")}`;
   const [first] = problems;
-  const flaws = first ? `; ${problemCount} problems, first: ${first.container}: ${first.problem}` : "";
+  const flaws = first
+    ? `; ${count(problemCount, "problem")}, first: ${first.container}: ${first.problem}`
+    : "";
   const summary = {
     connected: `${socketPath}: ${counted}${flaws}`,
     lost: `${socketPath} does not respond (${problem ?? "no response"}); kept: ${counted}`,

@@ -9,6 +9,7 @@ import { hostCidr } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isErrorCode, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { formatDuration } from "../../../base/text/index.ts";
 import type { ControlClient, ViewHandle } from "../../../control/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import type { PublishedPort } from "../../../overlay/index.ts";
@@ -186,7 +187,10 @@ async function withinTime<T>(
   const controller = new AbortController();
   const timer = clock.setTimer(changeMs, () =>
     controller.abort(
-      new FabricError("IPAM_UNAVAILABLE", `${what}: no server responded within ${changeMs} ms; try again`),
+      new FabricError(
+        "IPAM_UNAVAILABLE",
+        `${what}: no server responded within ${formatDuration(changeMs)}; try again`,
+      ),
     ),
   );
   try {

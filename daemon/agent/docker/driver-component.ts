@@ -1,6 +1,8 @@
 /** The Docker driver in `heddle status`: it is degraded while engines cannot find it or containers wait for it. */
+
 import { existsSync, statSync } from "node:fs";
 import type { ComponentStatus } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { type DockerJournal, type RestarterStatus, specPath } from "../../../plugins/index.ts";
 import type { PluginSocket } from "./plugin-socket.ts";
 
@@ -24,7 +26,9 @@ export function driverComponent(facts: DriverFacts): ComponentStatus {
   return {
     name: "docker-driver",
     state: problem === undefined ? "ok" : "degraded",
-    summary: problem ?? `${networks.length} Docker networks, ${endpoints} endpoints; ${sockets.join(", ")}`,
+    summary:
+      problem ??
+      `${count(networks.length, "Docker network")}, ${count(endpoints, "endpoint")}; ${sockets.join(", ")}`,
     details: { sockets, networks, endpoints, ...(waiting.length > 0 && { waiting }) },
   };
 }

@@ -3,9 +3,11 @@
  * failure of one part does not stop the others. Files go last and only after a complete purge, because the next attempt
  * needs the journal. No process of this node may run meanwhile, except beside a dry run.
  */
+
 import { existsSync, rmSync } from "node:fs";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { type Kernel, openKernel } from "../../../kernel/index.ts";
 import type { Problem } from "../../../overlay/index.ts";
 import type { AgentPart, Purge } from "../agent-part.ts";
@@ -86,7 +88,7 @@ function assertComplete(problems: readonly Problem[]): void {
   if (!first) return;
   throw new FabricError(
     "DAEMON_PURGE_INCOMPLETE",
-    `purge: ${first.message}; ${problems.length} steps failed, all others are done; run the purge again`,
+    `purge: ${first.message}; ${count(problems.length, "step")} failed, all others are done; run the purge again`,
     { details: { problems } },
   );
 }

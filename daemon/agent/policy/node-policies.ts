@@ -9,6 +9,7 @@ import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { ControlClient, ViewChange, ViewHandle } from "../../../control/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
@@ -164,16 +165,18 @@ export class NodePolicies {
     const flaws = [
       ...(problem ? [`the packet filter is not up to date: ${problem.message}`] : []),
       ...(this.#damaged > 0
-        ? [`${this.#damaged} policies cannot be read; install the servers' release`]
+        ? [`${count(this.#damaged, "policy")} cannot be read; install the servers' release`]
         : []),
-      ...(unknown > 0 ? [`${unknown} endpoints wait for their labels`] : []),
+      ...(unknown > 0
+        ? [`${count(unknown, "endpoint waits for its labels", "endpoints wait for their labels")}`]
+        : []),
     ];
     return [
       {
         name: "policies",
         state: problem || this.#damaged > 0 ? "degraded" : "ok",
         summary: [
-          `${counted(this.#policies.length, "policy restricts", "policies restrict")} ingress of ${counted(ingress, "endpoint", "endpoints")} and egress of ${egress}`,
+          `${count(this.#policies.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
           ...flaws,
         ].join("; "),
         details: {
@@ -329,8 +332,4 @@ export class NodePolicies {
       ),
     );
   }
-}
-
-function counted(count: number, one: string, several: string): string {
-  return `${count} ${count === 1 ? one : several}`;
 }

@@ -12,6 +12,7 @@ import { locatedError } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { KeyedQueue } from "../../../base/queue/index.ts";
+import { count } from "../../../base/text/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
@@ -87,7 +88,7 @@ export class DefinitionFolder {
     const [first] = this.#problems;
     if (first === undefined) return;
     const more = this.#problems.length - 1;
-    const rest = more > 0 ? `; ${more} more problems are in the log` : "";
+    const rest = more > 0 ? `; ${count(more, "more problem is", "more problems are")} in the log` : "";
     throw new FabricError("FILES_READ_FAILED", `${messageOf(first)}${rest}`, { cause: first });
   }
 
@@ -97,13 +98,14 @@ export class DefinitionFolder {
     if (first === undefined && this.#files.length === 0) return [];
     const services = [...this.#origins.keys()].filter((subject) => subject.startsWith("service ")).length;
     const checks = this.#origins.size - services;
-    const counted = `services: ${services}, checks: ${checks}, from ${this.#options.folder}`;
+    const counted = `${count(services, "service")} and ${count(checks, "check")} from ${this.#options.folder}`;
     const flaws =
-      first === undefined ? "" : `; ${this.#problems.length} problems, first: ${messageOf(first)}`;
+      first === undefined ? "" : `; ${count(this.#problems.length, "problem")}, first: ${messageOf(first)}`;
     const problems = this.#problems.map(messageOf);
     const state = first === undefined ? "ok" : "degraded";
     const warnings = warningsOf(this.#files);
-    const notes = warnings.length === 0 ? "" : `; ${warnings.length} warnings, first: ${warnings[0]}`;
+    const notes =
+      warnings.length === 0 ? "" : `; ${count(warnings.length, "warning")}, first: ${warnings[0]}`;
     const details = { folder: this.#options.folder, services, checks, problems, warnings };
     return [{ name: "definitions", state, summary: `${counted}${flaws || notes}`, details }];
   }

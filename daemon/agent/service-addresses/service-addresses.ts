@@ -9,6 +9,7 @@
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
+import { count } from "../../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
   type BalancedServiceItem,
@@ -117,7 +118,7 @@ export class ServiceAddresses {
       {
         name: serviceRangesName,
         state: trouble === undefined ? "ok" : "degraded",
-        summary: trouble ?? `${services} services in ${this.#ranges.join(" and ")}`,
+        summary: trouble ?? `${count(services, "service")} in ${this.#ranges.join(" and ")}`,
       },
     ];
   }

@@ -1,6 +1,8 @@
 /** The parts for the sessions of agents: the control protocol, and the recovery of the address plan, which ends them. */
+
 import { join } from "node:path";
 import { createApi } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { ControlServer } from "../../../control/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
 import { serveForwarded, serveForwardedStreams } from "../../process/http/forwarding.ts";
@@ -58,7 +60,7 @@ export const controlPart = serverPart({
       status: () => {
         const { sessions, views, gate } = control.status();
         const details = { sessions, views, ...gate };
-        return [{ name: "control", state: "ok", summary: `${sessions} agents connected`, details }];
+        return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
       },
     };
   },

@@ -1,4 +1,5 @@
 /** The parts that only report, on several other parts. */
+import { ago } from "../../../base/text/index.ts";
 import { serverReleaseComponents } from "../releases.ts";
 import { serverMetrics } from "../server-meter.ts";
 import { serverPart } from "../server-part.ts";
@@ -22,7 +23,7 @@ export const overviewPart = serverPart({
           state: following ? "ok" : "degraded",
           summary: following
             ? engine
-            : `${engine}: last contact ${lastContactMs} ms ago; only ?stale reads work; check the store and the network to it`,
+            : `${engine}: last contact ${ago(lastContactMs)}; only ?stale reads work; check the store and the network to it`,
           ...(following && storage.writes.components()[0]),
           // With several servers, one reclaims blocks and ends sessions.
           details: { reclaims: singletons.working },

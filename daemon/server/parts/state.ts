@@ -1,4 +1,5 @@
 /** The parts with the server's state: the store, its copy in memory, and the address plan. */
+import { count } from "../../../base/text/index.ts";
 import { gatheringMark, PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
 import { isShared, openStore } from "../../../store/index.ts";
@@ -55,12 +56,15 @@ export const registryPart = serverPart({
     return {
       value: { registry, writer: new RegistryWriter({ store, registry, clock, ...limits?.registry }) },
       status: () => {
-        const { nodes, services, checks, keys, damaged, waiters } = registry.status();
+        const { nodes, checks, keys, damaged, waiters } = registry.status();
+        // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.
+        const services = registry.serviceNames().size;
+        const livenessChecks = registry.nodes().filter(({ fabric }) => fabric).length;
         return [
           {
             name: "registry",
             state: damaged === 0 ? "ok" : "degraded",
-            summary: `${nodes} nodes, ${services} services, ${checks} checks, ${keys} keys`,
+            summary: `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
             details: { revision: registry.index, waiters, damaged },
           },
         ];

@@ -1,6 +1,13 @@
 /** Reports a failure: one sentence or JSON object on standard error, and an exit status for scripts. */
 import { type ErrorCode, FabricError, isFabricError } from "../base/errors/index.ts";
-import { printable, printableJson, printableLines, systemReason } from "../base/files/index.ts";
+import {
+  logsToJournal,
+  printable,
+  printableJson,
+  printableLines,
+  priorityPrefixes,
+  systemReason,
+} from "../base/files/index.ts";
 
 const usage: readonly ErrorCode[] = [
   "CLI_USAGE",
@@ -38,6 +45,8 @@ export function exitStatusOf(error: unknown): number {
 
 export function reportError(thrown: unknown, json: boolean): void {
   const error = systemError(thrown) ?? thrown;
+  // `journalctl -p warning` must show why a unit failed.
+  if (logsToJournal()) process.stderr.write(priorityPrefixes.error);
   if (isFabricError(error)) {
     process.stderr.write(
       json ? `${printableJson({ error })}\n` : `heddle: ${printable(error.message)} [${error.code}]\n`,

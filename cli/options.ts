@@ -3,7 +3,7 @@
 import { type Cidr, parseCidr } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
-import type { LogLevel } from "../daemon/index.ts";
+import type { LogFormat, LogLevel } from "../daemon/index.ts";
 import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import type { LimitSettings } from "./config/limit-settings.ts";
@@ -32,6 +32,7 @@ export interface ProcessFlags {
 }
 
 export interface ListeningFlags extends ProcessFlags {
+  readonly logFormat?: LogFormat;
   readonly http: string;
   readonly httpHost?: readonly string[];
   readonly https?: string;

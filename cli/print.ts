@@ -7,6 +7,16 @@ export function print(options: { readonly json?: boolean }, value: unknown, text
   process.stdout.write(`${options.json ? printableJson(value) : printableLines(text())}\n`);
 }
 
+/** Prints a secret alone on standard output, so that `> FILE` saves a usable file. The advice goes to standard error. */
+export function printSecret(
+  options: { readonly json?: boolean },
+  value: { readonly token: string },
+  advice: string,
+): void {
+  print(options, value, () => value.token);
+  if (!options.json) process.stderr.write(`\n${printableLines(advice)}\n`);
+}
+
 /** Prints the completed or planned changes of an installation. */
 export function printActions(options: { readonly json?: boolean }, actions: readonly InstallAction[]): void {
   const lines = actions.map(({ kind, path }) => `${kind.padEnd(7)}${path}`);

@@ -27,7 +27,14 @@ export { httpsRefreshMs } from "./process/http/pem-files.ts";
 export { handOverMs } from "./process/http/shared-ports.ts";
 export { type ProcessLimits, resourceLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
-export { type Log, type LogLevel, openLog, type ProcessLog } from "./process/log.ts";
+export {
+  type Log,
+  type LogFormat,
+  type LogLevel,
+  openLog,
+  type ProcessLog,
+  standardError,
+} from "./process/log.ts";
 export {
   type AgentOptions,
   apiSockets,

@@ -1,6 +1,5 @@
 /** `heddle up`: server and agent in one process. They use the same protocol as over a network, on a Unix socket. */
 
-import type { ComponentStatus } from "../api/index.ts";
 import type { Cidr } from "../base/addr/index.ts";
 import { type RunningAgent, runAgent } from "./agent/agent.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
@@ -11,10 +10,7 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
     ServerOptions,
     "store" | "grpc" | "mesosDomain" | "acl" | "aclInitialToken" | "defaultPool" | "serviceRanges"
-  > & {
-    /** Describes an option that has no effect, for `heddle status`. */
-    readonly ignored?: string;
-  };
+  >;
 
 export interface RunningUp extends RunningAgent {
   /** Pools of the default network. */
@@ -25,12 +21,9 @@ export interface RunningUp extends RunningAgent {
 export function startUp(options: UpOptions): Promise<RunningUp> {
   return startOrUnwind(async (teardown) => {
     const server = await runServer(options, teardown);
-    const ignored: readonly ComponentStatus[] =
-      options.ignored === undefined
-        ? []
-        : [{ name: "configuration", state: "degraded", summary: options.ignored }];
-    const local = { ...server, status: async () => [...ignored, ...(await server.status())] };
-    const agent = await runAgent({ ...options, servers: [server.localAddress] }, teardown, local);
+    // The server's rows include the configuration.
+    const { configuration: _, ...ofAgent } = options;
+    const agent = await runAgent({ ...ofAgent, servers: [server.localAddress] }, teardown, server);
     return { ...agent, containerPools: server.containerPools };
   });
 }

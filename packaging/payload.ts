@@ -39,7 +39,8 @@ export function writePayload(
   for (const name of readdirSync(release).filter((each) => !texts.includes(each)))
     copy(join(release, name), `${home}/dist/release/${name}`);
   for (const name of ["heddle", "fit-node.cjs"]) copy(join(root, "cli", name), `${home}/cli/${name}`);
-  copy(join(import.meta.dirname, "leave-host"), `${home}/leave-host`);
+  for (const script of ["first-installation", "leave-host"])
+    copy(join(import.meta.dirname, script), `${home}/${script}`);
   const { name, version, license } = manifest;
   writeFileSync(
     to(`${home}/package.json`),
@@ -76,7 +77,7 @@ function settleModes(directory: string): void {
     const path = join(entry.parentPath, entry.name);
     if (entry.isDirectory()) chmodSync(path, 0o755);
     else if (entry.isFile())
-      chmodSync(path, /\/(cli\/heddle|bin\/node|leave-host)$/.test(path) ? 0o755 : 0o644);
+      chmodSync(path, /\/(cli\/heddle|bin\/node|first-installation|leave-host)$/.test(path) ? 0o755 : 0o644);
   }
   chmodSync(join(directory, configuration), 0o600);
   chmodSync(directory, 0o755);

@@ -51,6 +51,8 @@ export interface RegistryWriterOptions {
   readonly newId?: () => string;
   readonly kvValueBytesMax?: number;
   readonly sessionsMax?: number;
+  /** Called when a transaction has changed a check, which is how external programs report their results. */
+  readonly onCheckWritten?: (before: CheckRecord, after: CheckRecord) => void;
 }
 
 export class RegistryWriter implements RegistryWrites {
@@ -65,6 +67,7 @@ export class RegistryWriter implements RegistryWrites {
   readonly #txns: TxnWriter;
   readonly #history: HistoryWriter;
   readonly #snapshots: SnapshotWriter;
+  readonly #onCheckWritten: RegistryWriterOptions["onCheckWritten"];
   readonly #perNode = writeQueue();
   readonly #ruleWrites = writeQueue();
   readonly #sessionQuota: Quota;
@@ -75,6 +78,7 @@ export class RegistryWriter implements RegistryWrites {
     this.#store = options.store;
     this.#registry = options.registry;
     this.#clock = options.clock;
+    this.#onCheckWritten = options.onCheckWritten;
     this.#catalog = new CatalogWriter(options.store, options.registry, options.clock);
     const keeping = withHistory(options.store, options.registry, options.clock);
     const valueBytesMax = options.kvValueBytesMax ?? kvValueBytesMax;
@@ -194,7 +198,16 @@ export class RegistryWriter implements RegistryWrites {
   }
 
   async txn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {
-    return this.#seen(await this.#txns.run(operations, authorize));
+    const stored = ({ node, id }: CheckRecord) => this.#registry.checkOfNode(node, id);
+    const checks = operations.flatMap(
+      (each) => (each.kind === "check" && each.verb !== "get" && stored(each.record)) || [],
+    );
+    const answer = await this.#seen(await this.#txns.run(operations, authorize));
+    for (const before of new Set(checks)) {
+      const after = stored(before);
+      if (after && after !== before) this.#onCheckWritten?.(before, after);
+    }
+    return answer;
   }
 
   async staleTxn(operations: readonly TxnOperation[], authorize?: () => void): Promise<TxnAnswer> {

@@ -4,7 +4,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
-import { print } from "../print.ts";
+import { print, printSecret } from "../print.ts";
 import { table } from "../table.ts";
 
 export async function show(options: RemoteOptions): Promise<void> {
@@ -53,11 +53,10 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
     ? "known nodes may join with any key"
     : "known nodes must join with their current key";
   const after = readmits ? `\nWhen all nodes have joined, revoke the token:\n  heddle token rm ${id}` : "";
-  print(
+  printSecret(
     options,
     token,
-    () =>
-      `${token.token}\n\nThe token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server HOST:8502 --join-token TOKEN${after}`,
+    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server HOST:8502 --join-token TOKEN${after}`,
   );
 }
 

@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { systemClock as clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { losslessBytes, losslessText, printableLines, readBytes, readText } from "../../base/files/index.ts";
-import { type LogLevel, openLog } from "../../daemon/index.ts";
+import { type LogFormat, type LogLevel, openLog, standardError } from "../../daemon/index.ts";
 import {
   authorTypes,
   evaluate,
@@ -40,6 +40,7 @@ interface RenderFlags extends RemoteOptions {
   readonly types?: boolean;
   readonly timeout: string;
   readonly logLevel: LogLevel;
+  readonly logFormat?: LogFormat;
 }
 
 interface Plan {
@@ -59,7 +60,7 @@ export async function render(name: string | undefined, flags: RenderFlags): Prom
   const { template, output, commands } = planOf(name, flags);
   const quiet = { minMs: duration("--quiet", flags.quiet), maxMs: duration("--quiet-max", flags.quietMax) };
   const timeoutMs = duration("--timeout", flags.timeout);
-  const log = openLog(flags.logLevel, "render");
+  const log = openLog(flags.logLevel, "render", standardError(flags.logFormat));
   const write = (files: Files) => publishFiles(placed(name, files, output), commands);
   const publish = (files: Files) =>
     name === "nginx" && output !== undefined

@@ -4,11 +4,14 @@
  */
 
 import type { Cidr } from "../../base/addr/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
 import type { Reread } from "../config/configured.ts";
 import type { ProcessFlags } from "../options.ts";
+import { nameProcess } from "../process-name.ts";
+import { type ReloadResult, removeReloadResult, writeReloadResult } from "../reload-result.ts";
 import { notifyReady } from "../service-manager.ts";
 import { table } from "../table.ts";
 
@@ -32,6 +35,8 @@ export interface ProcessPlan<Flags, Options> {
   readonly live: Readonly<Partial<Record<keyof Flags, (next: Options, running: Options) => boolean>>>;
   readonly where: Readonly<Record<string, string>>;
   readonly hint?: string;
+  /** Mistakes in the configuration with which the process runs all the same. */
+  readonly problems?: readonly string[];
 }
 
 export async function runProcess<Flags extends ProcessFlags, Options>(
@@ -40,12 +45,14 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
   const { role, flags, optionsOf, hint = "" } = plan;
   const options = optionsOf(flags);
   const giveBack = claimRole(flags.runDir, role);
-  const reload = reloader(plan, options);
-  process.on("SIGHUP", reload);
+  nameProcess();
+  const { reload, configuration } = reloader(plan, options);
+  const onHangup = () => void reload();
+  process.on("SIGHUP", onHangup);
   // Clock timers do not keep a process alive, and a process without clients has no other handles.
   const alive = setInterval(() => undefined, 60_000);
   try {
-    const running = await plan.start(options);
+    const running = await plan.start({ ...options, configuration });
     const stopRequested = signalled();
     const readyMs = Math.round(process.uptime() * 1000);
     const { notJoined, containerPools: pools = [] } = running;
@@ -67,17 +74,19 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     await running.stop();
   } finally {
     clearInterval(alive);
-    process.off("SIGHUP", reload);
+    process.off("SIGHUP", onHangup);
+    removeReloadResult(flags.runDir, role);
     giveBack();
   }
 }
 
-/** Applies all changed settings or none. Logs the settings that need a restart at every reload until the restart. */
+/** Applies all changed settings or none. Reports the settings that need a restart at every reload until the restart. */
 function reloader<Flags extends ProcessFlags, Options>(
-  { flags, reread, log, optionsOf, live }: ProcessPlan<Flags, Options>,
+  { role, flags, reread, log, optionsOf, live, problems = [] }: ProcessPlan<Flags, Options>,
   running: Options,
-): () => void {
+) {
   const current = new Map<string, unknown>(Object.entries(flags));
+  let result: ReloadResult = { reloads: 0, needRestart: [] };
   const use = (next: Flags) => {
     const options = optionsOf(next);
     log.level = next.logLevel;
@@ -88,16 +97,39 @@ function reloader<Flags extends ProcessFlags, Options>(
     ][])
       if (take(options, running)) current.set(name, next[name as keyof Flags]);
     const names = new Set([...current.keys(), ...Object.keys(next)]);
-    const waiting = [...names].filter(
-      (name) => JSON.stringify(current.get(name)) !== JSON.stringify(next[name as keyof Flags]),
-    );
-    log.info({}, "settings and certificates reloaded");
-    if (waiting.length > 0) log.warn({ settings: waiting.map(flagName) }, "changed settings need a restart");
+    return [...names]
+      .filter((name) => JSON.stringify(current.get(name)) !== JSON.stringify(next[name as keyof Flags]))
+      .map(flagName);
   };
-  return () => {
-    reread(use).catch((error: unknown) =>
-      log.error({ error }, "reload failed; the previous settings stay in use"),
-    );
+  const publish = () => {
+    try {
+      writeReloadResult(flags.runDir, role, result);
+    } catch (error) {
+      log.error({ error }, "record the result of a reload");
+    }
+  };
+  publish();
+  return {
+    async reload(): Promise<void> {
+      try {
+        const needRestart = await reread(use);
+        result = { reloads: result.reloads + 1, needRestart };
+        log.info({}, "settings and certificates reloaded");
+        if (needRestart.length > 0) log.warn({ settings: needRestart }, "changed settings need a restart");
+      } catch (error) {
+        result = { ...result, reloads: result.reloads + 1, refusal: messageOf(error) };
+        log.error({ error }, "reload failed; the previous settings stay in use");
+      }
+      publish();
+    },
+    configuration() {
+      const { refusal, needRestart } = result;
+      const refused = `the last reload failed, and so would a restart: ${refusal}; then run \`heddle reload\``;
+      return {
+        problems: refusal === undefined ? problems : [...problems, refused],
+        notes: needRestart.length > 0 ? [`restart heddle ${role} to apply ${needRestart.join(", ")}`] : [],
+      };
+    },
   };
 }
 

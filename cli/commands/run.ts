@@ -11,7 +11,9 @@ import {
   openLog,
   type ProcessLog,
   parseHostPort,
+  type Role,
   type ServerOptions,
+  standardError,
   startAgent,
   startServer,
   startUp,
@@ -47,7 +49,7 @@ type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly
 type JoiningFlags = AgentFlags & { readonly server?: readonly string[] };
 
 export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: string): Promise<void> {
-  const log = openLog(flags.logLevel, "up");
+  const log = logOf(flags, "up");
   const storeFile = join(flags.dataDir, "store.sqlite");
   const store = `sqlite:${storeFile}`;
   const ignored = await ignoredStore(storeFile, config);
@@ -64,10 +66,10 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: strin
       ...defaultPoolOption(now),
       ...serviceRangeOption(now),
       store,
-      ...(ignored !== undefined && { ignored }),
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
     }),
     start: startUp,
+    problems: ignored === undefined ? [] : [ignored],
     live: liveOfAgent,
     where: {
       HTTP: `http://${flags.http}`,
@@ -96,6 +98,12 @@ async function ignoredStore(storeFile: string, config: string | undefined): Prom
   throw new FabricError("CLI_USAGE", `found a fabric: ${problem}`);
 }
 
+/** Packages choose the default (packaging/first-installation), which the configuration file overrides. */
+function logOf({ logLevel, logFormat }: ListeningFlags, role: Role): ProcessLog {
+  const byDefault = process.env["HEDDLE_DEFAULT_LOG_FORMAT"] === "text" ? "text" : undefined;
+  return openLog(logLevel, role, standardError(logFormat ?? byDefault));
+}
+
 function withOwnAddresses(flags: SharingServerFlags): ServerFlags {
   const { serverHttp: http = flags.http, serverHttps: https = flags.https } = flags;
   return { ...flags, http, ...(https !== undefined && { https }) };
@@ -107,7 +115,7 @@ export async function server(
 ): Promise<void> {
   const flags = withOwnAddresses(given);
   const reread: Reread<ServerFlags> = (use) => rereadGiven((now) => use(withOwnAddresses(now)));
-  const log = openLog(flags.logLevel, "server");
+  const log = logOf(flags, "server");
   const storeOf = ({ store, dataDir }: ServerFlags) => store ?? `sqlite:${join(dataDir, "store.sqlite")}`;
   await runProcess({
     role: "server",
@@ -139,7 +147,7 @@ export async function server(
 }
 
 export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): Promise<void> {
-  const log = openLog(flags.logLevel, "agent");
+  const log = logOf(flags, "agent");
   await runProcess({
     role: "agent",
     flags,

@@ -2,7 +2,7 @@
 import { count } from "../../base/text/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
-import { print } from "../print.ts";
+import { print, printSecret } from "../print.ts";
 import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
@@ -27,11 +27,10 @@ export async function create(options: CreateOptions): Promise<void> {
     datacenter === undefined
       ? [nodes, "heddle agent --server HOST:8502 --join-token TOKEN"]
       : [`a link from datacenter ${datacenter}`, "heddle link add NAME --server HOST:8502 --token TOKEN"];
-  print(
+  printSecret(
     options,
     token,
-    () =>
-      `${token.token}\n\nThe token admits ${whom} until ${timeOf(expiresAtMs)}. It is shown only once:\n  ${command}`,
+    `The token admits ${whom} until ${timeOf(expiresAtMs)}. It is shown only once:\n  ${command}\nThe server must listen for other hosts, for example with \`grpc: 0.0.0.0:8502\`.`,
   );
 }
 

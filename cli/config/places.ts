@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { isFabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { configPath } from "./configured.ts";
 
 const places = { runDir: "run-dir", dataDir: "data-dir" } as const;
@@ -29,6 +29,14 @@ export async function findPlaces(command: Command): Promise<void> {
     }
   } catch (error) {
     // The file can be private because of its secrets; other users get the default places.
+    if (
+      isDown &&
+      isFabricError(error, "FILES_READ_FAILED") &&
+      (error.cause as NodeJS.ErrnoException)?.code === "EACCES"
+    )
+      throw new FabricError("CLI_PERMISSION", `read ${path}: permission denied; run the command as root`, {
+        cause: error,
+      });
     if (isDown || !isFabricError(error, "FILES_READ_FAILED")) throw error;
   }
 }

@@ -76,6 +76,7 @@ export function stored(command: Command): Command {
 /** Options of every process that listens. */
 export function listening(command: Command): Command {
   return configurable(running(command))
+    .addOption(logFormatOption())
     .option("--insecure", "use gRPC without TLS, and allow plain HTTP on addresses other than loopback")
     .option(
       "--http-host <name...>",
@@ -213,6 +214,15 @@ export function logLevelOption(): Option {
   return new Option("--log-level <level>", "lowest level that is logged to standard error")
     .choices(["debug", "info", "warn", "error"])
     .default("info");
+}
+
+export function logFormatOption(): Option {
+  return new Option(
+    "--log-format <format>",
+    "format of the log; text has the priorities of journald (default: json, but text on a terminal and in new package installations)",
+  )
+    .choices(["json", "text"])
+    .env("HEDDLE_LOG_FORMAT");
 }
 
 /** For commands that only read keys or the catalog. */

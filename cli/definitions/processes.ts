@@ -1,8 +1,8 @@
-/** `heddle up | server | agent | down`. */
+/** `heddle up | server | agent | reload | down`. */
 import { type Command, Option } from "commander";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ServerFlags } from "../options.ts";
-import { agentOptions, configurable, define, listening, running, stored } from "./options.ts";
+import { agentOptions, configurable, define, listening, runDirOption, running, stored } from "./options.ts";
 
 const aclPolicy = [
   "--acl <policy>",
@@ -96,6 +96,16 @@ export function defineProcesses(program: Command): void {
         (await import("../commands/run.ts")).agent(flags, reread),
       ),
     );
+  define(
+    program,
+    "reload",
+    "let Heddle on this node read its configuration again; fails if the configuration is wrong",
+    "heddle reload",
+  )
+    .option("--pid <pid>", "reload only this process, as the systemd units do")
+    .addOption(runDirOption("directory of the sockets and the PID file"))
+    .option("--json", "print JSON")
+    .action(async (options) => (await import("../commands/reload.ts")).reload(options));
   configurable(
     running(
       define(

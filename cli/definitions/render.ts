@@ -1,6 +1,6 @@
 /** `heddle render`. */
 import type { Command } from "commander";
-import { define, logLevelOption, remote } from "./options.ts";
+import { define, logFormatOption, logLevelOption, remote } from "./options.ts";
 
 export function defineRender(program: Command): void {
   remote(
@@ -39,5 +39,6 @@ export function defineRender(program: Command): void {
     .option("--timeout <duration>", "with --once and --dry-run: time to wait for missing data", "30s")
     .option("--types", "print the types for modules, and exit; save them as heddle.d.ts")
     .addOption(logLevelOption())
+    .addOption(logFormatOption())
     .action(async (module, options) => (await import("../commands/render.ts")).render(module, options));
 }

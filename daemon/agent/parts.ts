@@ -2,6 +2,7 @@
  * The parts of the agent, in order. A part stands after the parts that it needs. Parts open, start and serve from top to
  * bottom; they stop and are purged from bottom to top. A new part goes to the end, unless a comment here says otherwise.
  */
+import { configurationPart } from "../process/configuration-part.ts";
 import type { AgentPart } from "./agent-part.ts";
 import { bgpPart } from "./bgp/part.ts";
 import { cniPart } from "./cni/part.ts";
@@ -50,5 +51,6 @@ export const agentParts: readonly AgentPart[] = [
   releasesPart,
   hostWatchPart,
   descriptorsPart,
+  configurationPart,
   httpPart,
 ];

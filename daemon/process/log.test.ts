@@ -1,18 +1,38 @@
 import { stripVTControlCharacters } from "node:util";
 import { expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
-import { loggedFields, openLog, readableLine } from "./log.ts";
+import { loggedFields, openLog } from "./log.ts";
+import { textLine } from "./log-text.ts";
 
 const time = new Date(2026, 0, 2, 3, 4, 5).getTime();
 
 function line(fields: object, msg = "disconnected"): string {
-  return stripVTControlCharacters(readableLine({ level: 40, time, role: "up", ...fields, msg }));
+  return stripVTControlCharacters(textLine({ level: 40, time, role: "up", ...fields, msg }, "terminal"));
 }
 
 test("a terminal gets one readable line for each entry", () => {
   const error = new FabricError("API_CLOSING", "the process is stopping");
   expect(line({ address: "192.0.2.1:8502", error: error.toJSON(), tries: 3 })).toBe(
     '03:04:05 warn  disconnected  address=192.0.2.1:8502  error="the process is stopping [API_CLOSING]"  tries=3\n',
+  );
+});
+
+test.each([
+  [20, "journal", "<7>debug stop\n"],
+  [30, "journal", "<6>info  stop\n"],
+  [40, "journal", "<4>warn  stop\n"],
+  [50, "file", "<3>1970-01-01T00:00:00.000Z error stop\n"],
+] as const)("level %i has its priority in a %s", (level, reader, text) => {
+  expect(textLine({ level, time: 0, role: "up", msg: "stop" }, reader)).toBe(text);
+});
+
+test("text has no stack trace; only an error without a code names its place", () => {
+  const refused = Object.assign(new AggregateError([new Error("connect ::1")], ""), { code: "ECONNREFUSED" });
+  expect(line(loggedFields({ steps: [{ error: refused }] }))).toContain(
+    'steps=[{"error":"connect ::1 [ECONNREFUSED]"}]',
+  );
+  expect(line(loggedFields({ error: new TypeError("no x") }))).toMatch(
+    /error="no x \(at \S*log\.test\.ts[:\d]+\)"\n$/,
   );
 });
 

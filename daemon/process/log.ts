@@ -1,15 +1,15 @@
 /**
- * The process's log on standard error: readable lines on a terminal, JSON lines everywhere else. Both are written
+ * The process's log on standard error: JSON lines, or text (log-text.ts). Both are written
  * synchronously, so that the last line before a crash is not lost. Modules get the narrow `Log` interface; only this
  * file uses pino.
  */
 import { writeSync } from "node:fs";
 import { isatty } from "node:tty";
-import { styleText } from "node:util";
 import { type DestinationStream, destination, pino } from "pino";
 import type { LogEntry } from "../../api/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import { printable, printableJsonText } from "../../base/files/index.ts";
+import { logsToJournal, printableJsonText } from "../../base/files/index.ts";
+import { textLine } from "./log-text.ts";
 
 export interface Log {
   debug(fields: object, message: string): void;
@@ -22,6 +22,7 @@ export interface Log {
 
 const severities = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof severities)[number];
+export type LogFormat = "json" | "text";
 
 /** The log, with settings that may change while the process runs. */
 export interface ProcessLog extends Log {
@@ -29,11 +30,7 @@ export interface ProcessLog extends Log {
 }
 
 /** A follower may ask for a lower level than that of the process; the output does not get those entries. */
-export function openLog(
-  level: LogLevel,
-  role: string,
-  output = isatty(2) ? terminal : jsonLines(),
-): ProcessLog {
+export function openLog(level: LogLevel, role: string, output = standardError()): ProcessLog {
   const options = { level: "debug", base: { role }, formatters: { log: loggedFields } };
   const followers = new Set<{ readonly level: LogLevel; readonly listener: (entry: LogEntry) => void }>();
   let line = "";
@@ -75,53 +72,27 @@ export function openLog(
   return log;
 }
 
-function jsonLines(): DestinationStream {
+/** Returns standard error as the output of a log. Without a format, a terminal gets text and all others JSON. */
+export function standardError(format: LogFormat = isatty(2) ? "text" : "json"): DestinationStream {
+  if (format === "text" && isatty(2)) return terminal;
   const stream = destination({ fd: 2, sync: true });
   // The process continues even if the reader of the log is gone.
   stream.on("error", () => undefined);
-  return stream;
+  if (format === "json") return stream;
+  const reader = logsToJournal() ? "journal" : "file";
+  return { write: (line) => stream.write(textLine(JSON.parse(line), reader)) };
 }
 
+/** Unlike pino's stream, this does not keep the lines that it could not write. */
 const terminal: DestinationStream = {
   write: (line) => {
     try {
-      writeSync(2, readableLine(JSON.parse(line) as Readonly<Record<string, unknown>>));
+      writeSync(2, textLine(JSON.parse(line), "terminal"));
     } catch {
       // The terminal was closed.
     }
   },
 };
-
-const levels: Readonly<Record<number, readonly [name: string, colour: "gray" | "cyan" | "yellow" | "red"]>> =
-  {
-    20: ["debug", "gray"],
-    30: ["info ", "cyan"],
-    40: ["warn ", "yellow"],
-    50: ["error", "red"],
-  };
-
-/** `12:03:04 warn  disconnected  address=192.0.2.1:8502 error="…"`, in local time. */
-export function readableLine({
-  level,
-  time,
-  role: _,
-  msg,
-  ...fields
-}: Readonly<Record<string, unknown>>): string {
-  const [name, colour] = levels[Number(level)] ?? ["?????", "red"];
-  const at = new Date(Number(time)).toTimeString().slice(0, 8);
-  const rest = Object.entries(fields).map(([field, value]) => `  ${field}=${shown(value)}`);
-  const shownLevel = styleText(colour, name, { stream: process.stderr });
-  return `${at} ${shownLevel} ${printable(String(msg))}${printable(rest.join(""))}\n`;
-}
-
-function shown(value: unknown): string {
-  if (typeof value === "object" && value !== null && "message" in value) {
-    const { code, message } = value as { readonly code?: unknown; readonly message: unknown };
-    return JSON.stringify(code === undefined ? message : `${message} [${code}]`);
-  }
-  return typeof value === "string" && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
-}
 
 /** Levels of fields and causes that are searched for errors; ends cycles. */
 const errorDepthMax = 6;

@@ -33,6 +33,8 @@ export interface ProcessOptions {
   readonly insecure: boolean;
   readonly limits?: ProcessLimits;
   readonly log: Log;
+  /** Returns the differences between the running process and its configuration, for the status. */
+  readonly configuration?: () => { readonly problems: readonly string[]; readonly notes: readonly string[] };
 }
 
 export interface ServerOptions extends ProcessOptions {

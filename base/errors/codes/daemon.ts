@@ -61,6 +61,11 @@ export const daemonCodes = [
    */
   "DAEMON_PART_ORDER",
   /**
+   * A running process refused its changed configuration, or did not answer. It keeps its previous settings.
+   * Fix: Correct the file as the message says, and reload again. A restart with this file would fail.
+   */
+  "DAEMON_RELOAD_FAILED",
+  /**
    * A process did not stop in time. The message contains its PID.
    * Fix: Check its log, then stop it with `kill -9 PID`. Stop a process that systemd runs with `systemctl stop`,
    * as root.

@@ -3,6 +3,7 @@
  * of the API's agent routes. A registration is confirmed only after it is in the journal and its checks are accepted. If this node refuses
  * a check, the registration stays unchanged.
  */
+
 import type { AgentBackend, ApiHandler, ComponentStatus } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
@@ -15,6 +16,7 @@ import {
 } from "../../../health/index.ts";
 import { AgentState, type RegisteredCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
+import { CheckLog } from "../../process/check-log.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
 import type { Log } from "../../process/log.ts";
 import { aliasSource } from "./aliases.ts";
@@ -94,6 +96,7 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     }
   };
   for (const check of state.checks()) start(check, true);
+  const stopLogging = logChecks(state, new CheckLog(log, clock));
   const unsubscribe = state.onChange(({ started, stopped, sync }) => {
     for (const { id } of sync.services) log.debug({ service: id }, "service registered");
     for (const id of sync.removedServices ?? []) log.debug({ service: id }, "service deregistered");
@@ -121,8 +124,28 @@ export async function openRegistrations(options: RegistrationsOptions): Promise<
     close: async () => {
       await files?.close();
       unsubscribe();
+      stopLogging();
       await runner.close();
     },
+  };
+}
+
+/** Every kind of check reports through the state. Returns a function that stops the logging. */
+function logChecks(state: AgentState, checkLog: CheckLog): () => void {
+  const known = new Map(state.checks().map(({ record }) => [record.id, record]));
+  const unsubscribe = state.onChange(({ sync, stopped }) => {
+    for (const id of stopped) {
+      checkLog.note(known.get(id), undefined);
+      known.delete(id);
+    }
+    for (const check of sync.checks) {
+      checkLog.note(known.get(check.id), check);
+      known.set(check.id, check);
+    }
+  });
+  return () => {
+    unsubscribe();
+    checkLog.close();
   };
 }
 

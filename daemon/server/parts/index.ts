@@ -2,6 +2,7 @@
  * The parts of the server, in order. A part stands after the parts that it needs. Parts open, start and serve from top to
  * bottom, and stop from bottom to top.
  */
+import { configurationPart } from "../../process/configuration-part.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
@@ -12,6 +13,7 @@ import { descriptorsPart, poolsPart, registryPart, storePart } from "./state.ts"
 export const serverParts: readonly ServerPart[] = [
   storePart,
   descriptorsPart,
+  configurationPart,
   registryPart,
   poolsPart,
   issuerPart,

@@ -1,8 +1,10 @@
 /** The parts with the server's state: the store, its copy in memory, and the address plan. */
+
 import { count } from "../../../base/text/index.ts";
 import { gatheringMark, PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
 import { isShared, openStore } from "../../../store/index.ts";
+import { CheckLog } from "../../process/check-log.ts";
 import { DescriptorWatch } from "../../process/descriptor-watch.ts";
 import { WriteWatch } from "../../process/write-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
@@ -42,7 +44,7 @@ export const descriptorsPart = serverPart({
 export const registryPart = serverPart({
   name: "registry",
   needs: { storage: storePart },
-  async open({ options: { datacenter, limits }, clock, teardown }, { storage: { store, shared } }) {
+  async open({ options: { datacenter, limits }, clock, log, teardown }, { storage: { store, shared } }) {
     const ending = new AbortController();
     const registry = await Registry.open({
       store,
@@ -53,8 +55,14 @@ export const registryPart = serverPart({
       ...limits?.registry,
     });
     teardown.add("registry", () => ending.abort());
+    const checkLog = new CheckLog(log, clock);
+    teardown.add("log of checks", () => checkLog.close());
+    const onCheckWritten = checkLog.note.bind(checkLog);
     return {
-      value: { registry, writer: new RegistryWriter({ store, registry, clock, ...limits?.registry }) },
+      value: {
+        registry,
+        writer: new RegistryWriter({ store, registry, clock, onCheckWritten, ...limits?.registry }),
+      },
       status: () => {
         const { nodes, checks, keys, damaged, waiters } = registry.status();
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.

@@ -2,6 +2,7 @@
  * The command line. Each command has a definition in `definitions/` and a module in `commands/`. The module is loaded only when
  * the command runs, so that `heddle kv get` does not load the daemon.
  */
+
 import { Command, CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
 import manifest from "../package.json" with { type: "json" };
@@ -10,11 +11,13 @@ import { isRole } from "./config/roles.ts";
 import { defineAcl } from "./definitions/acl.ts";
 import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";
+import { defineCheck } from "./definitions/check.ts";
 import { defineCni } from "./definitions/cni.ts";
 import { defineDns } from "./definitions/dns.ts";
 import { defineDocker } from "./definitions/docker.ts";
 import { defineDoctor } from "./definitions/doctor.ts";
 import { defineEvent } from "./definitions/event.ts";
+import { helpLayout } from "./definitions/help.ts";
 import { defineIpam } from "./definitions/ipam.ts";
 import { defineKv } from "./definitions/kv.ts";
 import { defineExport, defineLink } from "./definitions/link.ts";
@@ -54,6 +57,7 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineSnapshot,
   defineKv,
   defineService,
+  defineCheck,
   defineRender,
   defineEvent,
   defineWatch,
@@ -81,6 +85,7 @@ export function createProgram(): Command {
     .enablePositionalOptions()
     .description("Container networking and service discovery for one machine or many.")
     .version(manifest.version, "-V, --version", "print the version")
+    .configureHelp(helpLayout)
     .exitOverride()
     .showHelpAfterError("(run the command with --help to list its arguments and options)")
     .addHelpText("after", epilog);

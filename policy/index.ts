@@ -48,3 +48,4 @@ export { SelectorIndex } from "./selector-index.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");
+export const loadPolicyWriter = () => import("./describe-policy.ts");

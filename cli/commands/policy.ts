@@ -16,7 +16,7 @@ import { print } from "../print.ts";
 import { fileOrInput } from "../standard-input.ts";
 import { table } from "../table.ts";
 
-const path = "/v1/heddle/policies";
+export const policiesPath = "/v1/heddle/policies";
 /** Half of what a request may have, and more than the largest policy. */
 const partBytesMax = 512 * 1024;
 
@@ -32,7 +32,7 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
   const networks = await agent.networks();
   // The server checks this too, but only for one part at a time.
   assertNetworksExist(policies, networks);
-  for (const part of parts(policies)) await agent.send("POST", path, `[${part.join()}]`);
+  for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
   warn([...skipped, ...policies.flatMap((policy) => policyWarnings(policy, networks))]);
   const names = policies.map(nameOf);
   print(options, { applied: names }, () => names.map((name) => `applied policy ${name}`).join("\n"));
@@ -40,7 +40,7 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
 
 export async function list(options: RemoteOptions): Promise<void> {
   const agent = connect(options);
-  const policies = await agent.json<readonly KubernetesPolicy[]>("GET", path);
+  const policies = await agent.json<readonly KubernetesPolicy[]>("GET", policiesPath);
   const networks = await agent.networks();
   warn(policies.flatMap((policy) => policyWarnings(policy, networks)));
   print(options, policies, () =>
@@ -57,13 +57,20 @@ export async function list(options: RemoteOptions): Promise<void> {
   );
 }
 
-export async function remove(name: string, options: RemoteOptions): Promise<void> {
-  const qualified = name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
-  await connect(options).send("DELETE", `${path}/${qualified.split("/").map(encodeURIComponent).join("/")}`);
-  print(options, { removed: qualified }, () => `deleted policy ${qualified}`);
+export async function remove(given: string, options: RemoteOptions): Promise<void> {
+  const name = qualified(given);
+  await connect(options).send(
+    "DELETE",
+    `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`,
+  );
+  print(options, { removed: name }, () => `deleted policy ${name}`);
 }
 
-function warn(warnings: readonly string[]): void {
+export function qualified(name: string): string {
+  return name.includes("/") ? name : `${defaultPolicyNetwork}/${name}`;
+}
+
+export function warn(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
 }
 
@@ -82,7 +89,7 @@ function parts(policies: readonly KubernetesPolicy[]): readonly (readonly string
   return result;
 }
 
-function nameOf({ metadata: { name, namespace = defaultPolicyNetwork } }: KubernetesPolicy): string {
+export function nameOf({ metadata: { name, namespace = defaultPolicyNetwork } }: KubernetesPolicy): string {
   return `${namespace}/${name}`;
 }
 

@@ -1,11 +1,17 @@
 /** `heddle service ls`: lists every instance with the worst status of its checks. */
+
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import { type ConsulCheck, severity } from "./check.ts";
+
+export interface ServiceOptions extends RemoteOptions {
+  readonly datacenter?: string;
+}
 
 /** The fields used from an entry of /v1/health/service. */
-interface HealthEntry {
+export interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
   readonly Service: {
     readonly ID: string;
@@ -14,9 +20,10 @@ interface HealthEntry {
     readonly Port: number;
     readonly Ports?: readonly { readonly Name: string; readonly Port: number }[];
     readonly Tags: readonly string[];
+    readonly Meta: Readonly<Record<string, string>>;
     readonly TaggedAddresses?: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
   };
-  readonly Checks: readonly { readonly Status: string }[];
+  readonly Checks: readonly ConsulCheck[];
 }
 
 /** The address of the service itself. */
@@ -25,29 +32,21 @@ function virtualOf({ TaggedAddresses = {} }: HealthEntry["Service"]): { readonly
   return tagged ? { virtual: `${tagged.Address}:${tagged.Port}` } : {};
 }
 
-const severity = ["passing", "warning", "critical"];
+/** Requests that a command has open at once. */
+const requestsMax = 32;
 
-export async function list(options: RemoteOptions): Promise<void> {
+export async function list(options: ServiceOptions): Promise<void> {
   const client = connect(options);
-  const services = await client.json<Record<string, readonly string[]>>("GET", "/v1/catalog/services");
+  const services = await client.json<Record<string, readonly string[]>>(
+    "GET",
+    `/v1/catalog/services${datacenterQuery(options)}`,
+  );
   // The catalog ignores case: Web and web return the same instances.
   const names = new Map(Object.keys(services).map((name) => [name.toLowerCase(), name]));
-  const entries = await Promise.all(
-    [...names.values()].map((name) =>
-      client.json<readonly HealthEntry[]>("GET", `/v1/health/service/${encodeURIComponent(name)}`),
-    ),
+  const entries = await inBatches([...names.values()], (name) =>
+    client.json<readonly HealthEntry[]>("GET", healthPath(name, options)),
   );
-  const instances = entries.flat().map(({ Node, Service, Checks }) => ({
-    service: Service.Service,
-    id: Service.ID,
-    node: Node.Node,
-    address: Service.Address || Node.Address,
-    port: Service.Port,
-    ...virtualOf(Service),
-    ...(Service.Ports && { ports: Service.Ports.map(({ Name, Port }) => ({ name: Name, port: Port })) }),
-    tags: Service.Tags,
-    status: severity[Math.max(0, ...Checks.map(({ Status }) => severity.indexOf(Status)))] ?? "critical",
-  }));
+  const instances = entries.flat().map(instanceOf);
   const isAnyVirtual = instances.some((each) => "virtual" in each);
   print(options, instances, () =>
     table(
@@ -64,4 +63,34 @@ export async function list(options: RemoteOptions): Promise<void> {
       ]),
     ),
   );
+}
+
+export function instanceOf({ Node, Service, Checks }: HealthEntry) {
+  return {
+    service: Service.Service,
+    id: Service.ID,
+    node: Node.Node,
+    address: Service.Address || Node.Address,
+    port: Service.Port,
+    ...virtualOf(Service),
+    ...(Service.Ports && { ports: Service.Ports.map(({ Name, Port }) => ({ name: Name, port: Port })) }),
+    tags: Service.Tags,
+    status: severity[Math.max(0, ...Checks.map(({ Status }) => severity.indexOf(Status)))] ?? "critical",
+  };
+}
+
+export function healthPath(name: string, options: ServiceOptions): string {
+  return `/v1/health/service/${encodeURIComponent(name)}${datacenterQuery(options)}`;
+}
+
+/** Each request has a connection of its own, and thousands at once would exceed the limits of both ends. */
+export async function inBatches<T, R>(items: readonly T[], ask: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  for (let at = 0; at < items.length; at += requestsMax)
+    results.push(...(await Promise.all(items.slice(at, at + requestsMax).map(ask))));
+  return results;
+}
+
+function datacenterQuery({ datacenter }: ServiceOptions): string {
+  return datacenter === undefined ? "" : `?dc=${encodeURIComponent(datacenter)}`;
 }

@@ -65,7 +65,6 @@ function defineTokens(acl: Command): void {
     .option("--role <name>", "only tokens with this role")
     .option("--service-identity <name>", "only tokens with this service identity")
     .option("--auth-method <name>", "only tokens from logins with this auth method")
-    .alias("list")
     .action(async (options) => (await load()).list(options));
   remote(
     define(
@@ -76,11 +75,9 @@ function defineTokens(acl: Command): void {
       "heddle acl token show ID",
     ),
   )
-    .alias("read")
     .argument("[accessor]", "accessor ID")
     .action(async (id, options) => (await load()).show(id, options));
   remote(define(token, "rm", "delete a token", "heddle acl token rm ID"))
-    .alias("delete")
     .argument("<accessor>", "accessor ID")
     .action(async (id, options) => (await load()).remove(id, options));
 }
@@ -120,15 +117,13 @@ function defineRoles(acl: Command): void {
     .argument("<role>", "name or ID")
     .option("--name <name>", "new name")
     .action(async (name, options) => (await load()).update(name, options));
-  remote(define(role, "ls", "list roles", "heddle acl role ls"))
-    .alias("list")
-    .action(async (options) => (await load()).list(options));
+  remote(define(role, "ls", "list roles", "heddle acl role ls")).action(async (options) =>
+    (await load()).list(options),
+  );
   remote(define(role, "show", "show a role", "heddle acl role show deploy"))
-    .alias("read")
     .argument("<role>", "name or ID")
     .action(async (name, options) => (await load()).show(name, options));
   remote(define(role, "rm", "delete a role; its tokens lose its rights", "heddle acl role rm deploy"))
-    .alias("delete")
     .argument("<role>", "name or ID")
     .action(async (name, options) => (await load()).remove(name, options));
 }
@@ -163,15 +158,13 @@ function definePolicies(acl: Command): void {
     .argument("<policy>", "name or ID")
     .option("--name <name>", "new name")
     .action(async (policyName, options) => (await load()).update(policyName, options));
-  remote(define(policy, "ls", "list policies", "heddle acl policy ls"))
-    .alias("list")
-    .action(async (options) => (await load()).list(options));
+  remote(define(policy, "ls", "list policies", "heddle acl policy ls")).action(async (options) =>
+    (await load()).list(options),
+  );
   remote(define(policy, "show", "show a policy with its rules", "heddle acl policy show web"))
-    .alias("read")
     .argument("<policy>", "name or ID")
     .action(async (policyName, options) => (await load()).show(policyName, options));
   remote(define(policy, "rm", "delete a policy", "heddle acl policy rm web"))
-    .alias("delete")
     .argument("<policy>", "name or ID")
     .action(async (policyName, options) => (await load()).remove(policyName, options));
 }

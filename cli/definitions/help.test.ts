@@ -31,3 +31,19 @@ test("every argument and option has a description", () => {
   );
   expect(bare.map(({ name }) => name)).toEqual([]);
 });
+
+test("a command's own options precede those of the connection", () => {
+  const service = createProgram().commands.find((each) => each.name() === "service");
+  expect(service?.commands[0]?.helpInformation()).toMatch(
+    /\nOptions:\n +--datacenter .*\nConnection options:\n +--run-dir /s,
+  );
+});
+
+test.each([
+  ["ls", "list"],
+  ["show", "read"],
+  ["rm", "delete"],
+])("every command %s is also called %s", (verb, alias) => {
+  const found = commands.filter(({ name }) => name.endsWith(` ${verb}`));
+  expect(new Set(found.map(({ aliases }) => aliases.join()))).toEqual(new Set([alias]));
+});

@@ -2,11 +2,15 @@
  * Options that several commands share, and the settings of every command. A definition lists the options of its command.
  * It loads the command's code only when the command runs.
  */
+
 import { type Command, Option } from "commander";
+import { connectionHeading } from "./help.ts";
 
 /** Options of every command that talks to a running Heddle. */
 export function remote(command: Command): Command {
   return command
+    .option("--json", "print JSON")
+    .optionsGroup(connectionHeading)
     .addOption(runDirOption("directory of the local sockets"))
     .addOption(
       new Option(
@@ -32,7 +36,7 @@ export function remote(command: Command): Command {
         "CONSUL_TLS_SERVER_NAME",
       ),
     )
-    .option("--json", "print JSON");
+    .optionsGroup("Options:");
 }
 
 /** Options of every command that runs a process. */
@@ -186,6 +190,9 @@ export function agentOptions(command: Command): Command {
     );
 }
 
+/** The verbs of Consul's command line. */
+const aliases: Readonly<Record<string, readonly string[]>> = { ls: ["list"], show: ["read"], rm: ["delete"] };
+
 /** Adds a command to `parent`. The examples, complete command lines that can be copied, end its help text. */
 export function define(
   parent: Command,
@@ -196,6 +203,7 @@ export function define(
   const title = examples.length === 1 ? "Example" : "Examples";
   return parent
     .command(name)
+    .aliases(aliases[name] ?? [])
     .description(description)
     .addHelpText("after", `\n${title}:\n${examples.map((line) => `  ${line}`).join("\n")}`);
 }

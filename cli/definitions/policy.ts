@@ -27,6 +27,17 @@ export function definePolicy(program: Command): void {
     (await import("../commands/policy.ts")).list(options),
   );
   remote(
+    define(
+      policy,
+      "show",
+      "show a policy in words, its containers and refused packets, and the YAML that `heddle policy apply` takes",
+      "heddle policy show db-access",
+      "heddle policy show shop/db-access > policy.yaml",
+    ),
+  )
+    .argument("<name>", "NETWORK/NAME of the policy, or NAME in the network default")
+    .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
+  remote(
     define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access"),
   )
     .argument("<name>", "NETWORK/NAME of the policy, or NAME in the network default")

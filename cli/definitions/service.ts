@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import { define, remote, staleOption } from "./options.ts";
 
+const datacenter = ["--datacenter <name>", "read what this linked datacenter exports"] as const;
+
 export function defineService(program: Command): void {
   const service = define(
     program,
@@ -10,9 +12,30 @@ export function defineService(program: Command): void {
     "heddle service ls",
     "heddle service register web.json",
   );
-  remote(define(service, "ls", "list services with their instances and health", "heddle service ls"))
+  remote(
+    define(
+      service,
+      "ls",
+      "list services with their instances and health",
+      "heddle service ls",
+      "heddle service ls --datacenter dc2",
+    ),
+  )
+    .option(...datacenter)
     .addOption(staleOption())
     .action(async (options) => (await import("../commands/service.ts")).list(options));
+  remote(
+    define(
+      service,
+      "show",
+      "show the instances of a service with their containers and checks",
+      "heddle service show web",
+    ),
+  )
+    .argument("<name>", "name of the service")
+    .option(...datacenter)
+    .addOption(staleOption())
+    .action(async (name, options) => (await import("../commands/service-show.ts")).show(name, options));
   remote(
     define(
       service,

@@ -11,8 +11,12 @@ import {
 } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
+
+
 import { formatDuration } from "../../base/text/index.ts";
-import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+
+
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
   AuthorityStatus,
@@ -22,6 +26,7 @@ import type {
   RecoveryReport,
   TrustBackend,
 } from "../heddle/fabric-backend.ts";
+import type { NamedLease } from "../heddle/lease-shapes.ts";
 import type { FabricNode } from "../heddle/shapes.ts";
 import type { HttpAddress } from "../http/index.ts";
 import { type ClientTls, isTlsFailure, tlsConnector } from "./client-tls.ts";
@@ -69,7 +74,7 @@ export class ApiClient {
     return this.json("GET", "/v1/heddle/status");
   }
 
-  leases(): Promise<readonly AddressLease[]> {
+  leases(): Promise<readonly NamedLease[]> {
     return this.json("GET", "/v1/heddle/leases");
   }
 

@@ -4,8 +4,9 @@
  */
 
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
-import type { AddressLease, LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
+import type { NamedLease } from "./lease-shapes.ts";
 import type { FabricNode } from "./shapes.ts";
 import type { Trace, TraceRequest } from "./trace.ts";
 
@@ -143,7 +144,7 @@ export interface NewJoinToken extends JoinTokenInfo {
 export interface LocalBackend {
   status(): Promise<ProcessStatus>;
   /** Addresses of containers on this node; empty for a process without an agent. */
-  leases(): Promise<readonly AddressLease[]>;
+  leases(): Promise<readonly NamedLease[]>;
   /** Returns what a purge would remove from the kernel, one line per step in the format of ip(8). */
   purgePlan(): Promise<readonly string[]>;
   /** Explains the answer of this node's DNS to a question; absent on a process without DNS. @throws DNS_INVALID_NAME */

@@ -5,6 +5,7 @@ import { backendNames } from "../../overlay/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import type { FabricBackend, LocalBackend } from "./fabric-backend.ts";
+import { leaseShape } from "./lease-shapes.ts";
 import { type Operation, operation } from "./operation.ts";
 import { flag } from "./parameters.ts";
 import { models, nodeShape } from "./shapes.ts";
@@ -65,18 +66,6 @@ const poolUse = z
     statics: z.array(z.strictObject({ ip: z.string(), node: z.string() })),
   })
   .register(models, { id: "PoolUse" });
-
-const lease = z
-  .strictObject({
-    network: z.string(),
-    ip: z.string(),
-    pool: z.string(),
-    owner: z.strictObject({ containerId: z.string(), ifname: z.string() }),
-    epoch: z.int(),
-    allocatedAtMs: z.int(),
-    isStatic: z.boolean(),
-  })
-  .register(models, { id: "Lease" });
 
 const processStatus = z
   .strictObject({
@@ -198,7 +187,7 @@ export function localOperations(local: LocalBackend | undefined): readonly Opera
       method: "GET",
       path: "/v1/heddle/leases",
       summary: "Lists the addresses of the containers on this node.",
-      answers: { 200: { description: "Address leases.", schema: z.array(lease) } },
+      answers: { 200: { description: "Address leases.", schema: z.array(leaseShape) } },
       handle: async (call) => json(call, await known(local).leases()),
     }),
     operation({

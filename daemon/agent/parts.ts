@@ -7,6 +7,7 @@ import type { AgentPart } from "./agent-part.ts";
 import { bgpPart } from "./bgp/part.ts";
 import { cniPart } from "./cni/part.ts";
 import { connectionPart, rightsPart } from "./connection/part.ts";
+import { containerNamesPart } from "./containers/part.ts";
 import { dataplanePart } from "./dataplane/part.ts";
 import { catalogPart, dnsPart } from "./dns/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
@@ -36,6 +37,7 @@ export const agentParts: readonly AgentPart[] = [
   dataplanePart,
   // Its start finds the host's own ranges, so it precedes every part that adds a route.
   rangesPart,
+  containerNamesPart,
   containersPart,
   policyPart,
   flowsPart,

@@ -18,6 +18,10 @@ import type { Log } from "../../process/log.ts";
 /** No container has this id, because runtimes use neither slashes nor colons. */
 const owner: LeaseOwner = { containerId: "heddle:node", ifname: vxlanDevice };
 
+export function isNodeAddress(lease: { readonly owner: LeaseOwner }): boolean {
+  return lease.owner.containerId === owner.containerId;
+}
+
 /** Delay after a failed attempt, and how long a network that is being deleted is not used. */
 const retryMs = 30_000;
 const avoidMs = 300_000;

@@ -12,6 +12,7 @@ import type { NodeIpam } from "../../../ipam/index.ts";
 import { type EngineClient, Registrar } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
+import type { ContainerNames } from "../containers/container-names.ts";
 import type { DockerLabels } from "../policy/docker-labels.ts";
 
 export interface ContainersOptions {
@@ -23,12 +24,13 @@ export interface ContainersOptions {
   readonly clock: Clock;
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
+  readonly names: Pick<ContainerNames, "learn">;
   readonly log: Log;
 }
 
 /** Returns the function that reports its state in `status`. */
 export async function followContainers(
-  { engine, node, nodeAddress, registry, ipam, clock, labels, log }: ContainersOptions,
+  { engine, node, nodeAddress, registry, ipam, clock, labels, names, log }: ContainersOptions,
   teardown: Teardown,
 ): Promise<() => ComponentStatus> {
   const registrar = new Registrar({
@@ -45,7 +47,10 @@ export async function followContainers(
       return nodeAddress();
     },
     clock,
-    onFacts: (facts) => labels.learn(facts),
+    onFacts: (facts) => {
+      names.learn(facts);
+      labels.learn(facts);
+    },
     log: (level, message, details) => log[level](details, `docker: ${message}`),
   });
   teardown.add("containers", () => registrar.stop());

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { dockerSocket } from "../../process/options.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
+import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { DockerLabels } from "../policy/docker-labels.ts";
@@ -22,8 +23,9 @@ export const containersPart = agentPart({
     engine: enginePart,
     registrations: registrationsPart,
     dataplane: dataplanePart,
+    names: containerNamesPart,
   },
-  async open({ clock, log, teardown }, { node, underlay, journal, engine, registrations, dataplane }) {
+  async open({ clock, log, teardown }, { node, underlay, journal, engine, registrations, dataplane, names }) {
     const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
     if (!engine) return { value: labels };
     const component = await followContainers(
@@ -35,6 +37,7 @@ export const containersPart = agentPart({
         ipam: dataplane.ipam,
         clock,
         labels,
+        names,
         log,
       },
       teardown,

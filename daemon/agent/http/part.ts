@@ -13,6 +13,7 @@ import { agentPart } from "../agent-part.ts";
 import { agentIssuer, followingAddress } from "../connection/certificate-issuer.ts";
 import { connectionPart, rightsPart } from "../connection/part.ts";
 import { seenByServer } from "../connection/server-connection.ts";
+import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
@@ -27,11 +28,15 @@ export const httpPart = agentPart({
     registrations: registrationsPart,
     connection: connectionPart,
     dataplane: dataplanePart,
+    containers: containerNamesPart,
     rights: rightsPart,
     dns: dnsPart,
     tracer: tracePart,
   },
-  async open(context, { node, underlay, registrations, connection, dataplane, rights, dns, tracer }) {
+  async open(
+    context,
+    { node, underlay, registrations, connection, dataplane, containers, rights, dns, tracer },
+  ) {
     const { options, server, clock, log, teardown, parts } = context;
     const { datacenter } = options;
     const { client, trust, identityDirectory: directory } = connection;
@@ -63,7 +68,7 @@ export const httpPart = agentPart({
             ownToken,
           }),
       local: {
-        leases: async () => dataplane.ipam.leases(),
+        leases: async () => containers.leases(),
         explain: (question) => dns.explain(question),
         trace: (request, caller) => tracer.trace(request, caller),
         purgePlan: async () => (await dataplane.reconciler.dryPurge()).words,

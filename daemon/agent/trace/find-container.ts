@@ -1,8 +1,9 @@
-/** Finds a container of this node by its id, by the start of its id, by its name in Docker, or by its address. */
+/** Finds a container of this node by its id, by the start of its id, by its name, or by its address. */
 import { familyOf, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { AttachedEndpoint } from "../../../overlay/index.ts";
 import type { EndpointService, EngineClient } from "../../../plugins/index.ts";
+import type { ContainerNames } from "../containers/container-names.ts";
 
 export interface FoundContainer {
   /** The name that its runtime uses. */
@@ -22,6 +23,7 @@ export interface FoundInterface {
 export interface ContainerSources {
   readonly endpoints: Pick<EndpointService, "list">;
   readonly engine?: Pick<EngineClient, "inspect"> | undefined;
+  readonly names?: Pick<ContainerNames, "at">;
 }
 
 /** Length from which the start of an id is accepted. */
@@ -30,24 +32,27 @@ const idLengthMin = 4;
 /** @throws DAEMON_TRACE_END if several containers fit */
 export async function findContainer(
   text: string,
-  { endpoints, engine }: ContainerSources,
+  { endpoints, engine, names }: ContainerSources,
 ): Promise<FoundContainer | undefined> {
   const all = containersOf(endpoints);
+  const nameOf = (own: readonly FoundInterface[]) => own[0]?.addresses[0] && names?.at(own[0].addresses[0])?.name;
   if (isIp(text)) {
     const ip = parseIp(text);
     const interfaces = all.values().flatMap((own) => own.filter(({ addresses }) => addresses.includes(ip)));
     const found = interfaces.next().value;
     const [name = text] = [...all].find(([, own]) => found && own.includes(found)) ?? [];
-    return found && { name, interfaces: [found] };
+    return found && { name: nameOf([found]) ?? name, interfaces: [found] };
   }
   const exact = all.get(text);
-  if (exact) return { name: text, interfaces: exact };
+  if (exact) return { name: nameOf(exact) ?? text, interfaces: exact };
   const docker = engine && (await inDocker(text, [...all.values()].flat(), engine));
   if (docker) return docker;
+  const named = all.values().find((own) => nameOf(own) === text);
+  if (named) return { name: text, interfaces: named };
   const start = text.toLowerCase();
   const matches = text.length < idLengthMin ? [] : [...all].filter(([name]) => name.startsWith(start));
   const [first] = matches;
-  if (matches.length <= 1) return first && { name: first[0], interfaces: first[1] };
+  if (matches.length <= 1) return first && { name: nameOf(first[1]) ?? first[0], interfaces: first[1] };
   throw new FabricError(
     "DAEMON_TRACE_END",
     `find container ${JSON.stringify(text)}: ${matches.length} ids start with it; use more of the id`,

@@ -4,6 +4,7 @@ import { echo, tryConnect } from "../../../kernel/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { bgpPart } from "../bgp/part.ts";
 import { connectionPart } from "../connection/part.ts";
+import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
@@ -20,6 +21,7 @@ export const tracePart = agentPart({
     engine: enginePart,
     connection: connectionPart,
     dataplane: dataplanePart,
+    names: containerNamesPart,
     ranges: rangesPart,
     policies: policyPart,
     bgp: bgpPart,
@@ -28,7 +30,7 @@ export const tracePart = agentPart({
   },
   open(
     { options, kernel, clock, log },
-    { engine, connection, dataplane, ranges, policies, bgp, services, dns },
+    { engine, connection, dataplane, names, ranges, policies, bgp, services, dns },
   ) {
     const tracer = new Tracer({
       node: connection.client.node.name,
@@ -36,6 +38,7 @@ export const tracePart = agentPart({
       log,
       kernel,
       engine,
+      names,
       bgp,
       services,
       endpoints: dataplane.endpoints,

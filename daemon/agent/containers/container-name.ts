@@ -1,0 +1,25 @@
+/**
+ * The name of a CNI or podman container, from the arguments that its runtime passed with the attachment.
+ *
+ * Sources: the CNI_ARGS of containerd's CRI plugin, CRI-O, podman, nerdctl and Nomad.
+ */
+import type { AttachRequest } from "../../../plugins/index.ts";
+
+/** Maximum length of a name: that of a Kubernetes namespace, a slash and a pod. */
+export const containerNameCharsMax = 317;
+
+/** Returns the name that the runtime's own commands show, else the short id. */
+export function containerName({ containerId, labels = {} }: Pick<AttachRequest, "containerId" | "labels">) {
+  const { K8S_POD_NAME: pod, K8S_POD_NAMESPACE: namespace, K8S_POD_UID: uid } = labels;
+  const { NOMAD_JOB_ID: job, NOMAD_GROUP_NAME: group, NERDCTL_CNI_DHCP_HOSTNAME: hostname } = labels;
+  // podman 3 repeats the container's name as its namespace, and passes no UID.
+  const isPod = pod && namespace && (namespace !== pod || uid !== undefined);
+  const ofNomad = job && group && `${job}.${group}.${containerId.slice(0, 8)}`;
+  const name = (isPod ? `${namespace}/${pod}` : pod) || ofNomad || hostname || shortId(containerId);
+  return name.slice(0, containerNameCharsMax);
+}
+
+/** Shortens a generated id as Docker does, without containerd's namespace. An id that a person chose stays. */
+export function shortId(id: string): string {
+  return /(?:^|-)([0-9a-f]{12})[0-9a-f]{20,}$/.exec(id)?.[1] ?? id;
+}

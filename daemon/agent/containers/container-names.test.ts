@@ -1,0 +1,87 @@
+import { describe, expect, it } from "vitest";
+import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
+import { systemClock } from "../../../base/clock/index.ts";
+import type { AddressLease } from "../../../ipam/index.ts";
+import { MemoryStore } from "../../../store/index.ts";
+import { containerName } from "./container-name.ts";
+import { ContainerNames } from "./container-names.ts";
+
+const id = "3f2a90c1d2e4".padEnd(64, "7");
+
+it.each([
+  ["a pod", id, { K8S_POD_NAMESPACE: "shop", K8S_POD_NAME: "web-0" }, "shop/web-0"],
+  [
+    "a pod named as its namespace",
+    id,
+    { K8S_POD_NAMESPACE: "a", K8S_POD_NAME: "a", K8S_POD_UID: "1" },
+    "a/a",
+  ],
+  ["podman 3", id, { K8S_POD_NAMESPACE: "web", K8S_POD_NAME: "web" }, "web"],
+  ["podman 4", id, { K8S_POD_NAME: "web" }, "web"],
+  ["nerdctl", `default-${id}`, { NERDCTL_CNI_DHCP_HOSTNAME: "db" }, "db"],
+  ["Nomad", "5456bd7a-9fc0", { NOMAD_JOB_ID: "shop", NOMAD_GROUP_NAME: "api" }, "shop.api.5456bd7a"],
+  ["containerd without arguments", `default-${id}`, { K8S_POD_NAME: "" }, "3f2a90c1d2e4"],
+  ["an id that a person chose", "default-my-long-container", {}, "default-my-long-container"],
+])("containerName() names %s", (_, containerId, labels, name) => {
+  expect(containerName({ containerId, labels })).toBe(name);
+});
+
+describe("ContainerNames", () => {
+  const [first, second] = [parseIp("10.9.0.2"), parseIp("10.9.0.3")];
+  const inspected = (name: string, ip: Ip) => ({ id, name, attachments: [{ addresses: [ip] }] });
+
+  async function node() {
+    const journal = new MemoryStore({ clock: systemClock });
+    const leases = new Map<Ip, AddressLease>();
+    const lease = (ip: Ip, allocatedAtMs: number) =>
+      leases.set(ip, {
+        network: "shop",
+        ip,
+        pool: parseCidr("10.9.0.0/16"),
+        owner: { containerId: "docker-named", ifname: ip },
+        epoch: 1,
+        allocatedAtMs,
+        isStatic: true,
+      });
+    const open = () =>
+      ContainerNames.open({
+        journal,
+        ipam: { leaseAt: (ip) => leases.get(ip), leases: () => [...leases.values()] },
+        endpoints: { get: () => undefined },
+        onFailure: expect.unreachable,
+      });
+    return { journal, leases, lease, open };
+  }
+
+  it("knows the last name of a Docker container after a restart", async () => {
+    const { lease, open } = await node();
+    lease(first, 1);
+    const names = await open();
+    expect(names.at(first)).toBeUndefined();
+    names.learn(inspected("web", first));
+    names.learn(inspected("shop-web", first));
+    expect((await open()).at(first)).toEqual({ id, name: "shop-web", runtime: "docker" });
+  });
+
+  it("does not give a name to the next holder of the address", async () => {
+    const { lease, open } = await node();
+    lease(first, 1);
+    const names = await open();
+    names.learn(inspected("web", first));
+    lease(first, 2);
+    expect(names.at(first)).toBeUndefined();
+  });
+
+  it("deletes the names of released addresses", async () => {
+    const { journal, leases, lease, open } = await node();
+    const names = await open();
+    lease(first, 1);
+    names.learn(inspected("web", first));
+    leases.clear();
+    lease(second, 2);
+    names.learn(inspected("db", second));
+    expect((await journal.range("docker-names/")).items.map(({ key }) => key)).toEqual([
+      `docker-names/${second}`,
+    ]);
+  });
+});

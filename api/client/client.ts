@@ -11,12 +11,8 @@ import {
 } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
-
-
 import { formatDuration } from "../../base/text/index.ts";
 import type { LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
-
-
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
   AuthorityStatus,

@@ -48,7 +48,7 @@ describe("ContainerNames", () => {
         journal,
         ipam: { leaseAt: (ip) => leases.get(ip), leases: () => [...leases.values()] },
         endpoints: { get: () => undefined },
-        onFailure: expect.unreachable,
+        onFailure: (error) => expect.unreachable(String(error)),
       });
     return { journal, leases, lease, open };
   }

@@ -35,7 +35,8 @@ export async function findContainer(
   { endpoints, engine, names }: ContainerSources,
 ): Promise<FoundContainer | undefined> {
   const all = containersOf(endpoints);
-  const nameOf = (own: readonly FoundInterface[]) => own[0]?.addresses[0] && names?.at(own[0].addresses[0])?.name;
+  const nameOf = (own: readonly FoundInterface[]) =>
+    own[0]?.addresses[0] && names?.at(own[0].addresses[0])?.name;
   if (isIp(text)) {
     const ip = parseIp(text);
     const interfaces = all.values().flatMap((own) => own.filter(({ addresses }) => addresses.includes(ip)));

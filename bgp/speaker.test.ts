@@ -34,7 +34,7 @@ beforeEach(() => {
   speaker = open();
 });
 afterEach(async () => {
-  speaker.want(undefined);
+  speaker.setDesired(undefined);
   await expect.poll(() => readdirSync(directory)).toEqual([]);
   await speaker.close();
   rmSync(directory, { recursive: true });
@@ -62,35 +62,35 @@ async function isIn(...expected: readonly string[]): Promise<void> {
 }
 
 test("starts BIRD for the first peer, reloads it for others, and stops it without any", async () => {
-  speaker.want(withPeers("tor1"));
+  speaker.setDesired(withPeers("tor1"));
   await isIn("started");
   const first = pid();
-  speaker.want(withPeers("tor1", "tor2"));
+  speaker.setDesired(withPeers("tor1", "tor2"));
   await isIn("started", "reloaded");
   expect(pid()).toBe(first);
   expect(isRunning(first)).toBe(true);
   expect((await speaker.status())?.sessions.map(({ peer }) => peer)).toEqual(["tor1", "tor2"]);
-  speaker.want(withPeers("tor1", "tor2"));
+  speaker.setDesired(withPeers("tor1", "tor2"));
   expect((await speaker.status())?.problem).toBeUndefined();
-  speaker.want(undefined);
+  speaker.setDesired(undefined);
   await isIn("started", "reloaded", "stopped");
   await expect.poll(() => isRunning(first)).toBe(false);
 });
 
 test("starts a killed BIRD again, which asks its peers to keep their routes", async () => {
-  speaker.want(withPeers("tor1"));
+  speaker.setDesired(withPeers("tor1"));
   await isIn("started");
   process.kill(pid(), "SIGKILL");
   await isIn("started", "ended", "recovered");
 });
 
 test("leaves BIRD running when the agent ends, and takes it over at the next start", async () => {
-  speaker.want(withPeers("tor1"));
+  speaker.setDesired(withPeers("tor1"));
   await isIn("started");
   const first = pid();
   await speaker.close();
   speaker = open();
-  speaker.want(withPeers("tor1"));
+  speaker.setDesired(withPeers("tor1"));
   await isIn("started", "reloaded");
   expect(pid()).toBe(first);
 });

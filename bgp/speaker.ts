@@ -78,7 +78,7 @@ export class BgpSpeaker {
   }
 
   /** Sets the source of the desired state; undefined if the node has no peer. */
-  want(desired: DesiredSource | undefined): void {
+  setDesired(desired: DesiredSource | undefined): void {
     this.#desired = desired;
     this.#reconcile();
   }

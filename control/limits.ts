@@ -10,9 +10,9 @@ export interface ControlServerLimits {
   /** Maximum number of TCP connections between accept and the agent's welcome; others wait unread. */
   readonly enteringMax: number;
   /** Queued connections. */
-  readonly knocksWaitingMax: number;
+  readonly pendingConnectionsMax: number;
   /** Connections queued longer are closed. Must be below the agents' `handshakeTimeoutMs`. */
-  readonly knockWaitMs: number;
+  readonly pendingConnectionMs: number;
   /** A connection whose agent is not welcomed within this time frees its slot for the next one. */
   readonly enterMs: number;
   /** Maximum number of concurrent joins; other agents wait in order of arrival. */
@@ -81,8 +81,8 @@ export const controlServerLimits: ControlServerLimits = {
   sessionsMax: 20_000,
   acceptQueueMax: 4096,
   enteringMax: 128,
-  knocksWaitingMax: 16_384,
-  knockWaitMs: 4000,
+  pendingConnectionsMax: 16_384,
+  pendingConnectionMs: 4000,
   enterMs: 2000,
   joinsMax: 64,
   messageMaxBytes: 8 * 1024 * 1024,

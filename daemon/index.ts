@@ -9,7 +9,7 @@ export {
 export { agentTokensMax, tokenTtlMs } from "./agent/connection/node-rights.ts";
 export { type NodePath, nodePathsMax } from "./agent/dataplane/node-paths.ts";
 export { viewCatalogLimits } from "./agent/dns/view-catalog.ts";
-export { socketLookMs } from "./agent/docker/plugin-socket.ts";
+export { socketPollMs } from "./agent/docker/plugin-socket.ts";
 export { releaseLimits } from "./agent/flows/release-log.ts";
 export { hostWatchLimits } from "./agent/host/limits.ts";
 export { hostChangeLimits } from "./agent/node/limits.ts";
@@ -17,7 +17,7 @@ export { planPurge, purge } from "./agent/node/purge.ts";
 export { assertMayRollBack, rollBack } from "./agent/node/rollback.ts";
 export { policyMembersWaitMs } from "./agent/policy/node-policies.ts";
 export { aliasNodesMax } from "./agent/registrations/aliases.ts";
-export { definitionLookMs } from "./agent/registrations/definition-folder.ts";
+export { definitionPollMs } from "./agent/registrations/definition-folder.ts";
 export { definitionFilesMax } from "./agent/registrations/read-folder.ts";
 export { traceLimits } from "./agent/trace/admission.ts";
 export { traceProbeMs } from "./agent/trace/live.ts";
@@ -47,5 +47,5 @@ export {
 } from "./process/options.ts";
 export { claimRole, type Role, type RunningProcess, runningProcesses } from "./process/pid-file.ts";
 export { version } from "./process/version.ts";
-export { restoreWhole, wholeBackup } from "./server/full-backup.ts";
+export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { startAgent, startServer, startUp } from "./start.ts";

@@ -7,7 +7,7 @@ import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { systemReason } from "../../base/files/index.ts";
 import { count, formatNumber } from "../../base/text/index.ts";
-import { restoreWhole, wholeBackup } from "../../daemon/index.ts";
+import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
 import { Registry } from "../../registry/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { connect, connectServer } from "../connection.ts";
@@ -77,7 +77,8 @@ async function restoreFile(file: string, options: RestoreOptions, progress: Prog
   progress.step("restoring");
   if (options.store === undefined)
     await connect(options).upload("PUT", "/v1/snapshot", progress.counted(createReadStream(file)));
-  else await withStore(options.store, options, (store) => restoreWhole(store, systemClock, records), "new");
+  else
+    await withStore(options.store, options, (store) => restoreFullBackup(store, systemClock, records), "new");
   const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
   return {
     facts: { file, ...head, records: records.length },
@@ -122,7 +123,7 @@ async function saveStore(
 ): Promise<void> {
   const registry = await Registry.open({ store, clock: systemClock, datacenter });
   try {
-    const { revision, records } = await wholeBackup(store, registry);
+    const { revision, records } = await fullBackup(store, registry);
     const at = new Date(systemClock.wallMs()).toISOString();
     await write(packSnapshot({ datacenter, revision, at, content: "whole" }, records));
   } finally {

@@ -96,9 +96,14 @@ export class ControlServer {
     this.#options = options;
     this.#limits = limits;
     this.#table = new SessionTable(registry);
-    const { enteringMax, knocksWaitingMax: waitingMax, knockWaitMs: waitMaxMs, enterMs: passMaxMs } = limits;
     this.#deadlines = new Deadlines(clock);
-    this.#admission = new AdmissionControl({ clock, enteringMax, waitingMax, waitMaxMs, passMaxMs });
+    this.#admission = new AdmissionControl({
+      clock,
+      enteringMax: limits.enteringMax,
+      waitingMax: limits.pendingConnectionsMax,
+      waitMaxMs: limits.pendingConnectionMs,
+      passMaxMs: limits.enterMs,
+    });
     const sources = [
       fabricViewSource(store, clock),
       ...catalogViewSources(registry, clock, options.federation),

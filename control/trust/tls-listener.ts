@@ -77,9 +77,9 @@ export interface TlsListenerLimits {
   /** Accept queue, long enough for all agents after a restart; the kernel caps it at somaxconn. */
   readonly acceptQueueMax: number;
   /** Connections of unauthenticated clients, which present a join token. */
-  readonly strangersMax: number;
+  readonly unauthenticatedMax: number;
   /** Maximum duration of such a connection. */
-  readonly strangerMs: number;
+  readonly unauthenticatedMs: number;
   /** Timeout of a TLS handshake. */
   readonly handshakeMs: number;
   /** Lifetime of a server's certificate; renewed after half. */
@@ -89,8 +89,8 @@ export interface TlsListenerLimits {
 export const tlsListenerLimits: TlsListenerLimits = {
   connectionsMax: 20_500,
   acceptQueueMax: 4096,
-  strangersMax: 64,
-  strangerMs: 15_000,
+  unauthenticatedMax: 64,
+  unauthenticatedMs: 15_000,
   handshakeMs: 10_000,
   serverCertificateMs: 24 * 3600_000,
 };
@@ -193,9 +193,9 @@ export class TlsListener {
   }
 
   #admitUnauthenticated(socket: TLSSocket): string | undefined {
-    if (this.#unauthenticated >= this.#limits.strangersMax) return "too many nodes are joining";
+    if (this.#unauthenticated >= this.#limits.unauthenticatedMax) return "too many nodes are joining";
     this.#unauthenticated += 1;
-    const timer = this.#options.clock.setTimer(this.#limits.strangerMs, () => socket.destroy());
+    const timer = this.#options.clock.setTimer(this.#limits.unauthenticatedMs, () => socket.destroy());
     socket.once("close", () => {
       this.#unauthenticated -= 1;
       timer.cancel();

@@ -30,13 +30,13 @@ const prefixes = ["acl/", "trust/", "ipam/", peersPrefix, serviceAddressPrefix, 
 const leftOut = ["trust/tokens/", ipamKeys.recovery, ipamKeys.restated];
 const pageItems = 1000;
 
-export interface WholeBackup {
+export interface FullBackup {
   readonly revision: number;
   readonly records: Iterable<SnapshotRecord>;
 }
 
 /** @throws STORE_UNAVAILABLE */
-export async function wholeBackup(store: Store, registry: Registry): Promise<WholeBackup> {
+export async function fullBackup(store: Store, registry: Registry): Promise<FullBackup> {
   const own: SnapshotRecord[] = [];
   for (const prefix of prefixes) {
     let from: string | undefined;
@@ -58,7 +58,7 @@ export async function wholeBackup(store: Store, registry: Registry): Promise<Who
 }
 
 /** Restores the backup in one revision. @throws DAEMON_STORE_IN_USE, REGISTRY_SNAPSHOT_INVALID, STORE_LIMIT */
-export async function restoreWhole(
+export async function restoreFullBackup(
   store: Store,
   clock: Clock,
   records: readonly SnapshotRecord[],

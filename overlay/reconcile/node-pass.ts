@@ -324,7 +324,7 @@ export class NodePass {
     return this.#frameTable.load(this.#frameTable.commands(table), table);
   }
 
-  /** A failure concerns every table, so `#lookAtTable` reports it. */
+  /** A failure concerns every table, so `#refreshTables` reports it. */
   #hasTable(family: string, name: string): Promise<boolean> {
     return this.#options.kernel.nftTable(family, name).then(
       (table) => table !== undefined,

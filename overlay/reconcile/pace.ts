@@ -12,7 +12,7 @@ export interface PaceLimits {
   /** Time to collect changes before a pass. */
   readonly debounceMs: number;
   /** Pause after a pass, in multiples of its duration. */
-  readonly restFactor: number;
+  readonly pauseFactor: number;
   /** Repairs in a row before they are slowed down. */
   readonly freeRepairs: number;
   /** Interval at which one repair is taken off that count. */
@@ -25,7 +25,7 @@ export interface PaceLimits {
 
 export const paceDefaults: PaceLimits = {
   debounceMs: 10,
-  restFactor: 1,
+  pauseFactor: 1,
   freeRepairs: 50,
   forgiveMs: 200,
   retryMinMs: 100,
@@ -77,17 +77,17 @@ export class Pace {
 
   /** The delay of a pass for a change that is observed now. A light pass reads no tables, so it needs a short pause at most. */
   delayMs(nowMs: number, isLight = false): number {
-    const { debounceMs, restFactor, freeRepairs } = this.#limits;
+    const { debounceMs, pauseFactor, freeRepairs } = this.#limits;
     const costMs = isLight ? Math.min(this.#lastMs, lightPassMs) : this.#lastMs;
-    const pauseMs = this.#spaced(Math.max(debounceMs, restFactor * costMs), this.#repairs - freeRepairs);
+    const pauseMs = this.#spaced(Math.max(debounceMs, pauseFactor * costMs), this.#repairs - freeRepairs);
     return Math.max(debounceMs, this.#endedMs + pauseMs - nowMs);
   }
 
   /** The delay before refused operations are retried; undefined when there are none. */
   retryMs(): number | undefined {
     if (this.#refusals === 0) return undefined;
-    const { retryMinMs, restFactor } = this.#limits;
-    return this.#spaced(Math.max(retryMinMs, restFactor * this.#lastMs), this.#refusals - 1);
+    const { retryMinMs, pauseFactor } = this.#limits;
+    return this.#spaced(Math.max(retryMinMs, pauseFactor * this.#lastMs), this.#refusals - 1);
   }
 
   #spaced(delayMs: number, doublings: number): number {

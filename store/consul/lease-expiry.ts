@@ -1,11 +1,11 @@
 /**
- * Ends leases that are not renewed. Every server checks the leases' keys once per `leaseLookMs`. A lease is overdue
+ * Ends leases that are not renewed. Every server checks the leases' keys once per `leasePollMs`. A lease is overdue
  * when its key did not change for its TTL. Its key is then deleted if it is still unchanged. Consul thus decides
  * between a renewal and the end, and exactly one server ends each lease. That server appends the lease's end to the
  * log. If it fails before that, any server that finds a lease without its key does so at its next check.
  *
  * Always holds: a lease lasts at least its TTL after its last acknowledged renewal, and its key exists before the lease
- * is in the log. While Consul responds, a lease ends at most `leaseLookMs` and a few requests late.
+ * is in the log. While Consul responds, a lease ends at most `leasePollMs` and a few requests late.
  */
 import type { ConsulLimits } from "./limits.ts";
 import type { LogTailOptions } from "./log-tail.ts";
@@ -40,7 +40,7 @@ export function expireLeases(options: LeaseExpiryOptions): Repeat {
   return new Repeat({
     ...options,
     turn: async (signal) => {
-      await clock.sleep(limits.leaseLookMs, signal);
+      await clock.sleep(limits.leasePollMs, signal);
       await poll();
     },
     failed: () => ages.forget(),

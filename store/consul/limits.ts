@@ -24,7 +24,7 @@ export const consulLimits = {
   /** Log entries after which a snapshot is written and the log trimmed. */
   snapshotEntries: 1000,
   /** Interval between two checks of the leases. */
-  leaseLookMs: 1000,
+  leasePollMs: 1000,
   /** Maximum gap between two checks; after a longer one the times of all leases start over. */
   leaseGapMaxMs: 5000,
   /** Lifetime of a lease key whose lease is not in the log. */

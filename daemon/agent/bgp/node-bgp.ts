@@ -123,7 +123,7 @@ export class NodeBgp {
     const { view, self, items, isMember } = situation;
     const hasPeer = view.peers.some((peer) => isPeerOf(peer, self));
     this.#ownPrefixes = hasPeer && isMember ? announcedBy(self.name, view, items) : nothing;
-    this.#speaker.want(hasPeer ? () => this.#desired(situation) : undefined);
+    this.#speaker.setDesired(hasPeer ? () => this.#desired(situation) : undefined);
   }
 
   async #desired({ view, self, isMember }: BgpSituation): Promise<SpeakerDesired> {

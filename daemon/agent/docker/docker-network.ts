@@ -87,7 +87,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       clock,
       log: (level, message, details) => log[level](details, `docker: ${message}`),
     });
-  failedCalls.add(() => restarter?.look());
+  failedCalls.add(() => restarter?.poll());
   const ownSocket = join(runDir, dockerSocket);
   const pluginSocket = new PluginSocket({
     directory: options.pluginDir ?? defaultPluginDir,
@@ -107,7 +107,7 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
       await driver.listen(ownSocket);
       await pluginSocket.start();
       driver.collector.start();
-      if (driver.journal.pools.list().length > 0) restarter?.look();
+      if (driver.journal.pools.list().length > 0) restarter?.poll();
     },
     component: () =>
       driverComponent({

@@ -1,7 +1,7 @@
 /**
  * Keeps the driver's socket in the directory in which engines look for plugins, whichever of the two starts first. The
  * agent creates nothing on a host without Docker: it waits for the engine's own directory, unless an earlier run had a
- * socket there. An engine looks for a missing plugin for 15 s, so it finds a socket that appears within `socketLookMs`.
+ * socket there. An engine looks for a missing plugin for 15 s, so it finds a socket that appears within `socketPollMs`.
  *
  * Source: https://docs.docker.com/engine/extend/plugin_api/#plugin-discovery
  */
@@ -16,7 +16,7 @@ import type { Log } from "../../process/log.ts";
 import { readJson, writeJson } from "../node/agent-journal.ts";
 
 /** Interval at which the agent checks Docker's plugin directory. */
-export const socketLookMs = 500;
+export const socketPollMs = 500;
 const socketsKey = "docker-sockets";
 
 export interface PluginSocketOptions {
@@ -67,7 +67,7 @@ export class PluginSocket {
   }
 
   #watch(): void {
-    this.#timer = this.#options.clock.setTimer(socketLookMs, () => {
+    this.#timer = this.#options.clock.setTimer(socketPollMs, () => {
       this.#watch();
       this.#polling = this.#polling.then(async () => {
         if (this.#hasEngine() && !existsSync(this.path)) await this.#tryToListen();

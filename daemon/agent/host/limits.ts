@@ -1,11 +1,11 @@
 /** Intervals and timeouts of an agent's host checks. */
 export const hostWatchLimits = {
   /** Delay of the first check, which must not compete with the start. */
-  hostFirstLookMs: 1000,
+  hostFirstPollMs: 1000,
   /** Interval at which an agent checks its host for problems. */
-  hostLookMs: 10 * 60_000,
+  hostPollMs: 10 * 60_000,
   /** Maximum age of the checks that `heddle status` shows. While a problem is known, each status starts new ones. */
-  hostLookAgeMs: 10_000,
+  hostPollAgeMs: 10_000,
   /** Maximum wait of `heddle status` for new checks. */
-  hostLookWaitMs: 3000,
+  hostPollWaitMs: 3000,
 } as const;

@@ -5,7 +5,7 @@
  * that disconnects must be able to reconnect, which would fail if the fabric took its range meanwhile. Similarly, a
  * container that serves as the host's name server belongs to the fabric even while its route is missing.
  *
- * Cost: one dump of all routes per check. There is at most one check per `paceMs`, and one per `rangeLookMs` for
+ * Cost: one dump of all routes per check. There is at most one check per `paceMs`, and one per `rangePollMs` for
  * connections and name servers, because the kernel does not report their changes.
  */
 
@@ -47,7 +47,7 @@ const paceMs = 5000;
 /** Each pool adds a route to the dump, so a series of new networks gets a pause that grows with the routes. */
 const pausePerRouteMs = 1;
 const pauseMaxMs = 250;
-const { rangeLookMs, rangePeersMax, rangePeerMs } = hostChangeLimits;
+const { rangePollMs, rangePeersMax, rangePeerMs } = hostChangeLimits;
 
 export class RangeWatch {
   readonly #options: RangeWatchOptions;
@@ -90,7 +90,7 @@ export class RangeWatch {
     void (async () => {
       for await (const _ of events) this.#schedulePoll(Math.max(paceMs, churn.delayMs));
     })();
-    this.#schedulePoll(rangeLookMs);
+    this.#schedulePoll(rangePollMs);
   }
 
   /** Handles a change of the fabric: a new pool is checked immediately, unless a check has just run. */
@@ -120,7 +120,7 @@ export class RangeWatch {
     this.#next?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
       this.#next = undefined;
-      void this.poll().then(() => this.#schedulePoll(rangeLookMs));
+      void this.poll().then(() => this.#schedulePoll(rangePollMs));
     });
     this.#next = { dueMs, timer };
   }

@@ -33,14 +33,14 @@ describe("HostWatch", () => {
   test("logs a problem once, and again when it reappears", async () => {
     const { watch, clock, disk, logged } = watched();
     watch.start();
-    await clock.advance(hostWatchLimits.hostFirstLookMs);
+    await clock.advance(hostWatchLimits.hostFirstPollMs);
     await expect.poll(() => logged).toEqual([expect.stringMatching(/^host: the disk of \/data is full/)]);
     await watch.status();
     expect(logged).toHaveLength(1);
     disk.freeBytes = 2 ** 33;
     expect(await watch.status()).toMatchObject({ state: "ok", summary: "nothing is in the way" });
     disk.freeBytes = 0;
-    await clock.advance(hostWatchLimits.hostLookMs);
+    await clock.advance(hostWatchLimits.hostPollMs);
     await expect.poll(() => logged).toHaveLength(2);
     watch.stop();
   });

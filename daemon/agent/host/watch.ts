@@ -29,9 +29,9 @@ export class HostWatch {
     this.#options = options;
   }
 
-  /** Checks the host soon, and then every `hostLookMs`. */
+  /** Checks the host soon, and then every `hostPollMs`. */
   start(): void {
-    this.#schedulePoll(hostWatchLimits.hostFirstLookMs);
+    this.#schedulePoll(hostWatchLimits.hostFirstPollMs);
   }
 
   stop(): void {
@@ -42,10 +42,10 @@ export class HostWatch {
   /** Returns a recent status. */
   async status(): Promise<ComponentStatus> {
     const { clock, uses } = this.#options;
-    const { hostLookAgeMs, hostLookWaitMs } = hostWatchLimits;
+    const { hostPollAgeMs, hostPollWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
     // A known problem may have just been fixed.
-    if (ageMs > hostLookAgeMs || this.#known.size > 0) await waitAtMost(clock, hostLookWaitMs, this.poll());
+    if (ageMs > hostPollAgeMs || this.#known.size > 0) await waitAtMost(clock, hostPollWaitMs, this.poll());
     const problems = this.#reports.flatMap((report) => report.problems);
     const [first] = problems;
     return {
@@ -59,7 +59,7 @@ export class HostWatch {
   #schedulePoll(delayMs: number): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.setTimer(delayMs, () => {
-      void this.poll().then(() => this.#schedulePoll(hostWatchLimits.hostLookMs));
+      void this.poll().then(() => this.#schedulePoll(hostWatchLimits.hostPollMs));
     });
   }
 

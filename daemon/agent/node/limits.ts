@@ -4,7 +4,7 @@ export const hostChangeLimits = {
   /** Time that a node waits for its address or a default route before it uses any other address. */
   underlayGuessMs: 10_000,
   /** Interval at which a node checks which pool addresses the host itself talks to. */
-  rangeLookMs: 30_000,
+  rangePollMs: 30_000,
   /** Maximum number of addresses within pools that are stored as the host's own peers or as containers. */
   rangePeersMax: 64,
   /** How long these are stored. */

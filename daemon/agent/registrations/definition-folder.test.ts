@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import type { Log } from "../../process/log.ts";
-import { definitionLookMs } from "./definition-folder.ts";
+import { definitionPollMs } from "./definition-folder.ts";
 import { openRegistrations } from "./registrations.ts";
 
 /** A folder, and an agent that can be restarted with the same journal. */
@@ -46,7 +46,7 @@ function host() {
     /** Waits until the agent has noticed the change: it polls the folder twice. */
     noticed: (condition: () => boolean) =>
       vi.waitFor(async () => {
-        await clock.advance(definitionLookMs);
+        await clock.advance(definitionPollMs);
         expect(condition(), logged.join("\n")).toBe(true);
       }),
   };

@@ -27,7 +27,7 @@ import {
 import { type ReadFile, readFolder, signatureOf } from "./read-folder.ts";
 
 /** Interval at which that directory is checked. A change applies when it has stayed the same for one interval. */
-export const definitionLookMs = 1000;
+export const definitionPollMs = 1000;
 
 const originsKey = "definition-files";
 
@@ -129,7 +129,7 @@ export class DefinitionFolder {
   }
 
   #arm(): void {
-    this.#timer = this.#options.clock.setTimer(definitionLookMs, () => {
+    this.#timer = this.#options.clock.setTimer(definitionPollMs, () => {
       void this.#poll().finally(() => this.#timer && this.#arm());
     });
   }

@@ -16,7 +16,7 @@ import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
-import { wholeBackup } from "../full-backup.ts";
+import { fullBackup } from "../full-backup.ts";
 import { mesosBackend } from "../mesos-backend.ts";
 import { policyBackend } from "../policy-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
@@ -36,7 +36,7 @@ export const issuerPart = serverPart({
       writer,
       nowMs: () => clock.wallMs(),
       isGathering: () => isGathering(store),
-      backup: () => wholeBackup(store, registry),
+      backup: () => fullBackup(store, registry),
     });
     return { value: { issuer, trust } };
   },

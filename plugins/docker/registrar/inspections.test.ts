@@ -28,9 +28,9 @@ function setUp(concurrency = 2) {
 describe("inspections", () => {
   test("of one container run one at a time, and only the last request counts", async () => {
     const { open, results, inspections } = setUp();
-    inspections.want("a");
-    inspections.want("a");
-    inspections.want("a");
+    inspections.enqueue("a");
+    inspections.enqueue("a");
+    inspections.enqueue("a");
     expect(open).toHaveLength(1);
     open[0]?.finish("old");
     await expect.poll(() => open.length).toBe(2);
@@ -41,7 +41,7 @@ describe("inspections", () => {
 
   test("are limited in number, both running and queued", () => {
     const { open, inspections } = setUp();
-    expect(["a", "b", "c", "d", "e", "f"].map((id) => inspections.want(id))).toEqual([
+    expect(["a", "b", "c", "d", "e", "f"].map((id) => inspections.enqueue(id))).toEqual([
       true,
       true,
       true,
@@ -54,8 +54,8 @@ describe("inspections", () => {
 
   test("are all abandoned when one fails", async () => {
     const { open, results, failures, inspections } = setUp(1);
-    inspections.want("a");
-    inspections.want("b");
+    inspections.enqueue("a");
+    inspections.enqueue("b");
     open[0]?.fail();
     await inspections.idle();
     expect(failures).toHaveLength(1);

@@ -23,7 +23,7 @@ export class Inspections {
   }
 
   /** Returns false when the queue is full. */
-  want(id: string): boolean {
+  enqueue(id: string): boolean {
     if (this.#pending.size >= this.#options.pendingMax && !this.#pending.has(id)) return false;
     this.#pending.add(id);
     this.#advance();

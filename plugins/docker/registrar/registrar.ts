@@ -221,7 +221,7 @@ export class Registrar {
           this.#effects.push(effect);
           break;
         case "inspect":
-          if (!this.#inspections.want(effect.id)) this.#session.abort();
+          if (!this.#inspections.enqueue(effect.id)) this.#session.abort();
           break;
         case "expectEnd":
           this.#expectEnd(effect.id);

@@ -56,7 +56,7 @@ function setUp(described: Record<string, Partial<Container>>) {
       },
     },
   });
-  restarter.look();
+  restarter.poll();
   const pass = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
       await clock.advance(1000);
@@ -195,7 +195,7 @@ test("it waits for an engine that starts late, and then asks nothing until the n
   node.hasEngine = true;
   await pass(600);
   expect(node).toMatchObject({ starts: ["web"], lists: 1 });
-  restarter.look();
+  restarter.poll();
   await pass(1);
   expect(node.lists).toBe(2);
 });

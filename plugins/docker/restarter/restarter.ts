@@ -63,7 +63,7 @@ export class Restarter {
   }
 
   /** Looks for failed starts soon. To be called at the start of the agent, and after each refused call. */
-  look(): void {
+  poll(): void {
     this.#mustList = true;
     if (!this.#timer) this.#schedule();
   }

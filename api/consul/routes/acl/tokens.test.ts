@@ -1,7 +1,7 @@
 /** Roles, expiry, templates and filters of tokens, and how they are stored. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../../../base/clock/index.ts";
-import { restoreWhole, wholeBackup } from "../../../../daemon/server/full-backup.ts";
+import { fullBackup, restoreFullBackup } from "../../../../daemon/server/full-backup.ts";
 import { AclSweeper, AclWriter, anonymousTokenId } from "../../../../registry/index.ts";
 import { MemoryStore } from "../../../../store/index.ts";
 import { aclApi, refusal } from "../../../../test/fixtures/acl-api.ts";
@@ -70,7 +70,7 @@ describe("a role", () => {
     await acl("PUT", "role", deploy);
     const token = await acl("PUT", "token", { Roles, ExpirationTTL: "1m" });
     const copy = new MemoryStore({ clock });
-    await restoreWhole(copy, clock, [...(await wholeBackup(store, registry)).records]);
+    await restoreFullBackup(copy, clock, [...(await fullBackup(store, registry)).records]);
     const restored = await aclApi(copy);
     expect(await restored.writesKeys(token)).toBe(true);
     await restored.clock.advance(60_000);

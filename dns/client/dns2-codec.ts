@@ -29,11 +29,11 @@ function encode({ id, recursionDesired, questions, edns }: Message): Uint8Array 
 function decode(bytes: Uint8Array): Message {
   const { header, questions, answers, authorities, additionals, errors } = Packet.parse(Buffer.from(bytes));
   if (errors[0]) throw errors[0];
-  const opt = additionals.find(({ type }) => type === Packet.TYPE.EDNS);
-  const edns = opt && readOther("additionals", opt).edns;
+  const own = decodeMessage(bytes);
+  if ([...own.answers, ...own.authorities, ...own.additionals].some(hasDotInLabel)) return own;
   return {
     ...emptyMessage,
-    ...(edns && { edns }),
+    ...(own.edns && { edns: own.edns }),
     id: header.id,
     response: header.qr === 1,
     authoritative: header.aa === 1,
@@ -44,13 +44,17 @@ function decode(bytes: Uint8Array): Message {
     questions: questions.map(({ name, type, class: kind }) => ({ name: escaped(name), type, class: kind })),
     answers: answers.map(toRecord),
     authorities: authorities.map(toRecord),
-    additionals: additionals.filter((each) => each !== opt).map(toRecord),
+    additionals: additionals.filter(({ type }) => type !== Packet.TYPE.EDNS).map(toRecord),
   };
 }
 
+/** dns2 loses the boundaries of such labels, which occur in DNS-SD names and in the mailbox of an SOA record. */
+function hasDotInLabel({ name, data }: DnsRecord): boolean {
+  return [name, ...Object.values(data)].some((field) => typeof field === "string" && field.includes("\\."));
+}
+
 function toRecord(resource: Resource): DnsRecord {
-  const data =
-    readers[Packet.typeName(resource.type)]?.(resource) ?? readOther("answers", resource).answers[0]?.data;
+  const data = readers[Packet.typeName(resource.type)]?.(resource) ?? readOther(resource);
   return {
     name: escaped(resource.name),
     class: resource.class,
@@ -91,10 +95,10 @@ const readers: Readonly<Record<string, (resource: Resource) => object>> = {
 };
 
 /** dns2 leaves most other types as bytes, such as NAPTR and DS; Heddle's table has their fields. */
-function readOther(section: "answers" | "additionals", resource: Resource): Message {
+function readOther(resource: Resource): object | undefined {
   const packet = new Packet();
-  packet[section].push(resource);
-  return decodeMessage(packet.toBuffer());
+  packet.answers.push(resource);
+  return decodeMessage(packet.toBuffer()).answers[0]?.data;
 }
 
 /** Escapes control characters, which must not reach a terminal. */

@@ -34,6 +34,7 @@ test.each([
   { kind: "A", address: "192.0.2.1" },
   { kind: "AAAA", address: "2001:db8::1" },
   { kind: "CNAME", target: "a\\027b.example" },
+  { kind: "PTR", target: "v1\\.2._http._tcp.example" },
   { kind: "MX", preference: 10, exchange: "mail.example" },
   { kind: "SRV", priority: 1, weight: 2, port: 80, target: "a.example" },
   { kind: "TXT", texts: ["a=b", Buffer.from("ü").toString("latin1")] },

@@ -100,7 +100,8 @@ function connectAny(
   });
 }
 
-function secure(
+/** Starts TLS on a connected socket. Destroys the socket if that fails. */
+export function secure(
   socket: Socket,
   { host, tlsSkipVerify = false, tlsServerName }: ProbeTarget & ProbeTls,
   signal: AbortSignal,

@@ -6,20 +6,21 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
-import { isIP, isIPv6, type Socket } from "node:net";
-import { checkServerIdentity, createSecureContext } from "node:tls";
+import { isIPv6, type Socket } from "node:net";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Int32ValueSchema, StringValueSchema } from "@bufbuild/protobuf/wkt";
 import {
+  ChannelCredentials,
   type ChannelOptions,
   Client,
   type ClientReadableStream,
   credentials,
+  type experimental,
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
 import { FabricError } from "../../base/errors/index.ts";
-import { tlsTrust } from "../../base/files/index.ts";
+import { secure } from "./connection.ts";
 import type { ProbeTarget, ProbeTls } from "./target.ts";
 
 const servingStatuses = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
@@ -58,7 +59,7 @@ export async function callHealth(
 ): Promise<string> {
   signal.throwIfAborted();
   const sockets: Socket[] = [];
-  const client = openClient(target);
+  const client = openClient(target, signal);
   // On the wire this is a unary call. As a stream, it can be cancelled when a server sends a second message.
   const call = callSockets.run(sockets, () =>
     client.makeServerStreamRequest("/grpc.health.v1.Health/Check", encodeRequest, decodeResponse, service, {
@@ -94,18 +95,31 @@ function servingStatus(call: ClientReadableStream<number>): Promise<string> {
   });
 }
 
-function openClient({ host, port, tls, tlsSkipVerify, tlsServerName }: ProbeTarget & ProbeTls): Client {
+function openClient(target: ProbeTarget & ProbeTls, signal: AbortSignal): Client {
+  const { host, port, tls } = target;
   // The scheme prevents a host named "unix" from selecting another resolver.
   const address = `dns:${isIPv6(host) ? `[${host}]` : host}:${port}`;
-  if (!tls) return new Client(address, credentials.createInsecure(), channelOptions);
-  const name = tlsServerName ?? host;
-  const secured = credentials.createFromSecureContext(createSecureContext(tlsSkipVerify ? {} : tlsTrust()), {
-    rejectUnauthorized: !tlsSkipVerify,
-    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
-  });
-  // grpc-js always sends SNI, which must not be an address (RFC 6066 section 3).
-  const serverName = isIP(name) === 0 ? name : "address.invalid";
-  return new Client(address, secured, { ...channelOptions, "grpc.ssl_target_name_override": serverName });
+  const security = tls ? new ProbeCredentials(target, signal) : credentials.createInsecure();
+  return new Client(address, security, channelOptions);
+}
+
+/** The TLS of all other probes. The credentials of grpc-js always send SNI, even to a bare address. */
+class ProbeCredentials extends ChannelCredentials {
+  readonly #connector: experimental.SecureConnector;
+
+  constructor(target: ProbeTarget & ProbeTls, signal: AbortSignal) {
+    super();
+    this.#connector = {
+      connect: async (socket) => ({ socket: await secure(socket, target, signal, ["h2"]), secure: true }),
+      waitForReady: async () => {},
+      getCallCredentials: () => credentials.createEmpty(),
+      destroy: () => {},
+    };
+  }
+
+  override _isSecure = () => true;
+  override _equals = (other: ChannelCredentials) => other === this;
+  override _createSecureConnector = () => this.#connector;
 }
 
 /** The request (`string service = 1`) has the encoding of a StringValue. */

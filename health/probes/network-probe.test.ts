@@ -7,7 +7,7 @@ import { createSecureServer, createServer } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createServer as createTlsServer } from "node:tls";
+import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
@@ -185,6 +185,18 @@ describe("gRPC", () => {
     expect((await run({ ...check, tlsServerName: "web.test" })).status).toBe("passing");
     expect((await run({ ...check, tlsServerName: "other.test" })).output).toContain("other.test");
     expect((await run(check)).output).toContain("IP: 127.0.0.1 is not in the cert's list");
+  });
+
+  test("sends SNI for a server name, and none for an address", async () => {
+    const names: unknown[] = [];
+    const server = createSecureServer(tls, ({ socket }, response) => {
+      names.push((socket as TLSSocket).servername);
+      response.end();
+    });
+    const check = { kind: "grpc", port: await listen(server), service: "", tls: true, tlsSkipVerify: true };
+    await run(check);
+    await run({ ...check, tlsServerName: "web.test" });
+    expect(names).toEqual([false, "web.test"]);
   });
 
   test("names a refused connection", async () => {

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { afterEach, describe, expect, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
+import { bySuite } from "../test/suite.ts";
 import {
   type CatalogReader,
   type DnsServerOptions,
@@ -45,8 +46,8 @@ function instance(n: number, more: Partial<ServiceInstance> = {}): ServiceInstan
   };
 }
 
-/** HEDDLE_DNS_UDP=main runs these tests without the worker thread. */
-const udpMode = process.env["HEDDLE_DNS_UDP"] === "main" ? "main" : "worker";
+/** For tests that do not run in both modes. Starting a worker thread from the sources takes longer than most tests. */
+const udpMode = bySuite({ short: "main", long: "worker" } as const);
 
 async function start(more: Partial<DnsServerOptions> = {}) {
   const catalog = new MemoryCatalog();

@@ -11,6 +11,7 @@ import type { Clock } from "../base/clock/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
 import { MemoryStore, type Store } from "../store/index.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
+import { bySuite } from "../test/suite.ts";
 import {
   type BlockSource,
   type LeaseJournal,
@@ -488,6 +489,7 @@ test("containers of two nodes get different addresses, also after a restart", as
 });
 
 test("no two live containers ever hold the same address", async () => {
+  const numRuns = bySuite({ short: 100, long: 300 });
   let allocated = 0;
   await fc.assert(
     fc.asyncProperty(
@@ -525,7 +527,7 @@ test("no two live containers ever hold the same address", async () => {
         allocated += fabric.allocated;
       },
     ),
-    { numRuns: 300 },
+    { numRuns },
   );
-  expect(allocated).toBeGreaterThan(800);
+  expect(allocated).toBeGreaterThan((800 * numRuns) / 300);
 });

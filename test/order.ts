@@ -41,7 +41,7 @@ export const longest = {
     "test/packages/debian.test.ts",
     "test/chaos/etcd-faults.test.ts",
     "test/e2e/cli.test.ts",
-    "test/hosts/networks.test.ts",
+    "test/long/host-networks.test.ts",
     "test/long/fault-lab.test.ts",
     "test/long/data-plane.test.ts",
   ],

@@ -9,6 +9,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Ip, ipFromBytes } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
+import { bySuite } from "../../test/suite.ts";
 import {
   type DnsRecord,
   decodeMessage,
@@ -310,7 +311,7 @@ describe("hostile bytes", () => {
   });
 
   /** Set HEDDLE_FUZZ_MESSAGES=10000000 for a long run. */
-  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? 120_000);
+  const runs = Number(process.env["HEDDLE_FUZZ_MESSAGES"] ?? bySuite({ short: 15_000, long: 120_000 }));
   test(
     `${runs} mutated messages are refused, or can be encoded again after decoding`,
     () => {

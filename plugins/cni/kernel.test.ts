@@ -4,6 +4,7 @@ import { type CniAgent, startCniAgent } from "../../test/lab/cni-agent.ts";
 import { CniCallError, CniRuntime, type NetworkList } from "../../test/lab/cni-runtime.ts";
 import { run } from "../../test/lab/command.ts";
 import { Container } from "../../test/lab/container.ts";
+import { casesOfSuite } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
 
 const debianPlugins = "/usr/lib/cni";
@@ -153,10 +154,12 @@ describe("with other plugins", () => {
     await chained.del(attachmentOf(a));
   });
 
-  test.each<[string, object]>([
-    ["bridge", { bridge: "hbr0", isGateway: true, isDefaultGateway: true }],
-    ["ptp", {}],
-  ])("Debian's %s takes its addresses from Heddle", async (type, more) => {
+  test.each(
+    casesOfSuite<[string, object]>([
+      ["bridge", { bridge: "hbr0", isGateway: true, isDefaultGateway: true }],
+      ["ptp", {}],
+    ]),
+  )("Debian's %s takes its addresses from Heddle", async (type, more) => {
     const conf = list([{ type, ...more, ipam: { type: "heddle" } }]);
     const delegating = new CniRuntime({ binDirs: [debianPlugins, agent.binDir], conf });
     const a = container(`${type}1`);

@@ -4,6 +4,7 @@ import { systemClock } from "../../base/clock/index.ts";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { type ConsulApiServer, consulApiServer } from "../../test/lab/consul-api-server.ts";
+import { casesOfSuite } from "../../test/suite.ts";
 import { restoreState } from "../core/state.ts";
 import { ConsulApi } from "./consul-api.ts";
 import { ConsulStore } from "./consul-store.ts";
@@ -42,10 +43,12 @@ async function values(store: ConsulStore): Promise<Record<string, string | undef
 }
 
 describe("Consul restored from a backup", () => {
-  test.each([
-    ["a few entries", 3],
-    ["more entries than the log keeps", 70],
-  ])(
+  test.each(
+    casesOfSuite([
+      ["a few entries", 3],
+      ["more entries than the log keeps", 70],
+    ]),
+  )(
     "after %s closes the open stores; opened again it is another store and has the marks",
     async (_, count) => {
       const closed: string[] = [];

@@ -17,6 +17,7 @@ import { eventKey } from "../../registry/keys.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { startApi } from "../fixtures/api.ts";
 import { endpointRig } from "../lab/endpoint-rig.ts";
+import { casesOfSuite } from "../suite.ts";
 
 type Create = (at: number) => Promise<unknown>;
 
@@ -44,16 +45,21 @@ test("history rules; an existing rule can still be changed", async () => {
 
 const Coord = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 1 };
 
-test.each([
-  ["sessionsMax", "PUT", "/v1/session/create", () => ({})],
-  ["queriesMax", "POST", "/v1/query", () => ({ Service: { Service: "web" } })],
-  [
-    "segmentsPerNodeMax",
-    "PUT",
-    "/v1/coordinate/update",
-    (at: number) => ({ Node: "n1", Segment: `s${at}`, Coord }),
-  ],
-] as const)("%s", { timeout }, async (limit, method, target, bodyOf) => {
+test.each(
+  casesOfSuite(
+    [
+      ["queriesMax", "POST", "/v1/query", () => ({ Service: { Service: "web" } })],
+      [
+        "segmentsPerNodeMax",
+        "PUT",
+        "/v1/coordinate/update",
+        (at: number) => ({ Node: "n1", Segment: `s${at}`, Coord }),
+      ],
+      ["sessionsMax", "PUT", "/v1/session/create", () => ({})],
+    ] as const,
+    2,
+  ),
+)("%s", { timeout }, async (limit, method, target, bodyOf) => {
   const { handle } = await startApi();
   const create = async (at: number) => {
     const { status } = await handle({

@@ -6,7 +6,7 @@ import { CniRuntime } from "../lab/cni-runtime.ts";
 import { type Background, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe } from "../suite.ts";
+import { longDescribe, longTest } from "../suite.ts";
 import { joined, reaches } from "./conditions.ts";
 
 let cluster: TestCluster;
@@ -54,7 +54,7 @@ describe("a host whose address changes", () => {
     expect(partOf(h2, "underlay")).toMatchObject({ state: "ok", summary: expect.stringContaining(next) });
   });
 
-  test("reports that it has no address, and recovers with the old one", async () => {
+  longTest("reports that it has no address, and recovers with the old one", async () => {
     h2.run(["ip", "address", "del", `${next}/24`, "dev", "eth0"]);
     await waitFor("the loss to be reported", () => partOf(h2, "underlay")?.state === "degraded" || undefined);
     h2.run(["ip", "address", "add", `${h2.address}/24`, "dev", "eth0"]);
@@ -81,7 +81,7 @@ function newToken(): string {
   return (cluster.fabric.ask(h1, "token", "create") as { token: string }).token;
 }
 
-describe("a host with two uplinks", () => {
+longDescribe("a host with two uplinks", () => {
   const second = "10.77.3.99";
   const gateway = "10.77.3.1";
 

@@ -203,7 +203,7 @@ describe("no packet is lost", () => {
     expect(pidOfBird(h1)).toBe(pid);
   });
 
-  test("while BIRD is killed, which the agent starts again", async () => {
+  longTest("while BIRD is killed, which the agent starts again", async () => {
     const pid = pidOfBird(h1);
     const lost = await lostDuring(ipOf(first), async () => {
       process.kill(pid, "SIGKILL");

@@ -9,6 +9,7 @@ import { Containerd, containerdImage } from "../lab/containerd.ts";
 import type { CriClient } from "../lab/cri-client.ts";
 import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 
 let cluster: TestCluster;
 let [h1, outside]: [Host, Host] = [] as never;
@@ -51,7 +52,7 @@ test("a pod has an address of each family, and its hostPort answers to other hos
   expect(await cluster.leases(h1)).toEqual([]);
 });
 
-test("50 pods at a time have 50 addresses, and leave nothing", async () => {
+longTest("50 pods at a time have 50 addresses, and leave nothing", async () => {
   const pods = await Promise.all(Array.from({ length: 50 }, (_, i) => cri.runPod(`many-${i}`)));
   const addresses = await Promise.all(pods.map((pod) => cri.addressesOf(pod)));
   expect(new Set(addresses.map(([ipv4]) => ipv4)).size).toBe(50);
@@ -59,7 +60,7 @@ test("50 pods at a time have 50 addresses, and leave nothing", async () => {
   expect(await cluster.leases(h1)).toEqual([]);
 });
 
-test("a pod that ends while the agent is down is removed when it is back", async () => {
+longTest("a pod that ends while the agent is down is removed when it is back", async () => {
   expect((await cri.status()).find(({ type }) => type === "NetworkReady")?.ok).toBe(true);
   const pod = await cri.runPod("ends");
   await cluster.fabric.agent(h1).killHard();

@@ -18,12 +18,11 @@ restartMatrix(lab, {
   "killed agent": {
     kill: () => lab.fabric.agent(h1).killHard(),
     start: async () => void (await lab.startAgent(h1)),
-    shortSteps: ["an address is requested", "the container joins"],
+    shortSteps: ["the container joins"],
   },
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
-    shortSteps: ["the endpoint is created"],
   },
 });
 

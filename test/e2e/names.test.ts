@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
-import { longDescribe } from "../suite.ts";
+import { bySuite, longDescribe } from "../suite.ts";
 
 const leaseTtlMs = 10_000;
 /** Time allowed from the expiry of a node lease until the node is critical. */
@@ -118,7 +118,7 @@ describe("on both hosts", () => {
   });
 });
 
-describe("many instances", () => {
+longDescribe("many instances", () => {
   const count = 60;
 
   test("fill 512 bytes and set TC without EDNS, more with EDNS, and are complete over TCP", async () => {
@@ -183,7 +183,7 @@ describe("a TTL check", () => {
 });
 
 describe("a registration", () => {
-  const rounds = 20;
+  const rounds = bySuite({ short: 3, long: 20 });
 
   test("on one host is pushed to the other, where it replaces a negative answer", async () => {
     for (let i = 0; i < rounds; i++) {

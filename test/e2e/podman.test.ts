@@ -7,6 +7,7 @@ import { greeting } from "../lab/busybox-root.ts";
 import type { Host } from "../lab/host.ts";
 import { Podman } from "../lab/podman.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
+import { longTest } from "../suite.ts";
 
 let cluster: TestCluster;
 let [h1, outside]: [Host, Host] = [] as never;
@@ -104,40 +105,46 @@ test("--ip assigns the address, which is reusable as soon as the container is go
   }
 });
 
-test("a container that joins another one's network has its addresses and its published port", async () => {
-  podman.podman(
-    "run",
-    "-d",
-    "--cgroups=disabled",
-    "--name",
-    "first",
-    "-p",
-    "8090:80",
-    "busybox",
-    "sleep",
-    "inf",
-  );
-  podman.serve("joins", "--network", "container:first");
-  await listens("joins");
-  expect(podman.addressesOf("joins", "eth0")).toEqual(podman.addressesOf("first", "eth0"));
-  expect(get(outside, `http://${h1.address}:8090/`)).toBe(greeting);
-  for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
-});
+longTest(
+  "a container that joins another one's network has its addresses and its published port",
+  async () => {
+    podman.podman(
+      "run",
+      "-d",
+      "--cgroups=disabled",
+      "--name",
+      "first",
+      "-p",
+      "8090:80",
+      "busybox",
+      "sleep",
+      "inf",
+    );
+    podman.serve("joins", "--network", "container:first");
+    await listens("joins");
+    expect(podman.addressesOf("joins", "eth0")).toEqual(podman.addressesOf("first", "eth0"));
+    expect(get(outside, `http://${h1.address}:8090/`)).toBe(greeting);
+    for (const name of ["joins", "first"]) podman.podman("rm", "-f", "-t", "0", name);
+  },
+);
 
-test("containers keep running and can stop without an agent, and start again when it is back", async () => {
-  podman.serve("stays", "-p", "8080:80");
-  podman.serve("goes");
-  await listens("stays");
-  const [ip = ""] = podman.addressesOf("stays", "eth0");
-  await cluster.fabric.agent(h1).killHard();
-  expect(get(h1, `http://${ip}/`)).toBe(greeting);
-  expect(get(outside, `http://${h1.address}:8080/`)).toBe(greeting);
-  podman.podman("rm", "-f", "-t", "0", "goes");
-  expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
-  await cluster.startAgent(h1);
-  podman.podman("start", "stays");
-  await listens("stays");
-  expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
-  podman.podman("rm", "-f", "-t", "0", "stays");
-  expect(await cluster.leases(h1)).toEqual([]);
-});
+longTest(
+  "containers keep running and can stop without an agent, and start again when it is back",
+  async () => {
+    podman.serve("stays", "-p", "8080:80");
+    podman.serve("goes");
+    await listens("stays");
+    const [ip = ""] = podman.addressesOf("stays", "eth0");
+    await cluster.fabric.agent(h1).killHard();
+    expect(get(h1, `http://${ip}/`)).toBe(greeting);
+    expect(get(outside, `http://${h1.address}:8080/`)).toBe(greeting);
+    podman.podman("rm", "-f", "-t", "0", "goes");
+    expect(podman.tryPodman("restart", "-t", "0", "stays").stderr).toContain("it is not running; start it");
+    await cluster.startAgent(h1);
+    podman.podman("start", "stays");
+    await listens("stays");
+    expect(get(h1, "http://127.0.0.1:8080/")).toBe(greeting);
+    podman.podman("rm", "-f", "-t", "0", "stays");
+    expect(await cluster.leases(h1)).toEqual([]);
+  },
+);

@@ -9,7 +9,7 @@ import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { difference, ipv4Of, TestCluster } from "../lab/test-cluster.ts";
-import { longTest } from "../suite.ts";
+import { casesOfSuite, longTest } from "../suite.ts";
 
 const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;
@@ -158,10 +158,12 @@ test("a new container is closed, or admitted, from its first packet on", async (
   expect(arrived("late")).toEqual([]);
 });
 
-test.each([
-  ["whole networks", ""],
-  ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
-])("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
+test.each(
+  casesOfSuite([
+    ["whole networks", ""],
+    ["containers of networks", ", podSelector: {matchLabels: {app: web}}"],
+  ]),
+)("a changed label of a network applies at once to a rule for %s", async (_, containers) => {
   const label = (...options: string[]) => cluster.fabric.ask(h2, "network", "update", "demo", ...options);
   const allButDev = "namespaceSelector: {matchExpressions: [{key: stage, operator: NotIn, values: [dev]}]}";
   label("--label", "stage=prod");
@@ -194,21 +196,24 @@ test("a changed policy applies at once, and without it everybody gets through ag
   await expect.poll(() => h1.run(["nft", "list", "tables"])).not.toContain("heddle_policy");
 });
 
-test("a manifest in UTF-16 on standard input is applied, and the status counts each container once", async () => {
-  const manifest = [
-    "{apiVersion: v1, kind: Service}",
-    "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
-  ];
-  const file = join(h1.dataDir, "chart.yaml");
-  writeFileSync(file, `\ufeff${manifest.join("\r\n---\r\n")}`, "utf16le");
-  const command = h1.heddle("policy", "apply", "--network", "demo", "-");
-  expect(h1.tryRun(["sh", "-c", 'exec "$@" <"$0"', file, ...command])).toMatchObject({
-    stdout: "applied policy demo/db\n",
-    stderr: "heddle: skipped other objects: 1 Service\n",
-  });
-  await expect.poll(() => h1.tryRun(h1.heddle("status")).stdout).toContain("ingress of 1 endpoint and");
-  cluster.fabric.ask(h1, "policy", "rm", "demo/db");
-});
+longTest(
+  "a manifest in UTF-16 on standard input is applied, and the status counts each container once",
+  async () => {
+    const manifest = [
+      "{apiVersion: v1, kind: Service}",
+      "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db}, spec: {podSelector: {matchLabels: {app: db}}}}",
+    ];
+    const file = join(h1.dataDir, "chart.yaml");
+    writeFileSync(file, `\ufeff${manifest.join("\r\n---\r\n")}`, "utf16le");
+    const command = h1.heddle("policy", "apply", "--network", "demo", "-");
+    expect(h1.tryRun(["sh", "-c", 'exec "$@" <"$0"', file, ...command])).toMatchObject({
+      stdout: "applied policy demo/db\n",
+      stderr: "heddle: skipped other objects: 1 Service\n",
+    });
+    await expect.poll(() => h1.tryRun(h1.heddle("status")).stdout).toContain("ingress of 1 endpoint and");
+    cluster.fabric.ask(h1, "policy", "rm", "demo/db");
+  },
+);
 
 test("a policy for a network that does not exist is refused, and so is a misspelt field", () => {
   const file = join(h1.dataDir, "wrong.yaml");

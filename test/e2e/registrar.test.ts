@@ -7,7 +7,7 @@ import { waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import { Lab } from "../lab/lab.ts";
-import { longDescribe } from "../suite.ts";
+import { longDescribe, longTest } from "../suite.ts";
 
 const lab = new Lab();
 const host = lab.addHost("h1", 1);
@@ -178,7 +178,7 @@ describe("a container", () => {
     await until("web", [":8081"]);
   });
 
-  test("with a label that cannot be read is reported, and harms no other", async () => {
+  longTest("with a label that cannot be read is reported, and harms no other", async () => {
     container("bad", "-p", "8081:80", ...web, "-l", "heddle.check.ttl=soon");
     container("good", "-p", "8082:80", ...web);
     await until("web", [":8082"]);
@@ -200,7 +200,7 @@ describe("a container", () => {
     host.run(["curl", "-sf", "-X", "PUT", "http://127.0.0.1:8500/v1/agent/service/deregister/theirs"]);
   });
 
-  test("is registered even when many start at once", async () => {
+  longTest("is registered even when many start at once", async () => {
     const names = Array.from({ length: 8 }, (_, at) => `web${at}`);
     await Promise.all(
       names.map((name, at) =>

@@ -12,6 +12,7 @@ import { Backend } from "../conformance/backend.ts";
 import { OneNode } from "../conformance/one-node.ts";
 import { type Background, run, tryRun, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
+import { longTest } from "../suite.ts";
 
 const clients = 4;
 let node: OneNode;
@@ -157,7 +158,7 @@ http {
   return ["nginx", "-e", "stderr", "-c", node.path(`${folder}.nginx`, configuration)];
 }
 
-test("nginx: 1 → 20 → 3 instances without one failed request", async () => {
+longTest("nginx: 1 → 20 → 3 instances without one failed request", async () => {
   const command = nginxCommand();
   const check = `${command.join(" ")} -t`;
   const file = node.path("conf.d/heddle.conf");
@@ -201,7 +202,7 @@ test("nginx: accepts the file for 5,000 instances", async () => {
   expect(tryRun([...command, "-t"]).stderr).toContain("test is successful");
 });
 
-test("wrong registrations are left out and logged by the ready modules and the examples", async () => {
+longTest("wrong registrations are left out and logged by the ready modules and the examples", async () => {
   const wrong = {
     portless: { Port: 0 },
     nameless: { Address: "nowhere.invalid" },
@@ -233,7 +234,7 @@ test("wrong registrations are left out and logged by the ready modules and the e
   }
 });
 
-test("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
+longTest("bytes that are not UTF-8 stay, in a value and around HAProxy's section", async () => {
   const latin1 = Buffer.from("# caf\xe9\r\n", "latin1");
   const value = node.path("value");
   const copy = node.path("copy");

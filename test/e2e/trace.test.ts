@@ -351,7 +351,7 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
-  test("but a stopped agent is only a warning while packets pass", async () => {
+  longTest("but a stopped agent is only a warning while packets pass", async () => {
     await cluster.fabric.agent(h2).killHard();
     const { broken, hops } = await trace(web.container.id, db.ipv4);
     expect(broken).toBeUndefined();

@@ -13,19 +13,19 @@ interface Kind {
 
 const kinds: readonly Kind[] = [
   {
+    name: "ufw",
+    start: (host) => {
+      host.run(["ufw", "allow", "22/tcp"]);
+      enableUfw(host);
+    },
+  },
+  {
     name: "firewalld",
     start: async (host) => {
       await startFirewalld(host);
       // Chains of a zone are made when it is first used, and never removed.
       for (const action of ["add", "remove"])
         host.run(["firewall-cmd", "-q", "--zone=trusted", `--${action}-interface=lab0`]);
-    },
-  },
-  {
-    name: "ufw",
-    start: (host) => {
-      host.run(["ufw", "allow", "22/tcp"]);
-      enableUfw(host);
     },
   },
   {

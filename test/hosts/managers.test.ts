@@ -42,7 +42,7 @@ describe("a host whose links belong to", () => {
     await trial.connectionWorks();
   });
 
-  test("NetworkManager", async () => {
+  longTest("NetworkManager", async () => {
     trial = new Trial();
     await startNetworkManager(trial.own);
     await trial.connect();

@@ -3,10 +3,9 @@
  * survives.
  */
 import { afterEach, describe, expect, test } from "vitest";
+import { Trial } from "../hosts/trial.ts";
 import { waitFor } from "../lab/command.ts";
 import { difference } from "../lab/test-cluster.ts";
-import { casesOfSuite } from "../suite.ts";
-import { Trial } from "./trial.ts";
 
 interface Kind {
   readonly name: string;
@@ -76,7 +75,7 @@ describe("a host in a network with", () => {
   let trial: Trial | undefined;
   afterEach(() => trial?.dispose());
 
-  test.each(casesOfSuite(kinds))("$name", async ({ client, prepare, options = [] }) => {
+  test.each(kinds)("$name", async ({ client, prepare, options = [] }) => {
     trial = new Trial(client === undefined ? {} : { client });
     const { own } = trial;
     await prepare(trial);

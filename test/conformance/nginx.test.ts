@@ -11,7 +11,8 @@ import { dns, OneNode } from "./one-node.ts";
 const listen = "127.0.0.1:8080";
 let node: OneNode;
 let nginx: Background;
-let [first, second]: [Backend, Backend] = [] as never;
+let first: Backend;
+let second: Backend;
 
 beforeAll(async () => {
   node = await OneNode.start();

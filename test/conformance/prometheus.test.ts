@@ -113,7 +113,8 @@ describe("Heddle's own metrics", () => {
 describe("dns_sd_configs", () => {
   const listen = "127.0.0.1:9090";
   let prometheus: Background;
-  let [first, second]: [Backend, Backend] = [] as never;
+  let first: Backend;
+  let second: Backend;
 
   beforeAll(async () => {
     first = await Backend.listen("127.0.1.1", 9101);

@@ -5,7 +5,8 @@ import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 let root = "";
 
 const anonymous = "00000000-0000-0000-0000-000000000002";

@@ -10,8 +10,10 @@ import { longDescribe, longTest } from "../suite.ts";
 import { joined, reaches } from "./conditions.ts";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
-let [near, far]: [Member, Member] = [] as never;
+let h1: Host;
+let h2: Host;
+let near: Member;
+let far: Member;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });

@@ -29,8 +29,13 @@ const password = "a b;{}'";
 
 let cluster: TestCluster;
 let router: BgpRouter;
-let [h1, h2, client]: [Host, Host, Host] = [] as never;
-let [first, second, near, far]: [Member, Member, Member, Member] = [] as never;
+let h1: Host;
+let h2: Host;
+let client: Host;
+let first: Member;
+let second: Member;
+let near: Member;
+let far: Member;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 } });

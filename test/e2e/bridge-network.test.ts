@@ -22,7 +22,10 @@ const h1 = lab.host(0);
 const h2 = lab.host(1);
 const before = new Map<Host, readonly string[]>();
 const runtimes = new Map<Host, CniRuntime>();
-let [cni1, docker1, cni2, docker2]: [Member, Member, Member, Member] = [] as never;
+let cni1: Member;
+let docker1: Member;
+let cni2: Member;
+let docker2: Member;
 
 beforeAll(async () => {
   for (const host of lab.hosts) {

@@ -8,7 +8,9 @@ import type { Host } from "../lab/host.ts";
 import { longTest } from "../suite.ts";
 
 let clouds: Clouds;
-let [dc1, dc2, dc3]: readonly [Datacenter, Datacenter, Datacenter] = [] as never;
+let dc1: Datacenter;
+let dc2: Datacenter;
+let dc3: Datacenter;
 let agent: Host;
 
 beforeAll(async () => {

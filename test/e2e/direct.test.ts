@@ -13,8 +13,13 @@ const router = "10.77.1.1";
 const mtu = 1450;
 
 let cluster: TestCluster;
-let [h1, h2, far]: [Host, Host, Host] = [] as never;
-let [own, sibling, near, remote]: [Member, Member, Member, Member] = [] as never;
+let h1: Host;
+let h2: Host;
+let far: Host;
+let own: Member;
+let sibling: Member;
+let near: Member;
+let remote: Member;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 } });

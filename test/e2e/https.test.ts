@@ -12,7 +12,8 @@ import { longTest } from "../suite.ts";
 const serverPort = 8511;
 const agentPort = 8501;
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 let bundle: string;
 
 beforeAll(async () => {

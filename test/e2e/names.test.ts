@@ -11,9 +11,11 @@ const removalMs = 3000;
 const router = "10.77.1.1";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 let both: readonly Host[];
-let [first, second]: [Member, Member] = [] as never;
+let first: Member;
+let second: Member;
 let upstream: Background;
 
 beforeAll(async () => {

@@ -6,7 +6,8 @@ import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 
 beforeAll(async () => {
   const agent = ({ name }: Host) => (name === "plain" ? [] : ["--naming", "skydns", "mesos"]);

@@ -10,7 +10,8 @@ import { TestCluster } from "../lab/test-cluster.ts";
 import { longTest } from "../suite.ts";
 
 let cluster: TestCluster;
-let [h1, outside]: [Host, Host] = [] as never;
+let h1: Host;
+let outside: Host;
 let podman: Podman;
 
 beforeAll(async () => {

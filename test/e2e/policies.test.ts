@@ -15,7 +15,8 @@ const program = join(import.meta.dirname, "../lab/packet-stream.ts");
 const port = 7000;
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 let database: { readonly container: Container; readonly ip: string };
 let log: Background;
 

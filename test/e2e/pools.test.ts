@@ -10,7 +10,8 @@ const client = "10.143.70.4";
 const pool = "10.143.64.0/18";
 
 const lab = new Lab();
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 
 beforeAll(() => {
   h1 = lab.addHost("h1", 1);

@@ -183,7 +183,8 @@ async function openCluster(): Promise<TestCluster> {
 
 longDescribe("a store that is lost without a backup", () => {
   let lab: TestCluster;
-  let [h1, h2]: [Host, Host] = [] as never;
+  let h1: Host;
+  let h2: Host;
   let members: Member[] = [];
 
   beforeAll(async () => {
@@ -251,7 +252,8 @@ longDescribe("a store that is lost without a backup", () => {
 
 describe("a store that is lost with a backup", () => {
   let lab: TestCluster;
-  let [h1, h2]: [Host, Host] = [] as never;
+  let h1: Host;
+  let h2: Host;
   let members: Member[] = [];
 
   beforeAll(async () => {
@@ -335,7 +337,8 @@ describe("a store that is lost with a backup", () => {
 
 longDescribe("an etcd that is restored in place under a running server", () => {
   let lab: TestCluster;
-  let [h1, h2]: [Host, Host] = [] as never;
+  let h1: Host;
+  let h2: Host;
   let etcd: Etcd;
   let members: Member[] = [];
 

@@ -22,7 +22,8 @@ const underlay = "10.99.0.1";
 const agentHttp = "http://127.0.0.1:8500";
 let directory = "";
 let etcd: EtcdCluster;
-let [first, second]: [Server, Server] = [] as never;
+let first: Server;
+let second: Server;
 let agent: Background;
 
 function heddle(name: string, ...args: readonly string[]): Background {

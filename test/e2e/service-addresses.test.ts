@@ -10,9 +10,15 @@ const program = [process.execPath, who];
 const instancePort = 8080;
 
 let cluster: TestCluster;
-let [h1, h2, far]: [Host, Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
+let far: Host;
 /** Instances `one` to `three`, each on its own host, and a client on the first and the last one. */
-let [one, two, three, near, remote]: [Member, Member, Member, Member, Member] = [] as never;
+let one: Member;
+let two: Member;
+let three: Member;
+let near: Member;
+let remote: Member;
 let address = "";
 
 beforeAll(async () => {

@@ -16,8 +16,10 @@ const service = "db.service.consul";
 const port = 5432;
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
-let [web, db]: [Member, Member] = [] as never;
+let h1: Host;
+let h2: Host;
+let web: Member;
+let db: Member;
 let files: string;
 
 beforeAll(async () => {

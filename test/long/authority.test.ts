@@ -13,7 +13,8 @@ import { TestCluster } from "../lab/test-cluster.ts";
 /** Generous, because each test starts many commands and processes, possibly on a slow machine. */
 vi.setConfig({ testTimeout: 180_000 });
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({

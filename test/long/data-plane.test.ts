@@ -30,7 +30,8 @@ const port = 5432;
 
 let cluster: TestCluster;
 let router: BgpRouter;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 const members = {} as Record<(typeof backends)[number], Members>;
 
 beforeAll(async () => {

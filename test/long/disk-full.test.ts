@@ -19,7 +19,8 @@ const conf = JSON.stringify({ cniVersion: "1.1.0", name: "demo", type: "heddle",
 let serverDisk = "";
 let agentDisk = "";
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 
 function smallDisk(): string {
   const directory = mkdtempSync(join(tmpdir(), "heddle-disk-"));

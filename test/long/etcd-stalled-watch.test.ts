@@ -21,7 +21,8 @@ interface Server {
 }
 
 let cluster: EtcdCluster;
-let [behind, beside]: [Server, Server] = [] as never;
+let behind: Server;
+let beside: Server;
 
 async function server(addresses: readonly string[]): Promise<Server> {
   const store = await cluster.open("stalled/", { addresses });

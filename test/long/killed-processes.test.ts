@@ -18,7 +18,8 @@ const liveTtlMs = 10_000;
 const followMs = 3000;
 
 let cluster: TestCluster;
-let [h2, h3]: [Host, Host] = [] as never;
+let h2: Host;
+let h3: Host;
 let h3KilledAtMs = 0;
 
 beforeAll(async () => {

@@ -15,7 +15,8 @@ const debian = "/usr/lib/cni";
 const heddle: PluginConf = { type: "heddle", network: "demo" };
 
 let cluster: TestCluster;
-let [h1, outside]: [Host, Host] = [] as never;
+let h1: Host;
+let outside: Host;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });

@@ -10,7 +10,8 @@ import { Podman } from "../lab/podman.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
 let engine: Engine;
 let podman: Podman;
 

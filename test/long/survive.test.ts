@@ -11,8 +11,10 @@ import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
-let [h1, h2]: [Host, Host] = [] as never;
-let [left, right]: [Member, Member] = [] as never;
+let h1: Host;
+let h2: Host;
+let left: Member;
+let right: Member;
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 } });

@@ -124,9 +124,13 @@ function reloader<Flags extends ProcessFlags, Options>(
     },
     configuration() {
       const { refusal, needRestart } = result;
-      const refused = `the last reload failed, and so would a restart: ${refusal}; then run \`heddle reload\``;
+      if (refusal !== undefined)
+        return {
+          problems: [...problems, `the last reload failed, and a restart would too: ${refusal}`],
+          notes: [],
+        };
       return {
-        problems: refusal === undefined ? problems : [...problems, refused],
+        problems,
         notes: needRestart.length > 0 ? [`restart heddle ${role} to apply ${needRestart.join(", ")}`] : [],
       };
     },

@@ -8,7 +8,14 @@ import { registrarMeta } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
 import { ageOf, checkOf, datedChecks, outputOf, severity } from "./check.ts";
-import { type HealthEntry, healthPath, inBatches, instanceOf, type ServiceOptions } from "./service.ts";
+import {
+  explainDatacenter,
+  type HealthEntry,
+  healthPath,
+  inBatches,
+  instanceOf,
+  type ServiceOptions,
+} from "./service.ts";
 
 interface Instance extends ReturnType<typeof instanceOf> {
   readonly container?: string;
@@ -44,7 +51,9 @@ export async function show(name: string, options: ServiceOptions): Promise<void>
 
 /** @throws CLI_NOT_FOUND, REGISTRY_PERMISSION_DENIED */
 async function entriesOf(client: ApiClient, name: string, options: ServiceOptions) {
-  const { body, headers } = await client.send("GET", healthPath(name, options));
+  const { body, headers } = await client
+    .send("GET", healthPath(name, options))
+    .catch(explainDatacenter(options));
   const entries = JSON.parse(body.toString()) as readonly HealthEntry[];
   if (entries.length > 0) return { entries, isLinked: headers["x-consul-translate-addresses"] === "true" };
   const action = `show service ${JSON.stringify(name)}`;

@@ -1,5 +1,6 @@
 /** `heddle service ls`: lists every instance with the worst status of its checks. */
 
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -37,10 +38,9 @@ const requestsMax = 32;
 
 export async function list(options: ServiceOptions): Promise<void> {
   const client = connect(options);
-  const services = await client.json<Record<string, readonly string[]>>(
-    "GET",
-    `/v1/catalog/services${datacenterQuery(options)}`,
-  );
+  const services = await client
+    .json<Record<string, readonly string[]>>("GET", `/v1/catalog/services${datacenterQuery(options)}`)
+    .catch(explainDatacenter(options));
   // The catalog ignores case: Web and web return the same instances.
   const names = new Map(Object.keys(services).map((name) => [name.toLowerCase(), name]));
   const entries = await inBatches([...names.values()], (name) =>
@@ -89,6 +89,24 @@ export async function inBatches<T, R>(items: readonly T[], ask: (item: T) => Pro
   for (let at = 0; at < items.length; at += requestsMax)
     results.push(...(await Promise.all(items.slice(at, at + requestsMax).map(ask))));
   return results;
+}
+
+/** Replaces Consul's texts, which name neither the datacenter nor a fix. */
+export function explainDatacenter({ datacenter }: ServiceOptions): (error: unknown) => never {
+  const action = `read datacenter ${JSON.stringify(datacenter)}`;
+  return (error) => {
+    if (messageOf(error).includes("No path to datacenter"))
+      throw new FabricError(
+        "CONTROL_LINK_NOT_FOUND",
+        `${action}: there is no link to it; \`heddle link ls\` lists the links`,
+      );
+    if (messageOf(error).includes("Remote DC has no server"))
+      throw new FabricError(
+        "API_NO_DATACENTER",
+        `${action}: its link has no data; \`heddle link ls\` shows why`,
+      );
+    throw error;
+  };
 }
 
 function datacenterQuery({ datacenter }: ServiceOptions): string {

@@ -105,6 +105,45 @@ test("a registration prints the agent's warnings", () => {
   heddle("service", "deregister", "my.db");
 });
 
+test("a failing check is in the log, and in the tables with its output and age", async () => {
+  const put = (path: string, body: object) =>
+    host.run(["curl", "-sf", "-XPUT", "-d", JSON.stringify(body), `127.0.0.1:8500/v1/${path}`]);
+  put("agent/service/register", { Name: "cart", Port: 80, Tags: ["v2"], Check: { TTL: "1h" } });
+  for (const Status of ["passing", "critical"]) {
+    put("agent/check/update/service:cart", { Status, Output: "disk\nfull" });
+    put("catalog/register", {
+      Node: "nas",
+      Address: "192.0.2.9",
+      Check: { CheckID: "raid", Name: "raid", Status },
+    });
+  }
+  await expect
+    .poll(() => heddle("check", "list", "--status", "critical", "--node", "h1").stdout)
+    .toMatch(/^NODE .*\nh1 +cart +service:cart +critical +\d+ s +disk full\n$/);
+  expect(heddle("service", "show", "cart").stdout).toMatch(
+    /^service cart: 1 instance, 1 critical\n.*tags +v2\n.*service:cart: critical for \d+ s\n +disk\n +full\n$/s,
+  );
+  const logged = () =>
+    up.stderr
+      .split("\n")
+      .filter((line) => line.includes('"check is '))
+      .map((line) => JSON.parse(line));
+  await expect.poll(logged).toMatchObject([
+    { level: 30, check: "service:cart" },
+    { level: 40, check: "service:cart", output: "disk\nfull" },
+    { level: 40, check: "raid", node: "nas" },
+  ]);
+  put("catalog/deregister", { Node: "nas" });
+  expect(heddle("service", "show", "nothing")).toMatchObject({ status: 4 });
+});
+
+test("a redirected token is alone in its file", () => {
+  expect(heddle("token", "create", "--datacenter", "dc2")).toMatchObject({
+    stdout: expect.stringMatching(/^\S+\n$/),
+    stderr: expect.stringContaining("heddle link add"),
+  });
+});
+
 test("nodes have their metadata", () => {
   const nodes = (filter: string) =>
     host.run(["curl", "-s", `http://127.0.0.1:8500/v1/catalog/nodes?node-meta=${filter}`]);
@@ -198,7 +237,7 @@ longTest("ACL tokens get their rights from policies", () => {
   });
   writeFileSync(
     inDirectory("rules.txt"),
-    'key_prefix "app/" {\r\n  policy = "read"\r\n}\r\nkey_prefix "" { policy = "deny" }\r\n',
+    'key_prefix "app/" {\r\n  policy = "read"\r\n}\r\nkey_prefix "" { policy = "deny" }\r\nservice "cart" { policy = "deny" }\r\n',
   );
   expect(
     heddle("acl", "policy", "create", "--name", "app", "--rules", `@${inDirectory("rules.txt")}`).status,
@@ -216,7 +255,12 @@ longTest("ACL tokens get their rights from policies", () => {
     status: 1,
     stderr: expect.stringContaining("Permission denied"),
   });
-  expect(asToken("kv", "export").stderr).toContain("may not read are left out");
+  for (const command of ["kv export", "check ls", "service ls"])
+    expect(asToken(...command.split(" ")).stderr).toContain("may not read are left out");
+  expect(asToken("service", "show", "cart")).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining("the token may not read its instances"),
+  });
   expect(asToken("acl", "token", "show").stdout).toContain(token.AccessorID);
 
   expect(heddle("acl", "policy", "update", "app", "--description", "the app").status).toBe(0);

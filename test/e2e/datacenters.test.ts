@@ -55,6 +55,13 @@ test("resolves the exported services of another datacenter, and nothing else", a
   expect(curl("/v1/health/service/web?peer=dc2&passing")).toMatch(
     /"Datacenter":"dc2".*"10\.2\.0\.1".*serfHealth/,
   );
+  const inDatacenter = (name: string, ...args: readonly string[]) =>
+    agent.tryRun(agent.heddle("service", ...args, "--datacenter", name));
+  expect(inDatacenter("dc2", "ls").stdout).toMatch(/^SERVICE .*\nweb .* 10\.2\.0\.1 .*\n$/);
+  expect(inDatacenter("dc9", "show", "web")).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining("no link"),
+  });
 });
 
 test("leaves out a colliding address and names it in the status, until the instance has a wan address", async () => {

@@ -174,6 +174,9 @@ describe("a container", () => {
     await until("web", [":8081"]);
     engine.docker("exec", "web1", "/bin/rm", "/well");
     await until("web", []);
+    expect(fabric.ask(host, "service", "show", "web")).toMatchObject({
+      instances: [{ container: "web1", status: "critical" }],
+    });
     engine.docker("exec", "web1", "/bin/touch", "/well");
     await until("web", [":8081"]);
   });

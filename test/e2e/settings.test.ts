@@ -73,6 +73,14 @@ test("SIGHUP reads them again, and names what needs a restart", async () => {
   expect(up.running).toBe(true);
 });
 
+test("heddle reload and the status report a wrong file until it is corrected", () => {
+  const mistake = "line 4: log-level: Allowed choices are";
+  expect(heddle("reload")).toMatchObject({ status: 1, stderr: expect.stringContaining(mistake) });
+  expect(heddle("status").stdout).toMatch(new RegExp(`^configuration +degraded .*${mistake}`, "m"));
+  settings("https: 127.0.0.1:8501", `https-cert: ${cert}`, `https-key: ${key}`, "zone: b");
+  expect(heddle("reload").stdout).toBe("reloaded heddle up; restart it to apply zone\n");
+});
+
 test("an emptied certificate leaves the previous one in use, and is refused at a start", async () => {
   const read = () => host.tryRun(["curl", "-sk", "https://127.0.0.1:8501/v1/status/leader"]);
   expect(read().status).toBe(0);
@@ -134,6 +142,13 @@ test("a name that DNS cannot carry does not resolve, and services are listed onc
       expect.stringContaining("b\\x1b[2J"),
       expect.stringMatching(/^consul +consul .* passing$/),
     ]);
+});
+
+test("down tells a user who may not read the file to run it as root", () => {
+  const asNobody = ["setpriv", "--reuid", "65534", "--clear-groups"];
+  expect(host.tryRun([...asNobody, ...host.heddle("down", "--config", config)]).stderr).toContain(
+    "permission denied; run the command as root",
+  );
 });
 
 test("down ends what the file started, without a warning in its log", async () => {

@@ -2,7 +2,7 @@
  * The Debian package on a machine with nothing but Debian: installed by apt, started by systemd, upgraded,
  * removed and purged. Each step builds on the previous one.
  */
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -83,10 +83,27 @@ test("it serves names, and gives containers addresses", async () => {
   expect(answers(container.address)).toBe(true);
 });
 
+test("its log has the priorities of the journal, and a reload fails with a wrong file", () => {
+  const file = inMachine("etc/heddle/heddle.yaml");
+  const installed = readFileSync(file, "utf8");
+  writeFileSync(file, "zoen: b\n");
+  expect(debian.tryRun(["systemctl", "reload", "heddle"]).status).toBe(1);
+  writeFileSync(file, installed);
+  debian.run(["systemctl", "reload", "heddle"]);
+  debian.run(["journalctl", "--sync"]);
+  const warnings = debian.run(["journalctl", "--unit=heddle", "--priority=warning", "--output=cat"]);
+  expect(warnings).toMatch(/^error reload failed; .*unknown option \\"zoen\\"/m);
+  expect(warnings).not.toContain("reloaded");
+  expect(debian.run(["sh", "-c", "cat /proc/$(systemctl show -P MainPID heddle)/comm"])).toBe("heddle\n");
+});
+
 test("an upgrade restarts it without losing a container's packet", async () => {
   const before = debian.run(["systemctl", "show", "--property=MainPID", "heddle"]);
   const ping = host.start(["ping", "-i0.05", "-W5", container.address]);
+  // Earlier releases have no such file, and their hosts keep the log in JSON.
+  rmSync(inMachine("etc/heddle/environment"));
   apt("install", "--reinstall", "/srv/heddle.deb");
+  expect(existsSync(inMachine("etc/heddle/environment"))).toBe(false);
   expect(debian.run(["systemctl", "show", "--property=MainPID", "heddle"])).not.toBe(before);
   expect(heddle("kv", "get", "shop/motto")).toBe("woven before");
   ping.kill("SIGINT");

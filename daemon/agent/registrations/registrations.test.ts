@@ -5,7 +5,12 @@ import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import type { Log } from "../../process/log.ts";
 import { openRegistrations } from "./registrations.ts";
 
-const log = { debug: () => undefined, error: () => undefined, warn: () => undefined } as unknown as Log;
+const log: Log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: () => undefined,
+};
 const ttlCheck = { id: "beat", probe: { kind: "ttl", ttlMs: 10_000 } } as const;
 
 async function agent(store: MemoryStore, clock: ManualClock) {

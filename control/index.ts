@@ -41,6 +41,7 @@ export {
   type ControlServerEvent,
   type ControlServerOptions,
 } from "./server/control-server.ts";
+export type { ReceivedReport } from "./server/session/session-events.ts";
 export type { ViewFeed, ViewSink, ViewSource } from "./server/views/view-source.ts";
 export {
   AgentTrust,

@@ -75,6 +75,8 @@ export interface ControlServerLimits {
   readonly questionMaxBytes: number;
   /** Its answer. */
   readonly answerMaxBytes: number;
+  /** Maximum size of a node's report; a larger one is ignored. */
+  readonly reportMaxBytes: number;
 }
 
 export const controlServerLimits: ControlServerLimits = {
@@ -114,6 +116,7 @@ export const controlServerLimits: ControlServerLimits = {
   questionTimeoutMs: 15_000,
   questionMaxBytes: 8 * 1024,
   answerMaxBytes: 256 * 1024,
+  reportMaxBytes: 32 * 1024,
 };
 
 export interface ControlClientLimits {

@@ -13,5 +13,6 @@ export type { EtcdStore, EtcdStoreOptions } from "./etcd/etcd-store.ts";
 export { type EtcdLimits, etcdLimits } from "./etcd/limits.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
 export { isShared, openStore } from "./open-store.ts";
+export { PrefixMirror } from "./prefix-mirror.ts";
 export { SqliteStore } from "./sqlite/sqlite-store.ts";
 export type * from "./store.ts";

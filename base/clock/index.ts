@@ -6,6 +6,7 @@ export { Backoff, backoffMs } from "./backoff.ts";
 export type { Clock, Timer } from "./clock.ts";
 export { Deadlines, type Due } from "./deadlines.ts";
 export { Durations, durationBoundsMs } from "./durations.ts";
+export { every } from "./every.ts";
 export { RepeatFilter } from "./repeat-filter.ts";
 export { systemClock } from "./system-clock.ts";
 export { waitAtMost } from "./wait-at-most.ts";

@@ -44,6 +44,8 @@ export interface ControlState {
   /** Maximum age of the connected server's data while it has lost its store; undefined while the store is reachable. */
   readonly storeSilentMs: number | undefined;
   readonly welcome: ServerWelcome | undefined;
+  /** JSON that the connected server reports about the servers and their store; undefined if it sent none. */
+  readonly serverReport?: string | undefined;
   /** Reason for the missing connection. */
   readonly error: FabricError | undefined;
   readonly views: number;

@@ -63,6 +63,7 @@ export class ControlClient {
   #lastContactAtMs: number | undefined;
   #address: string;
   #error: FabricError | undefined;
+  #serverReport: string | undefined;
   #calls = 0;
   /** Ends the current session. */
   #lose: (error: FabricError) => void = noop;
@@ -121,6 +122,7 @@ export class ControlClient {
       lastContactMs: lastContactAtMs === undefined ? undefined : this.#clock.monotonicMs() - lastContactAtMs,
       storeSilentMs: this.#store.silentMs,
       welcome: this.#welcome,
+      serverReport: this.#serverReport,
       error: this.#error,
       views: this.#views.size,
     };
@@ -145,6 +147,12 @@ export class ControlClient {
   /** Resolves when the server holds all current registrations. @throws CONTROL_UNAVAILABLE, the server's refusal */
   flushRegistrations(): Promise<number> {
     return this.#sync?.flush() ?? Promise.resolve(0);
+  }
+
+  /** Sends the node's report to the connected server. The caller sends it again after each welcome. */
+  report(json: string): void {
+    if (!this.#connected) return;
+    this.#connection?.send({ case: "report", value: { $typeName: "heddle.control.v1.Report", json } });
   }
 
   /**
@@ -264,6 +272,7 @@ export class ControlClient {
     else this.#refused(address, error);
     await connection.close(false);
     this.#connection = undefined;
+    this.#serverReport = undefined;
     if (error.code === "IPAM_RECOVERING") await this.#connector.reportInventory(address, this.#ending.signal);
     return { lastedMs, code: error.code };
   }
@@ -326,6 +335,9 @@ export class ControlClient {
         return;
       case "question":
         void answerQuestion(kind.value, this.#options.onQuestion).then((answer) => connection.send(answer));
+        return;
+      case "report":
+        this.#serverReport = kind.value.json;
         return;
       case "storeLost":
         if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected)

@@ -29,7 +29,8 @@ import {
 import { JoinQueue } from "./session/join-queue.ts";
 import { askNode } from "./session/node-questions.ts";
 import { keepReturningNodes } from "./session/returning-nodes.ts";
-import { Session, type SessionContext, type SessionEvent, type SessionStream } from "./session/session.ts";
+import { Session, type SessionContext, type SessionStream } from "./session/session.ts";
+import type { ReceivedReport, SessionEvent } from "./session/session-events.ts";
 import { SessionTable } from "./session/session-table.ts";
 import { catalogViewSources } from "./views/catalog-view-sources.ts";
 import { fabricViewSource } from "./views/fabric-view-source.ts";
@@ -73,6 +74,7 @@ export interface ControlServerOptions {
   readonly federation?: Federation;
   /** Views in addition to those of the fabric and the catalog. */
   readonly views?: readonly ViewSource[];
+  readonly onReport?: (report: ReceivedReport) => void;
   readonly log?: (event: ControlServerEvent) => void;
 }
 
@@ -89,6 +91,7 @@ export class ControlServer {
   readonly #plain: Listener[] = [];
   readonly #secure: SecureListener[] = [];
   readonly #ending = new AbortController();
+  #report: string | undefined;
 
   constructor(options: ControlServerOptions) {
     const limits = { ...controlServerLimits, ...options.limits };
@@ -181,6 +184,13 @@ export class ControlServer {
     await this.#options.clock.sleep(this.#limits.emptyBlocksWaitMs);
   }
 
+  /** Sends the server's report to its agents if it has changed, and to each agent that joins later. */
+  report(json: string): void {
+    if (json === this.#report) return;
+    this.#report = json;
+    for (const session of this.#table.values()) session.report(json);
+  }
+
   /** Ends all current sessions with this error; their nodes reconnect. */
   endSessions(error: FabricError): void {
     for (const session of [...this.#streams]) session.end(error);
@@ -238,7 +248,11 @@ export class ControlServer {
       deadlines: this.#deadlines,
       joins: new JoinQueue(this.#limits.joinsMax),
       limits: this.#limits,
-      joined: (stream) => this.#admission.passed(stream.caller.address),
+      onReport: options.onReport,
+      joined: (stream, session) => {
+        this.#admission.passed(stream.caller.address);
+        if (this.#report !== undefined) session.report(this.#report);
+      },
       gone: (session) => this.#streams.delete(session),
     };
   }

@@ -12,6 +12,22 @@ export const resourceLimits = {
   shortageShownMs: 60_000,
 } as const;
 
+/** Limits and intervals of the reports by which every server knows the state of all nodes and servers. */
+export const reportLimits = {
+  /** Interval at which a process reads its own state, and reports it if it has changed. */
+  reportEveryMs: 2000,
+  /** Delay of a report after a part announced a change; further changes are merged. */
+  reportDelayMs: 200,
+  /** Interval at which a server writes changed reports to a shared store. */
+  reportWriteMs: 500,
+  /** Maximum number of transactions per interval. */
+  reportTxnsMax: 8,
+  /** Maximum number of reports per transaction. */
+  reportsPerTxnMax: 64,
+  /** Size from which a transaction takes no further report. */
+  reportTxnBytes: 128 * 1024,
+} as const;
+
 /** The limits that an operator can set, grouped by the part that receives them. Absent ones have their defaults. */
 export interface ProcessLimits {
   readonly http?: Some<"bodyBytesMax" | "connectionsMax" | "keepAliveMs">;

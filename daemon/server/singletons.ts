@@ -4,7 +4,7 @@
  * servers they elect one, and its writes are fenced. An embedded store has only one server, because its file is locked.
  */
 import type { Cidr } from "../../base/addr/index.ts";
-import type { Clock, Timer } from "../../base/clock/index.ts";
+import { type Clock, every } from "../../base/clock/index.ts";
 import { AuthorityRotation, CertificateIssuer } from "../../control/index.ts";
 import type { PoolAuthority } from "../../ipam/index.ts";
 import {
@@ -120,16 +120,4 @@ function startWork(options: SingletonsOptions, store: Store): Work {
       await Promise.all([...workers, authority].map((worker) => worker.close()));
     },
   };
-}
-
-function every(intervalMs: number, clock: Clock, act: () => unknown): Pick<Timer, "cancel"> {
-  let timer: Timer;
-  const arm = () => {
-    timer = clock.setTimer(intervalMs, () => {
-      arm();
-      act();
-    });
-  };
-  arm();
-  return { cancel: () => timer.cancel() };
 }

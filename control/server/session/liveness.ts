@@ -50,6 +50,10 @@ export class Liveness {
     await this.#write(writer, lease.id);
   }
 
+  get lease(): string | undefined {
+    return this.#lease;
+  }
+
   /**
    * Time since the last lease renewal. If renewals fail, the node will count as dead although its agent sends
    * heartbeats.

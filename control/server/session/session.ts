@@ -7,7 +7,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import type { Clock, Deadlines, Due, Timer } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { type FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { EmptyBlocksRequest, NodeLease } from "../../../ipam/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -22,6 +22,7 @@ import {
   type Registrations,
   RegistrationsAckSchema,
   RenewedSchema,
+  ReportSchema,
   type ServerMessage,
   StoreLostSchema,
   WelcomeSchema,
@@ -38,6 +39,7 @@ import { NodeQuestions, nodeUnreachable } from "./node-questions.ts";
 import { nodeRecordOf, readHello } from "./read-hello.ts";
 import { handleRegistrations } from "./registrations.ts";
 import { SendQueue } from "./send-queue.ts";
+import { broken, type ReceivedReport, type SessionEvent, silent } from "./session-events.ts";
 import type { SessionTable } from "./session-table.ts";
 
 /** The part of the stream that a session uses. */
@@ -62,16 +64,12 @@ export interface SessionContext {
   readonly random: () => number;
   readonly limits: ControlServerLimits;
   readonly log: (event: SessionEvent) => void;
+  readonly onReport: ((report: ReceivedReport) => void) | undefined;
   /** Called after the welcome. */
-  readonly joined: (stream: SessionStream) => void;
+  readonly joined: (stream: SessionStream, session: Session) => void;
   /** Called when the stream ends. */
   readonly gone: (session: Session) => void;
 }
-
-export type SessionEvent =
-  | { readonly kind: "joined"; readonly node: string; readonly epoch: number }
-  | { readonly kind: "left"; readonly node: string; readonly error: FabricError | undefined }
-  | { readonly kind: "failed"; readonly node: string; readonly action: string; readonly error: unknown };
 
 type Phase =
   | { readonly kind: "new" | "joining" | "closed" }
@@ -168,6 +166,11 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#sendQueue.send(`emptyBlocksWanted/${network}`, { case: "emptyBlocksWanted", value });
   }
 
+  report(json: string): void {
+    if (this.#phase.kind !== "open") return;
+    this.#sendQueue.send("report", { case: "report", value: create(ReportSchema, { json }) });
+  }
+
   /**
    * Asks the agent a question of another node, and returns the answer.
    * @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error
@@ -233,6 +236,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
       case "answer":
         this.#questions?.answered(kind.value);
         return;
+      case "report":
+        if (Buffer.byteLength(kind.value.json) > this.#context.limits.reportMaxBytes) return;
+        this.#context.onReport?.({ node: phase.agent.name, json: kind.value.json, liveness: phase.live });
+        return;
       case "goodbye":
         this.end(undefined, true);
         return;
@@ -289,7 +296,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.due();
     this.#welcome(nodeLease, isTakenOver);
     this.#reportStoreLost(live);
-    this.#context.joined(this.#stream);
+    this.#context.joined(this.#stream, this);
     this.#context.log({ kind: "joined", node: agent.name, epoch: nodeLease.epoch });
   }
 
@@ -365,18 +372,4 @@ function heartbeatIntervalMs(
   { heartbeatIntervalMs: maxMs, heartbeatMinMs, heartbeatsPerSecond }: ControlServerLimits,
 ): number {
   return Math.min(maxMs, Math.max(heartbeatMinMs, (agents * 1000) / heartbeatsPerSecond));
-}
-
-function silent(what: string): FabricError {
-  return new FabricError(
-    "CONTROL_TIMEOUT",
-    `keep session: no ${what} from the agent in time; the agent reconnects automatically`,
-  );
-}
-
-function broken(what: string): FabricError {
-  return new FabricError(
-    "CONTROL_PROTOCOL",
-    `read session: the agent sent ${what}; install the same release on agent and server`,
-  );
 }

@@ -8,6 +8,12 @@ export interface ConnectionHooks {
   records?(): Iterable<ServiceRecord>;
   /** Answers questions of other nodes, by their `kind`. Released kinds stay, and no two parts share one. */
   readonly answers?: Answers;
+  /**
+   * Returns the part's shares of the node's report by name, as JSON-safe values. Every server can read them
+   * (server/reports/node-reports.ts). The hook runs every 2 s and soon after `reportChanged`, so it must be cheap. Each
+   * change is a write to a shared store, so a share holds no counters or ages. Released names and fields stay.
+   */
+  report?(): Readonly<Record<string, unknown>>;
   /** Keeps the node lease. One part has this hook. */
   readonly lease?: LeaseHooks;
 }

@@ -22,6 +22,7 @@ import { agentIdentity } from "./agent-identity.ts";
 import { AgentTokens } from "./agent-tokens.ts";
 import { connectionMetrics } from "./connection-meter.ts";
 import type { ConnectionHooks } from "./hooks.ts";
+import { NodeReporter } from "./node-reporter.ts";
 import { NodeRights } from "./node-rights.ts";
 import { answerByKind } from "./questions.ts";
 import {
@@ -73,6 +74,8 @@ export const connectionPart = agentPart({
     teardown.add("control", () => client.close());
     if (trust && servers.some((server) => !isSocket(server))) followAuthorities(trust, client);
     const fabric = client.subscribe(fabricView);
+    const reporter = new NodeReporter({ client, parts: parts.hooks, clock, log });
+    teardown.add("report", () => reporter.close());
     return {
       value: {
         client,
@@ -81,6 +84,7 @@ export const connectionPart = agentPart({
         identityDirectory,
         cache,
         recordsChanged: () => recordChanges.notify(),
+        reportChanged: () => reporter.changed(),
         ask: (target: string, json: string) =>
           askOtherNode(client, { servers, ...(trust && { trust }) }, { target, json }),
       },
@@ -88,6 +92,7 @@ export const connectionPart = agentPart({
         client.start();
         return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
       },
+      serve: () => reporter.start(),
       status: () => [serverComponent(client)],
       metrics: () => connectionMetrics({ client, trust, clock }),
     };

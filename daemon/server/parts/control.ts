@@ -15,7 +15,7 @@ import { guardedPools } from "../releases.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
-import { poolsPart, storePart } from "./state.ts";
+import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 
 export const controlPart = serverPart({
   name: "control",
@@ -25,8 +25,10 @@ export const controlPart = serverPart({
     authority: issuerPart,
     federation: federationPart,
     api: backendsPart,
+    reports: nodeReportsPart,
   },
-  open({ options, clock, log, teardown }, { storage: { store, shared }, plan, authority, federation, api }) {
+  open({ options, clock, log, teardown }, { storage, plan, authority, federation, api, reports }) {
+    const { store, shared } = storage;
     const { insecure, grpc } = options;
     const { registry, writer } = api;
     const self = selfOf(options, serverIdentity(options));
@@ -46,6 +48,7 @@ export const controlPart = serverPart({
       federation,
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
+      onReport: (report) => reports.receive(report),
       log: (event) => logControl(log, event),
     });
     teardown.add("control", () => control.close());

@@ -8,13 +8,14 @@ import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
 import { presencePart, singletonsPart } from "./duties.ts";
 import { overviewPart, releasesPart } from "./reports.ts";
-import { descriptorsPart, poolsPart, registryPart, storePart } from "./state.ts";
+import { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
 
 export const serverParts: readonly ServerPart[] = [
   storePart,
   descriptorsPart,
   configurationPart,
   registryPart,
+  nodeReportsPart,
   poolsPart,
   issuerPart,
   federationPart,

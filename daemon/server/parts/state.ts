@@ -8,6 +8,7 @@ import { CheckLog } from "../../process/check-log.ts";
 import { DescriptorWatch } from "../../process/descriptor-watch.ts";
 import { WriteWatch } from "../../process/write-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
+import { NodeReports } from "../reports/node-reports.ts";
 import { serverPart } from "../server-part.ts";
 import { chooseServiceRanges } from "../service-ranges.ts";
 import { StoreTimes } from "../timed-store.ts";
@@ -78,6 +79,16 @@ export const registryPart = serverPart({
         ];
       },
     };
+  },
+});
+
+export const nodeReportsPart = serverPart({
+  name: "node reports",
+  needs: { storage: storePart, catalog: registryPart },
+  async open({ clock, teardown }, { storage: { store, shared }, catalog: { registry } }) {
+    const reports = await NodeReports.open({ store: shared ? store : undefined, registry, clock });
+    teardown.add("node reports", () => reports.close());
+    return { value: reports };
   },
 });
 

@@ -53,6 +53,7 @@ const sections: readonly Section[] = [
       "hostWatchLimits",
       "hostChangeLimits",
       "resourceLimits",
+      "reportLimits",
       "releaseLimits",
       "aliasNodesMax",
       "checkLogLimits",

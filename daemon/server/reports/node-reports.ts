@@ -1,0 +1,153 @@
+/**
+ * The latest report of every node, on every server (docs/internals/decisions/048-fabric-status.md). The server with the
+ * node's session keeps the report in memory, and copies it to `reports/nodes/<node>` if the store is shared. Neither the
+ * registry nor a view reads that prefix, so no watcher wakes.
+ *
+ * Always holds: a report carries the liveness lease of its session, and is current only while that lease keeps the node
+ * alive. A node that moves to an earlier release, or to a server of one, therefore has no current report. A server whose
+ * session was replaced stops writing.
+ *
+ * Cost: one comparison per node every `reportWriteMs`, and at most `reportTxnsMax` transactions in that time.
+ */
+import type * as z from "zod";
+import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import type { ReceivedReport } from "../../../control/index.ts";
+import type { RegistryReads } from "../../../registry/index.ts";
+import { PrefixMirror, type Store } from "../../../store/index.ts";
+import { reportLimits } from "../../process/limits.ts";
+
+const prefix = "reports/nodes/";
+
+export interface NodeReportsOptions {
+  /** Undefined if no other server uses the store. Agents report again after a restart of the server. */
+  readonly store: Store | undefined;
+  readonly registry: Pick<RegistryReads, "node" | "liveLease" | "contact">;
+  readonly clock: Clock;
+}
+
+export interface Share<T> {
+  readonly value: T;
+  /** False if it comes from an earlier session, for example because the node is down. */
+  readonly isCurrent: boolean;
+}
+
+interface Received extends ReceivedReport {
+  /** The stored form, for the lease that it was built with. */
+  record?: { readonly lease: string; readonly text: string };
+}
+
+export class NodeReports {
+  readonly #registry: NodeReportsOptions["registry"];
+  readonly #stored: PrefixMirror | undefined;
+  /** By node name in lower case, the longest unwritten first. */
+  readonly #received = new Map<string, Received>();
+  /** The parsed shares of each node, by schema. */
+  readonly #parsed = new Map<string, { readonly json: string; readonly shares: Map<z.ZodType, unknown> }>();
+  readonly #timer: Timer;
+
+  /** @throws STORE_UNAVAILABLE */
+  static async open(options: NodeReportsOptions): Promise<NodeReports> {
+    const { store, clock } = options;
+    return new NodeReports(options, store && (await PrefixMirror.open(store, prefix, clock)));
+  }
+
+  private constructor({ registry, clock }: NodeReportsOptions, stored: PrefixMirror | undefined) {
+    this.#registry = registry;
+    this.#stored = stored;
+    // The row `store` reports a failed write, and the next run repeats it.
+    this.#timer = every(reportLimits.reportWriteMs, clock, () => this.#write().catch(() => undefined));
+  }
+
+  receive(report: ReceivedReport): void {
+    this.#received.set(report.node.toLowerCase(), { ...report });
+  }
+
+  /**
+   * Returns one share of the node's latest report; undefined if there is none, or it does not fit the schema. The result
+   * is cached per schema, which must be a constant and accept unknown fields.
+   */
+  share<T>(node: string, name: string, schema: z.ZodType<T>): Share<T> | undefined {
+    const key = node.toLowerCase();
+    const report = this.#latest(key);
+    if (!report) return undefined;
+    const { json, isCurrent } = report;
+    const known = this.#parsed.get(key);
+    const shares = known?.json === json ? known.shares : new Map<z.ZodType, unknown>();
+    if (!shares.has(schema)) {
+      shares.set(schema, schema.safeParse(fieldOf(json, name)).data);
+      this.#parsed.set(key, { json, shares });
+    }
+    const value = shares.get(schema) as T | undefined;
+    return value === undefined ? undefined : { value, isCurrent };
+  }
+
+  close(): void {
+    this.#timer.cancel();
+    this.#stored?.close();
+  }
+
+  #latest(node: string): { readonly json: string; readonly isCurrent: boolean } | undefined {
+    const lease = this.#registry.liveLease(node);
+    const received = this.#received.get(node);
+    if (received && lease !== undefined && received.liveness.lease === lease)
+      return { json: received.json, isCurrent: true };
+    const text = this.#stored?.records.get(node);
+    if (text === undefined) return received && { json: received.json, isCurrent: false };
+    const space = text.indexOf(" ");
+    return { json: text.slice(space + 1), isCurrent: text.slice(0, space) === lease };
+  }
+
+  async #write(): Promise<void> {
+    const isGone = (node: string) => this.#registry.node(node) === undefined;
+    for (const known of [this.#received, this.#parsed])
+      for (const node of known.keys()) if (isGone(node)) known.delete(node);
+    const stored = this.#stored;
+    if (!stored || !this.#registry.contact().following) return;
+    const changes: [node: string, text: string | undefined][] = [];
+    for (const node of stored.records.keys()) if (isGone(node)) changes.push([node, undefined]);
+    for (const [node, report] of this.#received) {
+      const text = this.#recordOf(report);
+      if (text !== undefined && text !== stored.records.get(node)) changes.push([node, text]);
+    }
+    for (const batch of batchesOf(changes).take(reportLimits.reportTxnsMax)) {
+      await stored.write(batch);
+      for (const node of batch.keys()) this.#moveToEnd(node);
+    }
+  }
+
+  /** Returns `<lease> <json>`, or undefined if the report's session no longer keeps the node alive. */
+  #recordOf(report: Received): string | undefined {
+    const { lease } = report.liveness;
+    if (lease === undefined || lease !== this.#registry.liveLease(report.node)) return undefined;
+    if (report.record?.lease !== lease) report.record = { lease, text: `${lease} ${report.json}` };
+    return report.record.text;
+  }
+
+  /** Nodes that change all the time must not keep the others from being written. */
+  #moveToEnd(node: string): void {
+    const report = this.#received.get(node);
+    if (report && this.#received.delete(node)) this.#received.set(node, report);
+  }
+}
+
+function* batchesOf(changes: readonly (readonly [node: string, text: string | undefined])[]) {
+  let batch = new Map<string, string | undefined>();
+  let bytes = 0;
+  for (const [node, text] of changes) {
+    batch.set(node, text);
+    bytes += Buffer.byteLength(text ?? "");
+    if (batch.size < reportLimits.reportsPerTxnMax && bytes < reportLimits.reportTxnBytes) continue;
+    yield batch;
+    batch = new Map();
+    bytes = 0;
+  }
+  if (batch.size > 0) yield batch;
+}
+
+function fieldOf(json: string, name: string): unknown {
+  try {
+    return (JSON.parse(json) as Record<string, unknown>)[name];
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * A copy in memory of the text records below one prefix. It follows the store through lost connections and compacted
+ * history, and keeps its last content while the store is unreachable.
+ */
+import type { Clock } from "../base/clock/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
+import type { Store, StoreItem, Write } from "./store.ts";
+
+const pageItems = 1000;
+const retryMs = 500;
+const decoder = new TextDecoder();
+
+export class PrefixMirror {
+  readonly #store: Store;
+  readonly #prefix: string;
+  readonly #ending = new AbortController();
+  #records = new Map<string, string>();
+  #revision = 0;
+
+  /** Loads the records, then follows them until `close`. @throws STORE_UNAVAILABLE */
+  static async open(store: Store, prefix: string, clock: Clock): Promise<PrefixMirror> {
+    const mirror = new PrefixMirror(store, prefix);
+    await mirror.#load();
+    void mirror.#follow(clock);
+    return mirror;
+  }
+
+  private constructor(store: Store, prefix: string) {
+    this.#store = store;
+    this.#prefix = prefix;
+  }
+
+  /** By the part of the key after the prefix. */
+  get records(): ReadonlyMap<string, string> {
+    return this.#records;
+  }
+
+  /** Writes the records in one transaction; undefined deletes one. @throws errors of `Store.txn` */
+  async write(changes: ReadonlyMap<string, string | undefined>): Promise<void> {
+    const success = [...changes].map(([name, text]): Write => {
+      const key = this.#prefix + name;
+      return text === undefined ? { op: "delete", key } : { op: "put", key, value: Buffer.from(text) };
+    });
+    const { revision } = await this.#store.txn({ success });
+    // The watch may be ahead, with later writes of other processes.
+    if (revision > this.#revision) for (const [name, text] of changes) this.#set(name, text);
+  }
+
+  close(): void {
+    this.#ending.abort();
+  }
+
+  #set(name: string, text: string | undefined): void {
+    if (text === undefined) this.#records.delete(name);
+    else this.#records.set(name, text);
+  }
+
+  #entryOf({ key, value }: StoreItem): [name: string, text: string] {
+    return [key.slice(this.#prefix.length), decoder.decode(value)];
+  }
+
+  /** The watch continues from the revision of the first page, as later pages can only be newer. */
+  async #load(): Promise<void> {
+    const records = new Map<string, string>();
+    let first: number | undefined;
+    for (let from: string | undefined = this.#prefix; from !== undefined; ) {
+      const page = await this.#store.range(this.#prefix, { limit: pageItems, from });
+      first ??= page.revision;
+      for (const item of page.items) records.set(...this.#entryOf(item));
+      const last: StoreItem | undefined = page.items.at(-1);
+      from = page.more && last ? `${last.key}\0` : undefined;
+    }
+    this.#records = records;
+    this.#revision = first ?? 0;
+  }
+
+  async #follow(clock: Clock): Promise<void> {
+    const { signal } = this.#ending;
+    while (!signal.aborted) {
+      try {
+        for await (const { revision, events } of this.#store.watch(this.#prefix, this.#revision + 1, signal)) {
+          for (const event of events) {
+            if (event.kind === "put") this.#set(...this.#entryOf(event.item));
+            else this.#set(event.key.slice(this.#prefix.length), undefined);
+          }
+          this.#revision = revision;
+        }
+      } catch (error) {
+        if (isFabricError(error, "STORE_COMPACTED")) await this.#load().catch(() => undefined);
+      }
+      await clock.sleep(retryMs, signal).catch(() => undefined);
+    }
+  }
+}

@@ -52,6 +52,7 @@ export type {
   Relays,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
+export type * from "./heddle/fabric-status.ts";
 export type { Container, NamedLease } from "./heddle/lease-shapes.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";

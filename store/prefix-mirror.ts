@@ -78,7 +78,11 @@ export class PrefixMirror {
     const { signal } = this.#ending;
     while (!signal.aborted) {
       try {
-        for await (const { revision, events } of this.#store.watch(this.#prefix, this.#revision + 1, signal)) {
+        for await (const { revision, events } of this.#store.watch(
+          this.#prefix,
+          this.#revision + 1,
+          signal,
+        )) {
           for (const event of events) {
             if (event.kind === "put") this.#set(...this.#entryOf(event.item));
             else this.#set(event.key.slice(this.#prefix.length), undefined);

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file fabric.proto.
  */
 export const file_fabric: GenFile = /*@__PURE__*/
-  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIhQKEkF1dGhvcml0aWVzUmVxdWVzdCIoChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCSJQCg1FbnJvbGxSZXF1ZXN0EgwKBG5vZGUYASABKAkSEAoIdG9rZW5faWQYAiABKAkSDgoGc2VjcmV0GAMgASgJEg8KB3JlcXVlc3QYBCABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSL5AgoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIAEIGCgRraW5kIscDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAQgYKBGtpbmQihAQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLwoJd2lyZWd1YXJkGCggASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkGisKCU1ldGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjYKFFRhZ2dlZEFkZHJlc3Nlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0i6wEKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJIh0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSJ5CgtIdHRwUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBm1ldGhvZBgCIAEoCRIOCgZ0YXJnZXQYAyABKAkSLgoHaGVhZGVycxgEIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgFIAEoDCJcCgxIdHRwUmVzcG9uc2USDgoGc3RhdHVzGAEgASgNEi4KB2hlYWRlcnMYAiADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYAyABKAwiWQoPSHR0cFJlcXVlc3RQYXJ0Ei4KBGhlYWQYASABKAsyHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdEgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIlsKEEh0dHBSZXNwb25zZVBhcnQSLwoEaGVhZBgBIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZUgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIikKCkh0dHBIZWFkZXISDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCTLDBgoHQ29udHJvbBJQCgdTZXNzaW9uEh8uaGVkZGxlLmNvbnRyb2wudjEuQWdlbnRNZXNzYWdlGiAuaGVkZGxlLmNvbnRyb2wudjEuU2VydmVyTWVzc2FnZSgBMAESUQoKQ2xhaW1CbG9jaxIkLmhlZGRsZS5jb250cm9sLnYxLkNsYWltQmxvY2tSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJSCgxSZWxlYXNlQmxvY2sSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgtDbGFpbVN0YXRpYxIlLmhlZGRsZS5jb250cm9sLnYxLkNsYWltU3RhdGljUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUwoNUmVsZWFzZVN0YXRpYxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKClJlbGlucXVpc2gSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJNCgdSZXN0YXRlEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVzdGF0ZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSRwoESHR0cBIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlElkKCkh0dHBTdHJlYW0SIi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdFBhcnQaIy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VQYXJ0KAEwARJNCgdBc2tOb2RlEiEuaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVwbHkyiAIKCkVucm9sbG1lbnQSWQoLQXV0aG9yaXRpZXMSJS5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcGx5Ek8KBkVucm9sbBIgLmhlZGRsZS5jb250cm9sLnYxLkVucm9sbFJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek4KBlJldHVybhIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkyqQEKB1JlbmV3YWwSTQoFUmVuZXcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek8KB1NlcnZpbmcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5YgZwcm90bzM");
+  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIhQKEkF1dGhvcml0aWVzUmVxdWVzdCIoChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCSJQCg1FbnJvbGxSZXF1ZXN0EgwKBG5vZGUYASABKAkSEAoIdG9rZW5faWQYAiABKAkSDgoGc2VjcmV0GAMgASgJEg8KB3JlcXVlc3QYBCABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQihAQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLwoJd2lyZWd1YXJkGCggASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkGisKCU1ldGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjYKFFRhZ2dlZEFkZHJlc3Nlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0i6wEKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJIh0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiFgoGUmVwb3J0EgwKBGpzb24YASABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSJ5CgtIdHRwUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBm1ldGhvZBgCIAEoCRIOCgZ0YXJnZXQYAyABKAkSLgoHaGVhZGVycxgEIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgFIAEoDCJcCgxIdHRwUmVzcG9uc2USDgoGc3RhdHVzGAEgASgNEi4KB2hlYWRlcnMYAiADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYAyABKAwiWQoPSHR0cFJlcXVlc3RQYXJ0Ei4KBGhlYWQYASABKAsyHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdEgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIlsKEEh0dHBSZXNwb25zZVBhcnQSLwoEaGVhZBgBIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZUgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIikKCkh0dHBIZWFkZXISDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCTLDBgoHQ29udHJvbBJQCgdTZXNzaW9uEh8uaGVkZGxlLmNvbnRyb2wudjEuQWdlbnRNZXNzYWdlGiAuaGVkZGxlLmNvbnRyb2wudjEuU2VydmVyTWVzc2FnZSgBMAESUQoKQ2xhaW1CbG9jaxIkLmhlZGRsZS5jb250cm9sLnYxLkNsYWltQmxvY2tSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJSCgxSZWxlYXNlQmxvY2sSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgtDbGFpbVN0YXRpYxIlLmhlZGRsZS5jb250cm9sLnYxLkNsYWltU3RhdGljUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUwoNUmVsZWFzZVN0YXRpYxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKClJlbGlucXVpc2gSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJNCgdSZXN0YXRlEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVzdGF0ZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSRwoESHR0cBIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlElkKCkh0dHBTdHJlYW0SIi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdFBhcnQaIy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2VQYXJ0KAEwARJNCgdBc2tOb2RlEiEuaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVwbHkyiAIKCkVucm9sbG1lbnQSWQoLQXV0aG9yaXRpZXMSJS5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5BdXRob3JpdGllc1JlcGx5Ek8KBkVucm9sbBIgLmhlZGRsZS5jb250cm9sLnYxLkVucm9sbFJlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek4KBlJldHVybhIfLmhlZGRsZS5jb250cm9sLnYxLlJlbmV3UmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkyqQEKB1JlbmV3YWwSTQoFUmVuZXcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek8KB1NlcnZpbmcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5YgZwcm90bzM");
 
 /**
  * @generated from message heddle.control.v1.AuthoritiesRequest
@@ -179,6 +179,12 @@ export type AgentMessage = Message<"heddle.control.v1.AgentMessage"> & {
      */
     value: NodeAnswer;
     case: "answer";
+  } | {
+    /**
+     * @generated from field: heddle.control.v1.Report report = 8;
+     */
+    value: Report;
+    case: "report";
   } | { case: undefined; value?: undefined };
 };
 
@@ -244,6 +250,12 @@ export type ServerMessage = Message<"heddle.control.v1.ServerMessage"> & {
      */
     value: NodeQuestion;
     case: "question";
+  } | {
+    /**
+     * @generated from field: heddle.control.v1.Report report = 9;
+     */
+    value: Report;
+    case: "report";
   } | { case: undefined; value?: undefined };
 };
 
@@ -875,6 +887,26 @@ export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*
   messageDesc(file_fabric, 22);
 
 /**
+ * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
+ * Releases up to 0.3.0 send none and ignore it.
+ *
+ * @generated from message heddle.control.v1.Report
+ */
+export type Report = Message<"heddle.control.v1.Report"> & {
+  /**
+   * @generated from field: string json = 1;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message heddle.control.v1.Report.
+ * Use `create(ReportSchema)` to create a new message.
+ */
+export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
+  messageDesc(file_fabric, 23);
+
+/**
  * A question of another node, as JSON. The number is the server's.
  *
  * @generated from message heddle.control.v1.NodeQuestion
@@ -896,7 +928,7 @@ export type NodeQuestion = Message<"heddle.control.v1.NodeQuestion"> & {
  * Use `create(NodeQuestionSchema)` to create a new message.
  */
 export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
-  messageDesc(file_fabric, 23);
+  messageDesc(file_fabric, 24);
 
 /**
  * @generated from message heddle.control.v1.NodeAnswer
@@ -925,7 +957,7 @@ export type NodeAnswer = Message<"heddle.control.v1.NodeAnswer"> & {
  * Use `create(NodeAnswerSchema)` to create a new message.
  */
 export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
-  messageDesc(file_fabric, 24);
+  messageDesc(file_fabric, 25);
 
 /**
  * @generated from message heddle.control.v1.AskNodeRequest
@@ -954,7 +986,7 @@ export type AskNodeRequest = Message<"heddle.control.v1.AskNodeRequest"> & {
  * Use `create(AskNodeRequestSchema)` to create a new message.
  */
 export const AskNodeRequestSchema: GenMessage<AskNodeRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 25);
+  messageDesc(file_fabric, 26);
 
 /**
  * @generated from message heddle.control.v1.AskNodeReply
@@ -971,7 +1003,7 @@ export type AskNodeReply = Message<"heddle.control.v1.AskNodeReply"> & {
  * Use `create(AskNodeReplySchema)` to create a new message.
  */
 export const AskNodeReplySchema: GenMessage<AskNodeReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 26);
+  messageDesc(file_fabric, 27);
 
 /**
  * The agent is shutting down deliberately: its node is no longer alive.
@@ -986,7 +1018,7 @@ export type Goodbye = Message<"heddle.control.v1.Goodbye"> & {
  * Use `create(GoodbyeSchema)` to create a new message.
  */
 export const GoodbyeSchema: GenMessage<Goodbye> = /*@__PURE__*/
-  messageDesc(file_fabric, 27);
+  messageDesc(file_fabric, 28);
 
 /**
  * @generated from message heddle.control.v1.ClaimBlockRequest
@@ -1033,7 +1065,7 @@ export type ClaimBlockRequest = Message<"heddle.control.v1.ClaimBlockRequest"> &
  * Use `create(ClaimBlockRequestSchema)` to create a new message.
  */
 export const ClaimBlockRequestSchema: GenMessage<ClaimBlockRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 28);
+  messageDesc(file_fabric, 29);
 
 /**
  * @generated from message heddle.control.v1.ClaimStaticRequest
@@ -1075,7 +1107,7 @@ export type ClaimStaticRequest = Message<"heddle.control.v1.ClaimStaticRequest">
  * Use `create(ClaimStaticRequestSchema)` to create a new message.
  */
 export const ClaimStaticRequestSchema: GenMessage<ClaimStaticRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 29);
+  messageDesc(file_fabric, 30);
 
 /**
  * @generated from message heddle.control.v1.ReleaseRequest
@@ -1104,7 +1136,7 @@ export type ReleaseRequest = Message<"heddle.control.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 30);
+  messageDesc(file_fabric, 31);
 
 /**
  * The node no longer uses any address of this earlier node lease.
@@ -1128,7 +1160,7 @@ export type RelinquishRequest = Message<"heddle.control.v1.RelinquishRequest"> &
  * Use `create(RelinquishRequestSchema)` to create a new message.
  */
 export const RelinquishRequestSchema: GenMessage<RelinquishRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 31);
+  messageDesc(file_fabric, 32);
 
 /**
  * @generated from message heddle.control.v1.RestateRequest
@@ -1157,7 +1189,7 @@ export type RestateRequest = Message<"heddle.control.v1.RestateRequest"> & {
  * Use `create(RestateRequestSchema)` to create a new message.
  */
 export const RestateRequestSchema: GenMessage<RestateRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 32);
+  messageDesc(file_fabric, 33);
 
 /**
  * @generated from message heddle.control.v1.ClaimReply
@@ -1174,7 +1206,7 @@ export type ClaimReply = Message<"heddle.control.v1.ClaimReply"> & {
  * Use `create(ClaimReplySchema)` to create a new message.
  */
 export const ClaimReplySchema: GenMessage<ClaimReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 33);
+  messageDesc(file_fabric, 34);
 
 /**
  * @generated from message heddle.control.v1.ReleaseReply
@@ -1187,7 +1219,7 @@ export type ReleaseReply = Message<"heddle.control.v1.ReleaseReply"> & {
  * Use `create(ReleaseReplySchema)` to create a new message.
  */
 export const ReleaseReplySchema: GenMessage<ReleaseReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 34);
+  messageDesc(file_fabric, 35);
 
 /**
  * One request to the HTTP API, made on another node.
@@ -1228,7 +1260,7 @@ export type HttpRequest = Message<"heddle.control.v1.HttpRequest"> & {
  * Use `create(HttpRequestSchema)` to create a new message.
  */
 export const HttpRequestSchema: GenMessage<HttpRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 35);
+  messageDesc(file_fabric, 36);
 
 /**
  * @generated from message heddle.control.v1.HttpResponse
@@ -1255,7 +1287,7 @@ export type HttpResponse = Message<"heddle.control.v1.HttpResponse"> & {
  * Use `create(HttpResponseSchema)` to create a new message.
  */
 export const HttpResponseSchema: GenMessage<HttpResponse> = /*@__PURE__*/
-  messageDesc(file_fabric, 36);
+  messageDesc(file_fabric, 37);
 
 /**
  * The head comes first and its body is empty.
@@ -1286,7 +1318,7 @@ export type HttpRequestPart = Message<"heddle.control.v1.HttpRequestPart"> & {
  * Use `create(HttpRequestPartSchema)` to create a new message.
  */
 export const HttpRequestPartSchema: GenMessage<HttpRequestPart> = /*@__PURE__*/
-  messageDesc(file_fabric, 37);
+  messageDesc(file_fabric, 38);
 
 /**
  * @generated from message heddle.control.v1.HttpResponsePart
@@ -1315,7 +1347,7 @@ export type HttpResponsePart = Message<"heddle.control.v1.HttpResponsePart"> & {
  * Use `create(HttpResponsePartSchema)` to create a new message.
  */
 export const HttpResponsePartSchema: GenMessage<HttpResponsePart> = /*@__PURE__*/
-  messageDesc(file_fabric, 38);
+  messageDesc(file_fabric, 39);
 
 /**
  * @generated from message heddle.control.v1.HttpHeader
@@ -1337,7 +1369,7 @@ export type HttpHeader = Message<"heddle.control.v1.HttpHeader"> & {
  * Use `create(HttpHeaderSchema)` to create a new message.
  */
 export const HttpHeaderSchema: GenMessage<HttpHeader> = /*@__PURE__*/
-  messageDesc(file_fabric, 39);
+  messageDesc(file_fabric, 40);
 
 /**
  * @generated from service heddle.control.v1.Control

@@ -64,7 +64,7 @@ export interface SessionContext {
   readonly random: () => number;
   readonly limits: ControlServerLimits;
   readonly log: (event: SessionEvent) => void;
-  readonly onReport: ((report: ReceivedReport) => void) | undefined;
+  readonly onReport?: ((report: ReceivedReport) => void) | undefined;
   /** Called after the welcome. */
   readonly joined: (stream: SessionStream, session: Session) => void;
   /** Called when the stream ends. */

@@ -51,6 +51,7 @@ export {
 } from "./entry/index.ts";
 export { FlowSweeper, flowLimits, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
+export { readSourceDrops, type SourceDrops } from "./nft/index.ts";
 export { kernelHasIpv6 } from "./observed/index.ts";
 export {
   type PathChoice,

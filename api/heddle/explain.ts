@@ -90,6 +90,7 @@ const explanation = z.strictObject({
     }),
   ),
   staleForMs: z.number().exactOptional(),
+  hidden: z.array(z.string()).exactOptional().describe("Reasons why ACLs withheld results of the lookups."),
   choices: z.array(
     z.strictObject({ instances: z.array(instance), panic: z.boolean(), panicThreshold: z.number() }),
   ),

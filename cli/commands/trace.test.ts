@@ -27,8 +27,24 @@ test("prints one line per hop, and a last line with cause and fix", () => {
     "",
     'Broken at health on n1: check "alive" is critical; repair the service',
   ]);
-  const { broken: _, port: __, ...working } = found;
+  const { broken: _, ...working } = found;
   expect(traceText({ ...working, hops: [route] })).toMatch(/\nThe connection works\.$/);
+});
+
+test.each([
+  ["probe", "No checked hop is broken."],
+  ["size", "The connection opens, and small packets pass."],
+  ["instances", "The connection works for the instances that were tried."],
+])("claims less if %s was not checked", (hop, verdict) => {
+  const gap: TraceHop = { node: "n1", hop, state: "warning", unchecked: true, text: "…", cure: "try it" };
+  const { broken: _, ...working } = found;
+  expect(traceText({ ...working, hops: [route, gap] })).toContain(
+    `\n${verdict}\nNot checked: ${hop} on n1; try it.`,
+  );
+});
+
+test("does not take a ping for a connection", () => {
+  expect(traceText({ from: found.from, hops: [route] })).toMatch(/\nPings pass\. Add a port/);
 });
 
 test.each([

@@ -40,20 +40,21 @@ export function traceText({ from, to, port, hops, broken }: Trace): string {
   const target = to ? `${showEnd(to)}${port === undefined ? "" : `, port ${port}`}` : "?";
   const end = broken
     ? `Broken at ${broken.hop} on ${broken.node}: ${broken.text}; ${broken.cure ?? "see `heddle status`"}`
-    : verdictOf(hops);
-  return [`${showEnd(from)} → ${target}`, "", ...lines, "", end].join("\n");
+    : verdictOf(hops, port);
+  const gaps = hops
+    .filter(({ unchecked, state }) => unchecked && state !== "failed")
+    .map(({ hop, node, cure }) => `Not checked: ${hop} on ${node}; ${cure}.`);
+  const summary = broken ? [...gaps, end] : [end, ...gaps];
+  return [`${showEnd(from)} → ${target}`, "", ...lines, "", ...summary].join("\n");
 }
 
-/** Lists the hops that were not checked, with a hint for checking each. */
-function verdictOf(hops: readonly TraceHop[]): string {
-  const unchecked = hops.filter((hop) => hop.unchecked);
-  const verdict = unchecked.some(({ hop }) => hop === "probe")
-    ? "No hop is broken."
-    : "The connection works.";
-  return [
-    verdict,
-    ...unchecked.map(({ hop, node, cure }) => `Not checked: ${hop} on ${node}; ${cure}.`),
-  ].join("\n");
+/** Claims no more than the packets have shown. */
+function verdictOf(hops: readonly TraceHop[], port: number | undefined): string {
+  const isUnchecked = (name: string) => hops.some(({ hop, unchecked }) => unchecked && hop === name);
+  if (isUnchecked("probe")) return "No checked hop is broken.";
+  if (port === undefined) return "Pings pass. Add a port to try a connection.";
+  if (isUnchecked("instances")) return "The connection works for the instances that were tried.";
+  return isUnchecked("size") ? "The connection opens, and small packets pass." : "The connection works.";
 }
 
 function showEnd({ kind, address, container, node }: Trace["from"]): string {

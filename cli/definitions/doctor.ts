@@ -18,6 +18,7 @@ export function defineDoctor(program: Command): void {
       "after",
       `
 The command also works while Heddle is not running. It changes nothing without --fix.
+It lists what it could not check. For other nodes, servers and the store, run "heddle status --fabric".
 Exit status: 0 if it finds no problem, otherwise 1.`,
     )
     .action(async (options) => (await import("../commands/doctor.ts")).doctor(options));

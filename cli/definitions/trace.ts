@@ -19,6 +19,7 @@ export function defineTrace(program: Command): void {
       `
 A container is given by its name, its ID or a prefix of its ID, on its own node. Other nodes know its address
 and its DNS name. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
+It tries every instance of a service, and follows the first one that fails. "!" marks a hop that was not checked.
 A packet to the sender's own host or out of the fabric is sent only if the command runs on the sender's node.
 
 Exit status: 0 if no hop is broken, 1 if one is, 4 if an end is unknown.`,

@@ -114,9 +114,10 @@ describe("negative replies", () => {
   test("a name that ACLs hide is not called unknown", async () => {
     const { catalog, explain } = setUp();
     Object.assign(catalog, { whyHidden: (source: string) => `the token may not read ${source}` });
-    expect((await explain("db.service.consul")).reply.meaning).toBe(
-      "there is no such name: ACLs hide it, if it exists; the token may not read service/db",
-    );
+    expect(await explain("db.service.consul")).toMatchObject({
+      hidden: ["the token may not read service/db"],
+      reply: { meaning: "ACLs hide this name, if it exists; the token may not read service/db" },
+    });
   });
 
   test("distinguishes NXDOMAIN, NODATA, SERVFAIL and REFUSED in words", async () => {

@@ -79,6 +79,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     failure,
     hidden,
     forwarded: isForwarded,
+    isStale: since !== undefined,
   };
   return {
     question: {
@@ -91,6 +92,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     parsed,
     lookups,
     ...(since !== undefined && { staleForMs: Math.max(0, clock.wallMs() - since) }),
+    ...(hidden.length > 0 && { hidden }),
     choices,
     path: { kind: pathOf(fullReply, isForwarded), forwards, ready: parts.isCached(query) },
     ttl: {

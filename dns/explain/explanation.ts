@@ -54,6 +54,8 @@ export interface Explanation {
   readonly lookups: readonly Lookup[];
   /** Maximum age of this node's data compared with the servers; absent while it is current. */
   readonly staleForMs?: number;
+  /** Reasons why ACLs withheld results of the lookups; absent if they withheld none. */
+  readonly hidden?: readonly string[];
   /** All choices among instances. */
   readonly choices: readonly ExplainedChoice[];
   readonly path: {

@@ -13,6 +13,8 @@ export interface MeaningFacts {
   /** Reasons why results were withheld. */
   readonly hidden: readonly string[];
   readonly forwarded: boolean;
+  /** The node has no contact with a server. */
+  readonly isStale: boolean;
 }
 
 /** Returns the parts of a name, and the source of the TTL of its answers. */
@@ -60,7 +62,12 @@ export function meaningOf(reply: Message, facts: MeaningFacts): string {
     case "nodata":
       return `the name exists, but has no ${facts.typeName} record (NODATA)${by}`;
     case "nxdomain":
-      return facts.forwarded ? `there is no such name${by}` : `there is no such name: ${whyAbsent(facts)}`;
+      if (facts.forwarded) return `there is no such name${by}`;
+      if (facts.hidden.length > 0 && facts.choices.every(({ instances }) => instances.length === 0))
+        return "ACLs hide this name, if it exists";
+      return facts.isStale && facts.lookups.length > 0
+        ? `there was no such name at the last contact with a server: ${whyAbsent(facts)}`
+        : `there is no such name: ${whyAbsent(facts)}`;
     case "servfail":
       return `the lookup failed, so the name may or may not exist: ${facts.failure ?? "no name server answered"}`;
     case "refused":
@@ -71,7 +78,7 @@ export function meaningOf(reply: Message, facts: MeaningFacts): string {
 }
 
 /** Explains a missing name in one of our domains. */
-function whyAbsent({ parsed, lookups, choices, hidden }: MeaningFacts): string {
+function whyAbsent({ parsed, lookups, choices }: MeaningFacts): string {
   if (lookups.length === 0)
     return `the naming scheme has no name of this form (${parsed.dialect}: ${parsed.kind})`;
   const counts = new Map<string, number>();
@@ -81,7 +88,6 @@ function whyAbsent({ parsed, lookups, choices, hidden }: MeaningFacts): string {
     const list = [...counts].map(([verdict, count]) => `${count} ${verdict}`).join(", ");
     return `no instance is available (${list})`;
   }
-  if (hidden.length > 0) return "ACLs hide it, if it exists";
   const empty = lookups.filter(({ found }) => found === 0).map(({ source }) => source);
   return empty.length > 0
     ? `found no entries for ${empty.join(", ")}`

@@ -29,8 +29,10 @@ export interface Check<Facts> {
   readonly needsRoot?: boolean;
   /** Returns undefined when the facts are not available on this host or to this user. */
   read(host: HostView, uses: HostUses): Promise<Facts | undefined> | Facts | undefined;
-  /** Returns why `read` found no facts, if the user can change that. */
+  /** Returns why `read` found no facts. Absent if that means that the check does not apply to this host. */
   whyUnknown?(host: HostView): string;
+  /** Returns which part of the facts could not be read. */
+  whyPartial?(facts: Facts): string | undefined;
   judge(facts: Facts, uses: HostUses): readonly HostProblem[];
 }
 

@@ -8,6 +8,10 @@ export interface ExamineOptions {
   readonly dataDir: string;
   /** As reported by the running agent; absent if none runs. */
   readonly uses?: HostUses;
+  /** Heddle's processes on this host, whose ports are no conflict. */
+  readonly pids: readonly number[];
+  /** Port for agents, if a server runs in a process of its own. */
+  readonly controlPort?: number;
   readonly fix: boolean;
 }
 
@@ -23,9 +27,10 @@ export interface Examination {
   readonly fixed: readonly AppliedFix[];
 }
 
-export async function examineHost({ dataDir, uses, fix }: ExamineOptions): Promise<Examination> {
+export async function examineHost(options: ExamineOptions): Promise<Examination> {
+  const { dataDir, uses = defaultUses(dataDir), pids, controlPort, fix } = options;
   const host = systemHost();
-  const used = uses ?? defaultUses(dataDir);
+  const used = { ...uses, pids: [...new Set([...uses.pids, ...pids])], ...(controlPort && { controlPort }) };
   let reports = await inspect(host, used);
   const fixed = fix
     ? applyFixes(

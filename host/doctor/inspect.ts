@@ -12,7 +12,7 @@ export interface CheckReport {
   /** `unknown` means that the facts are not available on this host or to this user. */
   readonly state: "ok" | "problem" | "unknown";
   readonly problems: readonly HostProblem[];
-  /** Reason for an unknown state, if the user can change it. */
+  /** Why the check, or a part of it, could not be made. Absent if it does not apply to this host. */
   readonly reason?: string;
 }
 
@@ -40,7 +40,9 @@ async function run<Facts>(check: Check<Facts>, host: HostView, uses: HostUses): 
     if (facts === undefined && check.whyUnknown) return unknown(check.whyUnknown(host));
     if (facts === undefined) return { name, state: "unknown", problems: [] };
     const problems = check.judge(facts, uses);
-    return { name, state: problems.length === 0 ? "ok" : "problem", problems };
+    const reason = check.whyPartial?.(facts);
+    if (problems.length > 0) return { name, state: "problem", problems, ...(reason && { reason }) };
+    return reason === undefined ? { name, state: "ok", problems } : unknown(reason);
   } catch (error) {
     return unknown(messageOf(error));
   } finally {

@@ -3,6 +3,7 @@ export { canonicalTable } from "./canonical.ts";
 export { hostFacts } from "./host-facts.ts";
 export { deleteTable, nodeTable, replaceTable } from "./ruleset.ts";
 export { frameFamily, frameTable } from "./segment.ts";
+export { readSourceDrops, type SourceDrops } from "./source-drops.ts";
 export { ownUdpPorts } from "./source-scope.ts";
 export { type NftObject, tunnelLinks } from "./syntax.ts";
 export {

@@ -296,7 +296,7 @@ describe("the first broken hop is named when", () => {
       return /^! h1 +size /m.test(result.stdout) ? result : undefined;
     });
     expect(stdout).toMatch(
-      /1500 bytes pass between the nodes\n\nThe connection works\.\nNot checked: size on h1/,
+      /1500 bytes pass between the nodes\n\nThe connection opens, and small packets pass\.\nNot checked: size on h1/,
     );
     const port1 = ["ip", "link", "set", "p-h1", "mtu"];
     cluster.lab.router.run([...port1, "1480"]);
@@ -334,6 +334,30 @@ describe("the first broken hop is named when", () => {
     await works();
   });
 
+  test("one of several instances fails", async () => {
+    const instances = { "api-1": db.ipv4, "api-2": web.ipv4 };
+    for (const [ID, Address] of Object.entries(instances))
+      await cluster.registered(h2, { ID, Name: "api", Address, Port: port });
+    await cluster.resolves("api.service.consul", Object.values(instances));
+    const { to, broken, hops } = await trace(db.ipv4, "api.service.consul");
+    expect(to).toMatchObject({ address: web.ipv4 });
+    expect(broken).toMatchObject({ hop: "probe", text: expect.stringContaining("refuses connections") });
+    expect(hops.at(-1)).toMatchObject({ hop: "instances", text: `1 of 2 instances fail: ${web.ipv4} on h1` });
+  });
+
+  longTest("a source rule drops packets whose source another program has changed", async () => {
+    const nat = (source: string) =>
+      `table ip own { chain out { type nat hook postrouting priority 0; ip daddr ${db.ipv4} snat to ${source}; }; }`;
+    own().run(["nft", nat("10.90.250.9")]);
+    await names({ hop: "sources", text: 'the source rule "forged" dropped 3 packets' });
+    expect((await trace(web.ipv4, db.ipv4, h2)).broken).toMatchObject({ hop: "sources", node: "h1" });
+    own().run(["nft", "delete table ip own"]);
+    h1.run(["nft", nat((await cluster.attach(h2)).ipv4)]);
+    await names({ hop: "sources", node: "h2", text: '"returned"', to: () => `${db.ipv4}:${port}` });
+    h1.run(["nft", "delete table ip own"]);
+    await works();
+  });
+
   test("nothing listens on the port", () =>
     names({ hop: "probe", text: "refuses connections", to: () => `${db.ipv4}:81` }));
 
@@ -349,6 +373,11 @@ describe("the first broken hop is named when", () => {
   longTest("the other node is cut off", async () => {
     cluster.lab.cable(h2, false);
     await names({ hop: "underlay", text: `node h2 does not answer at ${h2.address}` });
+    await waitFor(
+      "h2 to mark its view",
+      async () => (await trace(db.ipv4, db.ipv4, h2)).hops[0]?.hop === "server",
+    );
+    await expect(trace("10.90.200.200", db.ipv4, h2)).rejects.toThrow("has no connection to a server");
     cluster.lab.cable(h2, true);
     await works();
   });

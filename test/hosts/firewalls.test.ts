@@ -1,5 +1,6 @@
 /** Hosts with a firewall: `heddle doctor` names it and fixes it, and `heddle down --purge` leaves it as it was. */
 import { afterEach, describe, expect, test } from "vitest";
+import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { enableUfw, startFirewalld } from "../lab/root/services.ts";
 import { difference } from "../lab/test-cluster.ts";
@@ -72,6 +73,26 @@ describe("a host with a firewall", () => {
       expect(difference(before, own.snapshot())).toEqual([]);
     },
   );
+
+  longTest("iptables: doctor opens the port of a server that runs without an agent", async () => {
+    trial = new Trial();
+    const { own, other } = trial;
+    own.run(["iptables", "-A", "INPUT", "-i", "eth0", "-j", "REJECT"]);
+    const server = own.start(
+      own.heddle("server", "--grpc", "0.0.0.0:8502", "--data-dir", own.dataDir, "--json"),
+    );
+    await waitFor("the server", () => server.stdout.includes("\n"));
+    const connect = () => other.tryRun(["busybox", "nc", "-w1", own.address, "8502"]).status;
+    expect(connect()).not.toBe(0);
+    expect(trial.doctor().obstacles).toMatchObject([
+      { summary: expect.stringContaining("agents joining (TCP 8502)") },
+    ]);
+    expect(trial.doctor("--fix")).toMatchObject({ status: 0, obstacles: [] });
+    expect(connect()).toBe(0);
+    const text = own.run(own.heddle("doctor", "--data-dir", own.dataDir));
+    expect(text).toContain("not checked: pools, uplink and configured ports (no agent runs)");
+    expect(text).toContain("run `heddle status --fabric`");
+  });
 
   longTest("firewalld: the fix lasts when its rules are loaded again", async () => {
     trial = new Trial();

@@ -48,12 +48,16 @@ export class HostWatch {
     if (ageMs > hostPollAgeMs || this.#known.size > 0) await waitAtMost(clock, hostPollWaitMs, this.poll());
     const problems = this.#reports.flatMap((report) => report.problems);
     const [first] = problems;
-    return {
-      name: "host",
-      state: first ? "degraded" : this.#polledAtMs === undefined ? "starting" : "ok",
-      summary: first ? summaryOf(first, problems.length) : "nothing is in the way",
-      details: { obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })), uses: uses() },
+    const details = {
+      obstacles: problems.map(({ summary, fix: cure }) => ({ summary, cure })),
+      unknown: this.#reports.flatMap(({ name: check, reason }) => (reason ? [{ check, reason }] : [])),
+      uses: uses(),
     };
+    if (first)
+      return { name: "host", state: "degraded", summary: summaryOf(first, problems.length), details };
+    return this.#polledAtMs === undefined
+      ? { name: "host", state: "starting", summary: "not checked yet", details }
+      : { name: "host", state: "ok", summary: "nothing is in the way", details };
   }
 
   #schedulePoll(delayMs: number): void {

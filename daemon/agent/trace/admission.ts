@@ -15,6 +15,8 @@ export const traceLimits = {
   traceIntervalMs: 500,
   /** A trace that would wait longer is refused. */
   traceWaitMaxMs: 3000,
+  /** Instances of a service that one trace probes. */
+  traceInstancesMax: 64,
 } as const;
 
 /** Whether every caller may probe the target: a container, or another node of the fabric. */

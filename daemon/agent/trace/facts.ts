@@ -26,6 +26,8 @@ export interface InterfaceFacts {
   readonly ifname: string;
   /** The container's network namespace is gone. */
   readonly isGone: boolean;
+  /** The runtime configures the container's end, so only the host's end was compared. */
+  readonly isHostEndOnly?: true;
   /** Desired entries that Linux does not have, such as `container: route …` and `host: link … up`. */
   readonly missing: readonly string[];
   /** MTU inside the container. */
@@ -61,6 +63,8 @@ export interface NameFacts {
   readonly addresses: readonly Ip[];
   /** Instances of the service, including those that the answer leaves out. */
   readonly instances: readonly ExplainedInstance[];
+  /** Reasons why ACLs withhold entries from this node's DNS. */
+  readonly hidden?: readonly string[];
 }
 
 export interface ServiceFacts {
@@ -103,6 +107,14 @@ export interface LiveFacts {
   readonly underlay?: { readonly to: Ip; readonly result: ProbeResult };
 }
 
+/** The packets to one of several instances of the target. */
+export interface InstanceFacts {
+  readonly end: TraceEnd;
+  readonly port: number | undefined;
+  /** Absent if no packet was sent. */
+  readonly live?: LiveFacts;
+}
+
 export interface SideFacts {
   /** `sender` for the node of the first end. */
   readonly side: "sender" | "receiver";
@@ -112,8 +124,12 @@ export interface SideFacts {
   readonly other?: TraceEnd;
   readonly port?: number;
   readonly name?: NameFacts;
-  /** Present if the target is a service address; `other` is then its first instance. */
+  /** Present if the target is a service address; `other` is then one of its instances. */
   readonly service?: ServiceFacts;
+  /** All instances of the target. `other` is the first one that loses packets, if there is one. */
+  readonly instances?: readonly InstanceFacts[];
+  /** Why this node's knowledge of the fabric may be out of date. */
+  readonly outdated?: string | undefined;
   /** Absent if the end is no container, or if this node has no such container. */
   readonly interface?: InterfaceFacts;
   readonly policies: readonly PolicyDecision[];
@@ -125,6 +141,8 @@ export interface SideFacts {
   readonly published?: { readonly ip: Ip; readonly port: number };
   /** Read only after silence. */
   readonly firewalls: readonly FirewallFinding[];
+  /** Packet filters that could not be read after silence. */
+  readonly unreadFilters?: readonly string[];
   /** ICMP echo from this node to its container, after silence. */
   readonly localEcho?: ProbeResult;
   /** No packet was sent, because the caller may not probe the other end. */

@@ -32,9 +32,10 @@ export async function readFirewalls(
     vxlanPort,
   }: { readonly host: HostView; readonly view: () => FabricView; readonly vxlanPort: number },
   facts: FilteredSide,
-): Promise<FirewallFinding[]> {
-  const filters = (await readFilters(host)) ?? [];
-  return findDrops(filters, [...filteredPackets(facts), ...tunnelled(facts, view(), vxlanPort)]);
+): Promise<Pick<SideFacts, "firewalls" | "unreadFilters">> {
+  const { filters, unread } = await readFilters(host);
+  const packets = [...filteredPackets(facts), ...tunnelled(facts, view(), vxlanPort)];
+  return { firewalls: findDrops(filters, packets), unreadFilters: unread };
 }
 
 /** Packets that a node sends itself pass no filter that is read here. */

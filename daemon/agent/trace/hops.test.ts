@@ -1,10 +1,13 @@
 import { describe, expect, test } from "vitest";
 import type { TraceHop } from "../../../api/index.ts";
 import { parseIp, parseMac } from "../../../base/addr/index.ts";
-import type { LiveFacts, PathFacts, SideFacts } from "./facts.ts";
+import type { ExplainedInstance } from "../../../dns/index.ts";
+import type { InstanceFacts, LiveFacts, PathFacts, SideFacts } from "./facts.ts";
 import { conclude, judgeHops } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
+import { judgeSourceDrops } from "./hops/sources.ts";
 import { hasAnswer } from "./live.ts";
+import { targetsOf } from "./name.ts";
 
 const web = parseIp("10.1.1.2");
 const db = parseIp("10.1.2.7");
@@ -35,6 +38,16 @@ const facts: SideFacts = {
   firewalls: [],
   live,
 };
+
+const named = { name: "db.service.consul", meaning: "", addresses: [db], instances: [] };
+
+function instance(probed: LiveFacts | undefined): InstanceFacts {
+  return { end: { kind: "container", address: db, node: "n2" }, port: 80, ...(probed && { live: probed }) };
+}
+
+function explained(address: string, reason: ExplainedInstance["verdict"], port = 80): ExplainedInstance {
+  return { node: "n2", id: "db-1", address, port, status: "passing", verdict: reason, failing: [] };
+}
 
 function hopsOf(change: Partial<SideFacts>): readonly TraceHop[] {
   return judgeHops([...hopKinds, ...probeKinds], "n1", { ...facts, ...change });
@@ -97,6 +110,26 @@ describe("hops", () => {
       { live: { ...live, long: { bytes: 1450, result: silence } } },
       "packets of 1450 bytes do not arrive",
     ],
+    [
+      "instances",
+      { instances: [instance(live), instance({ ...live, long: { bytes: 1450, result: silence } })] },
+      "1 of 2 instances fail: 10.1.2.7 on n2",
+    ],
+    [
+      "name",
+      { name: { ...named, addresses: [], hidden: ['the token may not read "a; b"; get another'] } },
+      'ACLs hide db.service.consul, if it exists: the token may not read "a; b"; get another',
+    ],
+    [
+      "health",
+      { name: { ...named, addresses: [], instances: [explained("10.1.2.7", "unreachable")] } },
+      "(unreachable)",
+    ],
+    [
+      "health",
+      { name: { ...named, addresses: [], instances: [explained("db.example", "named")] } },
+      "has an IP address",
+    ],
   ])("%s is named as the broken one: %j", (hop, change, text) => {
     const { broken } = verdict(change);
     expect(broken).toMatchObject({ hop, state: "failed" });
@@ -124,11 +157,18 @@ describe("hops", () => {
     ["size", { live: { from: "container", timeoutMs: 1500, port: 80, result: reply, echo: silence } }],
     ["probe", { live: { ...live, from: "node" } }],
     ["probe", { isProbeForbidden: true }],
+    ["server", { outdated: "this node has no connection to a server" }],
+    ["firewall", { unreadFilters: ["the table inet office"] }],
+    ["path", { path: { ...path, kind: "outside" } }],
+    ["name", { name: { ...named, hidden: ["the token may not read some nodes; get another"] } }],
+    ["instances", { instances: [instance(live), instance(undefined)] }],
   ])("%s does not pass if it was not observed: %j", (hop, change) => {
     const { hops, broken } = verdict(change);
-    expect(hops.filter(({ state }) => state !== "passed")).toMatchObject([
-      { hop, state: "warning", unchecked: true },
-    ]);
+    const others = hops.filter(({ state }) => state !== "passed");
+    expect(others[0]).toMatchObject({ hop, state: "warning" });
+    expect(others.map(({ unchecked }) => unchecked)).toEqual(
+      change.live?.from === "node" ? [true, true] : [true],
+    );
     expect(broken).toBeUndefined();
   });
 
@@ -162,4 +202,29 @@ describe("hops", () => {
       expect.objectContaining({ hop: "health", state: "passed", text: "1 of 2 instances available" }),
     );
   });
+});
+
+test("targetsOf() adds the instances that only other clients get, but no unhealthy one", () => {
+  const instances = [
+    explained("10.1.2.8", "subset"),
+    explained("10.1.2.9", "critical"),
+    explained(db, "named"),
+    explained(db, "named", 81),
+  ];
+  expect(targetsOf({ ...named, instances })).toEqual([
+    { ip: db, port: 80 },
+    { ip: db, port: 81 },
+    { ip: "10.1.2.8", port: 80 },
+  ]);
+  expect(targetsOf({ ...named, addresses: [web], instances })).toEqual([{ ip: web }]);
+});
+
+test("judgeSourceDrops() names the rule whose counter rose with the probes", () => {
+  const rows = (forged: number, internal: number) => [
+    { name: "internal", text: "…", packets: internal },
+    { name: "forged", text: "…", packets: forged },
+  ];
+  expect(judgeSourceDrops(rows(7, 100), rows(10, 900))?.text).toContain('"forged" dropped 3 packets');
+  expect(judgeSourceDrops([], rows(3, 0))?.text).toContain('"forged"');
+  expect(judgeSourceDrops(rows(7, 100), rows(8, 0))).toBeUndefined();
 });

@@ -1,4 +1,5 @@
 /** The part for `heddle trace` on this node: its own traces, and the questions of other nodes. */
+import type { ControlState } from "../../../control/index.ts";
 import { systemHost } from "../../../host/index.ts";
 import { echo, tryConnect } from "../../../kernel/index.ts";
 import { agentPart } from "../agent-part.ts";
@@ -57,9 +58,18 @@ export const tracePart = agentPart({
         ),
       ],
       probes: { echo, tryConnect },
+      whyOutdated: () => whyOutdated(connection.client.state),
       ask: connection.ask,
     });
     const answer = (json: string) => tracer.answer(json);
-    return { value: tracer, answers: { send: answer, receive: answer } };
+    return {
+      value: tracer,
+      answers: { send: answer, receive: answer, "send-again": answer, "source-drops": answer },
+    };
   },
 });
+
+function whyOutdated({ connected, storeSilentMs }: ControlState): string | undefined {
+  if (!connected) return "this node has no connection to a server";
+  return storeSilentMs === undefined ? undefined : "the server of this node has lost its store";
+}

@@ -20,7 +20,7 @@ export async function readInterface(
   const mtu = (netns === undefined ? undefined : await mtuInside(kernel, ifname, netns)) ?? link.mtu;
   try {
     await reconciler.check(link);
-    return { ifname, mtu, isGone: false, missing: [] };
+    return { ifname, mtu, isGone: false, missing: [], ...(link.handover && { isHostEndOnly: true }) };
   } catch (error) {
     if (isFabricError(error, "KERNEL_NO_NETNS")) return { ifname, isGone: true, missing: [] };
     if (!isFabricError(error, "OVERLAY_ENDPOINT_DRIFT")) throw error;

@@ -16,6 +16,10 @@ export interface Probes {
 /** Time that `heddle trace` waits for the answer to a packet. */
 export const traceProbeMs = 2000;
 
+/** Packets of a repeated probe. They are expected to be lost, so the wait for them is short. */
+export const burstPackets = 3;
+const burstMs = 300;
+
 export interface LiveQuestion {
   readonly to: Ip;
   readonly port?: number | undefined;
@@ -85,4 +89,19 @@ async function measure(echo: Probes["echo"], to: Ip, bytes: number): Promise<Liv
 /** A refused connection is an answer: the packets pass in both directions. */
 export function hasAnswer({ kind }: ProbeResult): boolean {
   return kind === "reply" || kind === "refused";
+}
+
+/** Returns true if the target took no connection, or no large packet. */
+export function losesPackets({ result, long, longUnderlay }: LiveFacts): boolean {
+  return [result, long?.result, longUnderlay?.result].some((each) => each && each.kind !== "reply");
+}
+
+/** Sends nothing if the container's namespace is not visible. */
+export async function sendBurst(
+  { to, port, netns }: LiveQuestion,
+  { echo, tryConnect }: Probes,
+): Promise<void> {
+  const options = { to, timeoutMs: burstMs, ...(netns !== undefined && { netns }) };
+  const send = () => (port === undefined ? echo(options) : tryConnect({ ...options, port }));
+  await Promise.allSettled(Array.from({ length: burstPackets }, send));
 }

@@ -1,7 +1,6 @@
 /** Reads one side of a connection on this node: the facts from which hops are judged. */
 
-import { familyOf, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
-import type { ExplainQuestion, Explanation } from "../../../dns/index.ts";
+import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { HostView } from "../../../host/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import {
@@ -12,29 +11,37 @@ import {
   vxlanOverheadBytes,
 } from "../../../overlay/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
-import { isFabricTarget } from "./admission.ts";
+import { isFabricTarget, traceLimits } from "./admission.ts";
 import { type BackendSources, readBackendPath, tunnelFacts } from "./backend-path.ts";
 import { endAt, nodeEnd } from "./ends.ts";
-import type { SideFacts, TraceEnd } from "./facts.ts";
-import { type ContainerSources, type FoundContainer, facing, findContainer } from "./find-container.ts";
+import type { InstanceFacts, SideFacts, TraceEnd } from "./facts.ts";
+import { type FoundContainer, facing, findContainer } from "./find-container.ts";
 import { readFirewalls } from "./firewalls.ts";
 import { readInterface } from "./interface.ts";
-import { hasAnswer, type LiveQuestion, type Probes, readLive, traceProbeMs } from "./live.ts";
-import { readName, targetOf } from "./name.ts";
+import {
+  hasAnswer,
+  type LiveQuestion,
+  losesPackets,
+  type Probes,
+  readLive,
+  sendBurst,
+  traceProbeMs,
+} from "./live.ts";
 import { chosenRoute } from "./path.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
-import { readService, type ServiceSources } from "./service.ts";
+import { findTarget, type TargetSources } from "./target.ts";
 
-export interface SideSources extends ContainerSources, BackendSources, ServiceSources {
+export interface SideSources extends TargetSources, BackendSources {
   readonly node: string;
   readonly kernel: Kernel;
   readonly host: HostView;
   readonly view: () => FabricView;
   readonly reconciler: Pick<Reconciler, "compare" | "check">;
   readonly vxlanPort: number;
-  readonly explain: (question: ExplainQuestion) => Promise<Explanation>;
   readonly judges: readonly (PolicyJudge | AsyncPolicyJudge)[];
   readonly probes: Probes;
+  /** Returns why this node's knowledge of the fabric may be out of date. */
+  readonly whyOutdated: () => string | undefined;
 }
 
 export interface Sender {
@@ -45,45 +52,56 @@ export interface Sender {
   readonly mayProbeHosts: boolean;
 }
 
-/** Looks up the target, sends the probes, and reads the path that they took. */
+/** Looks up the target, probes each of its instances, and reads the path to the first one that loses packets. */
 export async function readSender(
   sources: SideSources,
-  { container, address, mayProbeHosts }: Sender,
+  sender: Sender,
   to: string,
   requestedPort: number | undefined,
 ): Promise<SideFacts> {
+  const { container, address } = sender;
   const { node, kernel, view, probes, reconciler } = sources;
+  const outdated = sources.whyOutdated();
   if (!container && !(await isOwnAddress(kernel, address)))
-    return { side: "sender", own: endAt(address, view()), policies: [], firewalls: [] };
-  const target = await behindService(sources, await findTarget(sources, address, to), requestedPort);
-  const { end: other, port, service } = target;
-  const found = container && facing(container, other ?? { address });
-  const own: TraceEnd = found
-    ? {
-        kind: "container",
-        address: found.address,
-        node,
-        container: container.name,
-        network: found.own.network,
-      }
-    : await sendingNode(sources, address, other);
+    return { side: "sender", own: endAt(address, view()), outdated, policies: [], firewalls: [] };
+  const { places, name, service } = await findTarget(sources, address, to, requestedPort);
+  const found = container && facing(container, places[0]?.end ?? { address });
+  const ownEnd = async (other: TraceEnd | undefined): Promise<TraceEnd> =>
+    found
+      ? {
+          kind: "container",
+          address: found.address,
+          node,
+          container: container.name,
+          network: found.own.network,
+        }
+      : await sendingNode(sources, address, other);
   const facts = found && (await readInterface(sources, found.own));
+  const instances = await Promise.all(
+    places.map(async ({ end, port }, index): Promise<InstanceFacts> => {
+      if (index >= traceLimits.traceInstancesMax || !(await mayProbe(sources, sender, end)))
+        return { end, port };
+      const question = { to: end.address, port, netns: found?.own.netns, ...(index === 0 && { service }) };
+      const sizes = sizesAndUnderlay(sources, await ownEnd(end), end, facts?.mtu);
+      return { end, port, live: await readLive({ ...question, ...sizes }, probes) };
+    }),
+  );
+  const followed = instances.find(({ live }) => live && losesPackets(live)) ?? instances[0];
+  const own = await ownEnd(followed?.end);
   const common = {
     side: "sender" as const,
     own,
-    ...(target.name && { name: target.name }),
+    outdated,
+    ...(name && { name }),
     ...(service && { service }),
     ...(facts && { interface: facts }),
   };
-  if (!other) return { ...common, policies: [], firewalls: [] };
-  const mayProbe =
-    mayProbeHosts || (isFabricTarget(other, node, view()) && !(await isOwnAddress(kernel, other.address)));
-  const question = { to: other.address, port, service, netns: found?.own.netns };
-  const live = mayProbe
-    ? await readLive({ ...question, ...sizesAndUnderlay(sources, own, other, facts?.mtu) }, probes)
-    : undefined;
+  if (!followed) return { ...common, policies: [], firewalls: [] };
+  const { end: other, port, live } = followed;
+  const balanced = instances[0]?.live?.service;
   const compared = await reconciler.compare();
-  const path = await readBackendPath(sources, { own, other, link: found?.own.link, compared });
+  const link = found?.own.link;
+  const path = await readBackendPath(sources, { own, other, link, compared });
   const isSilent = live !== undefined && !hasAnswer(live.result);
   const { masquerade = false } = view().networks.get(own.network ?? "") ?? {};
   const isMasqueraded = masquerade && path.kind === "outside" && path.source !== undefined;
@@ -91,14 +109,38 @@ export async function readSender(
     ...common,
     other,
     ...(port !== undefined && { port }),
+    instances,
     policies: await decide(sources, "sender", own, other, port),
     path,
     ...(isMasqueraded && { masqueradedAs: path.source }),
-    firewalls: isSilent
-      ? await readFirewalls(sources, { side: "sender", own, other, path, port, link: found?.own.link })
-      : [],
-    ...(live ? { live } : { isProbeForbidden: true }),
+    ...(isSilent
+      ? await readFirewalls(sources, { side: "sender", own, other, path, port, link })
+      : { firewalls: [] }),
+    ...(live ? { live: { ...live, ...(balanced && { service: balanced }) } } : { isProbeForbidden: true }),
   };
+}
+
+/** Sends the probe of a trace again, while the counters of source-drops.ts are compared. */
+export async function repeatProbe(
+  sources: SideSources,
+  sender: Sender,
+  to: Ip,
+  port: number | undefined,
+): Promise<void> {
+  const other = endAt(to, sources.view());
+  if (!(await mayProbe(sources, sender, other))) return;
+  const netns = sender.container && facing(sender.container, other)?.own.netns;
+  await sendBurst({ to, port, netns }, sources.probes);
+}
+
+async function mayProbe(
+  { node, view, kernel }: SideSources,
+  { mayProbeHosts }: Sender,
+  target: TraceEnd,
+): Promise<boolean> {
+  return (
+    mayProbeHosts || (isFabricTarget(target, node, view()) && !(await isOwnAddress(kernel, target.address)))
+  );
 }
 
 /** Linux chooses the source of a node's own packets by the route. Towards containers it is often an address of a pool. */
@@ -168,53 +210,17 @@ export async function readReceiver(sources: SideSources, question: ReceiverQuest
     side: "receiver",
     own,
     other,
+    outdated: sources.whyOutdated(),
     ...(port !== undefined && { port }),
     ...(facts && { interface: facts }),
     policies: await decide(sources, "receiver", other, own, port),
     path,
     ...(published && { published }),
-    firewalls: isSilent
+    ...(isSilent
       ? await readFirewalls(sources, { side: "receiver", own, other, path, port, link: found?.link })
-      : [],
+      : { firewalls: [] }),
     ...(localEcho && { localEcho }),
   };
-}
-
-interface Target {
-  readonly end?: TraceEnd;
-  readonly port?: number | undefined;
-  readonly name?: SideFacts["name"];
-  readonly service?: SideFacts["service"];
-}
-
-/** Replaces a service address with its first instance, and chooses the port. */
-async function behindService(
-  sources: SideSources,
-  target: Target,
-  requestedPort: number | undefined,
-): Promise<Target> {
-  const { end, name } = target;
-  const service = end && (await readService(sources, end.address, requestedPort));
-  if (!service) return { ...target, port: requestedPort ?? target.port };
-  const [first] = service.instances;
-  return { name, service, ...(first && { end: endAt(first.ip, sources.view()), port: first.port }) };
-}
-
-/** A container of this node, another node, an address, or a name as DNS answers it to the sender. */
-async function findTarget(sources: SideSources, client: Ip, to: string): Promise<Target> {
-  const { node, view, explain } = sources;
-  const container = await findContainer(to, sources);
-  const found = container && facing(container, { address: client, network: endAt(client, view()).network });
-  if (container && found) {
-    const { address, own } = found;
-    return { end: { kind: "container", address, node, container: container.name, network: own.network } };
-  }
-  const other = nodeEnd(to, view());
-  if (other) return { end: other };
-  if (isIp(to)) return { end: endAt(parseIp(to), view()) };
-  const name = await readName(to, client, explain);
-  const target = targetOf(name);
-  return { name, ...(target && { ...target, end: endAt(target.ip, view()) }) };
 }
 
 /** The node itself has addresses of the fabric, too. */

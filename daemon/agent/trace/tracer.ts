@@ -7,6 +7,7 @@ import type { Trace, TraceHop, TraceRequest } from "../../../api/index.ts";
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { readSourceDrops, type SourceDrops } from "../../../overlay/index.ts";
 import type { Log } from "../../process/log.ts";
 import { readMessage } from "../connection/questions.ts";
 import { TracePace } from "./admission.ts";
@@ -15,8 +16,9 @@ import type { TraceEnd } from "./facts.ts";
 import { facing, findContainer } from "./find-container.ts";
 import { agentHop, conclude, judgeHops, unchecked } from "./hop.ts";
 import { hopKinds, probeKinds } from "./hops/index.ts";
+import { judgeSourceDrops, sourcesHop } from "./hops/sources.ts";
 import { hasAnswer } from "./live.ts";
-import { readName, targetOf } from "./name.ts";
+import { readName, targetsOf } from "./name.ts";
 import {
   type NodeQuestion,
   nodeQuestion,
@@ -24,8 +26,9 @@ import {
   receiveAnswer,
   type SendAnswer,
   sendAnswer,
+  sourceDropsAnswer,
 } from "./questions.ts";
-import { readReceiver, readSender, type SideSources } from "./side.ts";
+import { readReceiver, readSender, repeatProbe, type Sender, type SideSources } from "./side.ts";
 
 const loopback = parseIp("127.0.0.1");
 
@@ -42,6 +45,7 @@ interface Caller {
 }
 
 type SendQuestion = Extract<NodeQuestion, { kind: "send" }>;
+type AgainQuestion = Extract<NodeQuestion, { kind: "send-again" }>;
 type ReceiveQuestion = Extract<NodeQuestion, { kind: "receive" }>;
 
 export class Tracer {
@@ -69,7 +73,10 @@ export class Tracer {
             isSilent,
             ...(used !== undefined && { port: used }),
           });
-    const all = [...hops, ...(received?.hops ?? []), ...probes];
+    const seen = [...hops, ...(received?.hops ?? [])];
+    const isUnexplained = isSilent && !seen.some(({ hop, state }) => state === "failed" || hop === agentHop);
+    const drops = isUnexplained ? await this.#findSourceDrops(sent, caller) : [];
+    const all = [...seen, ...drops, ...probes];
     const receiver = received?.own ?? other;
     return {
       from: own,
@@ -83,8 +90,12 @@ export class Tracer {
   async answer(json: string): Promise<string> {
     const question = readMessage(nodeQuestion, json);
     if (question.kind === "receive") return JSON.stringify(await this.#receiveHere(question));
+    if (question.kind === "source-drops") return JSON.stringify(await readSourceDrops(this.#options.kernel));
     await this.#admit(question);
-    return JSON.stringify(await this.#sendHere(question, { mayProbeHosts: false }));
+    const caller = { mayProbeHosts: false };
+    if (question.kind === "send") return JSON.stringify(await this.#sendHere(question, caller));
+    await this.#sendAgainHere(question, caller);
+    return "{}";
   }
 
   /** Logs after the wait, so that the pace limits the log as well. @throws CONTROL_LIMIT */
@@ -95,7 +106,7 @@ export class Tracer {
 
   /** Finds the node of the sender. @throws DAEMON_TRACE_END */
   async #locate(from: string): Promise<TraceEnd> {
-    const { node, view, explain } = this.#options;
+    const { node, view, explain, whyOutdated } = this.#options;
     const container = await findContainer(from, this.#options);
     const found = container && facing(container, {});
     if (container && found)
@@ -109,14 +120,24 @@ export class Tracer {
     const known = nodeEnd(from, view());
     if (known) return known;
     const name = isIp(from) ? undefined : await readName(from, loopback, explain);
-    const ip = name ? targetOf(name)?.ip : parseIp(from);
+    const ip = name ? targetsOf(name)[0]?.ip : parseIp(from);
     const end = ip && endAt(ip, view());
     if (end?.node !== undefined) return end;
+    const [cause, fix] =
+      ip === undefined
+        ? [
+            `no local container, node or DNS record has this name (${name?.meaning})`,
+            "use the container's address",
+          ]
+        : [`no node of the fabric has the address ${ip}`, "use the address of a container or node"];
+    const outdated = whyOutdated();
     throw new FabricError(
       "DAEMON_TRACE_END",
-      ip === undefined
-        ? `trace from ${JSON.stringify(from)}: no local container, node or DNS record has this name (${name?.meaning}); use the container's address`
-        : `trace from ${from}: no node of the fabric has the address ${ip}; use the address of a container or node`,
+      `trace from ${ip === undefined ? JSON.stringify(from) : from}: ${
+        outdated === undefined
+          ? `${cause}; ${fix}`
+          : `unknown here, but ${outdated}; run the trace on its node`
+      }`,
     );
   }
 
@@ -139,19 +160,9 @@ export class Tracer {
     return typeof answer === "string" ? readMessage(sendAnswer, answer) : { ...answer, state: "failed" };
   }
 
-  async #sendHere(
-    { from, to, port }: Omit<SendQuestion, "kind">,
-    { mayProbeHosts }: Caller,
-  ): Promise<SendAnswer> {
+  async #sendHere({ from, to, port }: Omit<SendQuestion, "kind">, caller: Caller): Promise<SendAnswer> {
     const { node } = this.#options;
-    const container = await findContainer(from, this.#options);
-    const address = container ? facing(container, {})?.address : this.#ownAddress(from);
-    const facts = await readSender(
-      this.#options,
-      { container, address: address ?? loopback, mayProbeHosts },
-      to,
-      port,
-    );
+    const facts = await readSender(this.#options, await this.#senderAt(from, caller), to, port);
     const { own, other, port: used, live } = facts;
     return {
       own,
@@ -161,6 +172,59 @@ export class Tracer {
       hops: judgeHops(hopKinds, node, facts),
       probes: judgeHops(probeKinds, node, facts),
     };
+  }
+
+  async #sendAgainHere({ from, to, port }: AgainQuestion, caller: Caller): Promise<void> {
+    await repeatProbe(this.#options, await this.#senderAt(from, caller), to, port);
+  }
+
+  async #senderAt(from: string, { mayProbeHosts }: Caller): Promise<Sender> {
+    const container = await findContainer(from, this.#options);
+    const address = container ? facing(container, {})?.address : this.#ownAddress(from);
+    return { container, address: address ?? loopback, mayProbeHosts };
+  }
+
+  /** Repeats a silent probe, and compares the counters of the source rules on both nodes. */
+  async #findSourceDrops({ own, other, port }: SendAnswer, caller: Caller): Promise<TraceHop[]> {
+    const { node: self } = this.#options;
+    const { node: sender = self, address: from } = own;
+    if (!other) return [];
+    const nodes = [...new Set([sender, other.node ?? sender])];
+    const read = () => Promise.all(nodes.map((node) => this.#sourceDropsOf(node)));
+    const before = await read();
+    const again = {
+      kind: "send-again",
+      from,
+      to: other.address,
+      askedBy: self,
+      ...(port && { port }),
+    } as const;
+    if (sender === self) await this.#sendAgainHere(again, caller);
+    else if (typeof (await this.#ask(sender, again)) !== "string") before.fill(undefined);
+    const after = await read();
+    return nodes.flatMap((node, index) => {
+      const [first, second] = [before[index], after[index]];
+      const finding =
+        first && second
+          ? judgeSourceDrops(first, second)
+          : unchecked(
+              "the counters of the source rules could not be compared",
+              "see `nft list table inet heddle`",
+            );
+      return finding ? [{ node, hop: sourcesHop, ...finding }] : [];
+    });
+  }
+
+  /** Returns undefined if nft fails, or if the node does not answer or has an earlier release. */
+  async #sourceDropsOf(node: string): Promise<readonly SourceDrops[] | undefined> {
+    const { node: self, kernel, ask } = this.#options;
+    try {
+      if (node === self) return await readSourceDrops(kernel);
+      return readMessage(sourceDropsAnswer, await ask(node, JSON.stringify({ kind: "source-drops" })));
+    } catch (error) {
+      if (isFabricError(error)) return undefined;
+      throw error;
+    }
   }
 
   #ownAddress(from: string): Ip | undefined {

@@ -62,7 +62,7 @@ export const controlPart = serverPart({
       askForEmptyBlocks: (request) => control.askForEmptyBlocks(request),
       status: () => {
         const { sessions, views, gate } = control.status();
-        const details = { sessions, views, ...gate };
+        const details = { sessions, views, ...gate, port: grpc?.port ?? null };
         return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
       },
     };

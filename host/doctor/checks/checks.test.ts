@@ -62,6 +62,18 @@ describe("the checks", () => {
     expect(await problems({})).toEqual([]);
   });
 
+  test.each<readonly [Described, string]>([
+    [{ more: { isRoot: false } }, "only root can read it"],
+    [{ outputs: { "nft -j list chains": "" } }, "the ruleset of nftables could not be listed"],
+    [
+      { files: { "/proc/net/ip_tables_names": "filter\n" } },
+      "the IPv4 rules of iptables-legacy could not be listed",
+    ],
+  ])("do not take a firewall that they cannot read for none: %j", async (described, reason) => {
+    const reports = await inspect(hostOf(described), defaultUses("/var/lib/heddle"));
+    expect(reports).toContainEqual({ name: "firewall", state: "unknown", problems: [], reason });
+  });
+
   test.each<readonly [name: string, host: Described, expected: RegExp]>([
     ["no nft", { outputs: { "nft --version": "" } }, /^nft: .* missing.* \| apt-get install nftables$/],
     [

@@ -19,6 +19,7 @@ export const disk: Check<DiskFacts> = {
       if (directory === "/") return undefined;
     }
   },
+  whyUnknown: () => "the file system does not report its free space",
   judge: ({ freeBytes, directory }) => {
     if (freeBytes >= freeBytesMin) return [];
     const freeMib = Math.floor(freeBytes / 1024 / 1024);

@@ -4,7 +4,7 @@
  */
 
 import { dropOf, type PacketFilter } from "../../firewalls/filter/packet-filter.ts";
-import { readFilters } from "../../firewalls/filter/read-filters.ts";
+import { type ReadFilters, readFilters } from "../../firewalls/filter/read-filters.ts";
 import { requiredFlows } from "../../firewalls/filter/required-flows.ts";
 import type { Blocked, Firewall } from "../../firewalls/firewall.ts";
 import { firewalld } from "../../firewalls/firewalld.ts";
@@ -18,18 +18,15 @@ import type { HostUses } from "../uses.ts";
 /** The last one owns all remaining tables. */
 const firewalls: readonly Firewall[] = [firewalld, ufw, iptables, nftables];
 
-export interface FirewallFacts {
-  readonly filters: readonly PacketFilter[];
+export interface FirewallFacts extends ReadFilters {
   readonly uplink: string | undefined;
 }
 
 export const firewall: Check<FirewallFacts> = {
   name: "firewall",
   needsRoot: true,
-  read: async (host) => {
-    const filters = await readFilters(host);
-    return filters && { filters, uplink: uplinkOf(host) };
-  },
+  read: async (host) => ({ ...(await readFilters(host)), uplink: uplinkOf(host) }),
+  whyPartial: ({ unread }) => (unread.length > 0 ? `${unread.join(" and ")} could not be listed` : undefined),
   judge: ({ filters, uplink }, uses) => {
     const blocked = requiredFlows(uses, uplink).flatMap((flow): Blocked[] =>
       filters.flatMap((filter) => {

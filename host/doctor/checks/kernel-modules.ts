@@ -29,6 +29,7 @@ export const kernelModules: Check<KernelFacts> = {
     const missing = needed.map(({ module }) => module).filter((name) => !isThere(name));
     return { release, osRelease: host.read("/etc/os-release") ?? "", missing };
   },
+  whyUnknown: () => "/lib/modules does not list the drivers of the running kernel",
   judge: ({ release, osRelease, missing }) =>
     needed
       .filter(({ module }) => missing.includes(module))

@@ -20,10 +20,15 @@ interface BaseChain {
 
 const own = ["inet heddle", `inet ${policyTableName}`];
 
-/** Returns undefined when nft fails, for example without root. */
-export async function readFilters(host: HostView): Promise<readonly PacketFilter[] | undefined> {
+export interface ReadFilters {
+  readonly filters: readonly PacketFilter[];
+  /** Rules that may exist but could not be listed, for example because a program is missing. */
+  readonly unread: readonly string[];
+}
+
+export async function readFilters(host: HostView): Promise<ReadFilters> {
   const chains = objectsOf(await host.run(["nft", "-j", "list", "chains"]));
-  if (chains === undefined) return undefined;
+  if (chains === undefined) return { filters: [], unread: ["the ruleset of nftables"] };
   const tables = new Set(
     chains.flatMap((object) => {
       const { chain } = object as { chain?: BaseChain };
@@ -33,8 +38,17 @@ export async function readFilters(host: HostView): Promise<readonly PacketFilter
       return decides && !isOurs ? [`${chain.family} ${chain.table}`] : [];
     }),
   );
-  const filters = [...[...tables].map((table) => readTable(host, table)), ...legacyTables(host)];
-  return (await Promise.all(filters)).filter((filter) => filter !== undefined);
+  const found = await Promise.all([
+    ...[...tables].map(async (table) => (await readTable(host, table)) ?? `the table ${table}`),
+    ...legacyFamilies(host).map(
+      async (family) =>
+        (await readSaved(host, family, "legacy")) ?? `the IPv${family} rules of iptables-legacy`,
+    ),
+  ]);
+  return {
+    filters: found.filter((each) => typeof each !== "string"),
+    unread: found.filter((each) => typeof each === "string"),
+  };
 }
 
 async function readTable(host: HostView, name: string): Promise<PacketFilter | undefined> {
@@ -47,15 +61,13 @@ async function readTable(host: HostView, name: string): Promise<PacketFilter | u
   return objects && readNft(family, table, objects);
 }
 
-function legacyTables(host: HostView): Promise<PacketFilter | undefined>[] {
-  return ([4, 6] as const)
-    .filter((family) =>
-      host
-        .read(`/proc/net/ip${family === 4 ? "" : "6"}_tables_names`)
-        ?.split("\n")
-        .includes("filter"),
-    )
-    .map((family) => readSaved(host, family, "legacy"));
+function legacyFamilies(host: HostView): Family[] {
+  return ([4, 6] as const).filter((family) =>
+    host
+      .read(`/proc/net/ip${family === 4 ? "" : "6"}_tables_names`)
+      ?.split("\n")
+      .includes("filter"),
+  );
 }
 
 /** The command without a suffix is the host's default variant. */

@@ -3,6 +3,17 @@ import type { ExplainedInstance } from "../../../../dns/index.ts";
 import type { TraceEnd } from "../facts.ts";
 import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
 
+export const server: HopKind = {
+  hop: "server",
+  judge: ({ outdated }) =>
+    outdated === undefined
+      ? undefined
+      : unchecked(
+          `${outdated}, so addresses, names and policies may have changed`,
+          "see `heddle status` there",
+        ),
+};
+
 export const interfaceHop: HopKind = {
   hop: "interface",
   judge: ({ own, interface: facts }) => {
@@ -23,6 +34,8 @@ export const interfaceHop: HopKind = {
         "start the container again",
       );
     const [first] = facts.missing;
+    if (first === undefined && facts.isHostEndOnly)
+      return passed(`the host's end of ${facts.ifname} of ${showEnd(own)} is complete`);
     return first === undefined
       ? passed(`${facts.ifname} of ${showEnd(own)} is complete`)
       : failed(
@@ -36,7 +49,13 @@ export const name: HopKind = {
   hop: "name",
   judge: ({ name: facts }) => {
     if (!facts) return undefined;
-    const { name: dnsName, addresses, instances, meaning } = facts;
+    const { name: dnsName, addresses, instances, meaning, hidden: [hidden] = [] } = facts;
+    if (hidden !== undefined) {
+      const [cause, fix = "see `heddle explain`"] = hidden.split(/; (?=[^;]*$)/);
+      return addresses.length > 0
+        ? unchecked(`${dnsName} is ${addresses.join(", ")}, but ${cause}`, fix)
+        : failed(`ACLs hide ${dnsName}, if it exists: ${cause}`, fix);
+    }
     if (addresses.length > 0) return passed(`${dnsName} is ${addresses.join(", ")}`);
     if (instances.length > 0) return passed(`${dnsName} has ${count(instances.length)}`);
     return failed(`${dnsName}: ${meaning}`, `see \`heddle explain ${dnsName}\``);
@@ -50,6 +69,7 @@ const fixes: Readonly<Partial<Record<ExplainedInstance["verdict"], string>>> = {
   "node-down": "start the node and its agent",
   maintenance: "end the maintenance of the instance",
   damped: "wait until the instance has been stable for some minutes",
+  unreachable: "register the instance with an address of the fabric, or with a public one",
   "other-tag": "register the instance with the tag",
   "other-port": "register the instance with the named port",
 };
@@ -60,9 +80,11 @@ export const health: HopKind = {
     if (!facts || facts.instances.length === 0) return undefined;
     const { name: dnsName, addresses, instances } = facts;
     const [worst] = instances.filter(({ verdict }) => verdict in fixes);
+    if (addresses.length === 0 && !worst)
+      return failed(`no instance of ${dnsName} has an IP address`, `see \`heddle explain ${dnsName}\``);
     if (addresses.length > 0 || !worst) {
       const named = instances.filter(({ verdict }) => !(verdict in fixes));
-      return passed(`${named.length} of ${instances.length} instances available`);
+      return passed(`${named.length} of ${count(instances.length)} available`);
     }
     const checks = worst.failing.map(({ name: check, status }) => `check "${check}" is ${status}`).join(", ");
     return failed(

@@ -4,12 +4,13 @@
  */
 import type { HopKind } from "../hop.ts";
 import { bgp, learnedRoute } from "./bgp.ts";
-import { health, interfaceHop, name, policy } from "./ends.ts";
+import { health, interfaceHop, name, policy, server } from "./ends.ts";
 import { answer, container, firewall, size, underlay } from "./packets.ts";
 import { fdb, mtu, nat, neighbour, pathHop, route } from "./path.ts";
-import { service, serviceAnswer } from "./service.ts";
+import { everyInstance, service, serviceAnswer } from "./service.ts";
 
 export const hopKinds: readonly HopKind[] = [
+  server,
   interfaceHop,
   name,
   health,
@@ -29,4 +30,4 @@ export const hopKinds: readonly HopKind[] = [
 ];
 
 /** The sender judges these last, after the hops of the receiver. */
-export const probeKinds: readonly HopKind[] = [answer, serviceAnswer, size];
+export const probeKinds: readonly HopKind[] = [answer, size, everyInstance, serviceAnswer];

@@ -4,12 +4,18 @@ import { failed, type HopKind, passed, probeHop, unchecked, warning } from "../h
 
 export const firewall: HopKind = {
   hop: "firewall",
-  judge: ({ firewalls: [first] }) =>
-    first &&
-    warning(
-      `chain ${first.chain} of table ${first.table} drops these packets`,
-      `change its rules, or run \`${first.command}\``,
-    ),
+  judge: ({ firewalls: [first], unreadFilters = [] }) => {
+    if (first)
+      return warning(
+        `chain ${first.chain} of table ${first.table} drops these packets`,
+        `change its rules, or run \`${first.command}\``,
+      );
+    if (unreadFilters.length === 0) return undefined;
+    return unchecked(
+      `the agent could not list ${unreadFilters.join(" and ")}`,
+      "read the rules on that node",
+    );
+  },
 };
 
 export const underlay: HopKind = {
@@ -86,7 +92,13 @@ export const size: HopKind = {
   hop: "size",
   judge: ({ live, own }) => {
     if (!live) return undefined;
-    const { long, longUnderlay, result } = live;
+    const { long, longUnderlay, result, from } = live;
+    // The node's own packets may take another path, for example beside an encrypted tunnel.
+    if (long?.result.kind === "reply" && from === "node" && own.kind === "container")
+      return unchecked(
+        `the container's network namespace is not visible; ${long.bytes} bytes arrive from the node`,
+        "try a large transfer",
+      );
     if (long)
       return long.result.kind === "reply"
         ? passed(`a packet of ${long.bytes} bytes arrives, too`)

@@ -2,7 +2,7 @@
 
 import type { PathEntry } from "../../../../overlay/index.ts";
 import type { SideFacts } from "../facts.ts";
-import { type Finding, failed, type HopKind, passed, warning } from "../hop.ts";
+import { type Finding, failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
 import { showEnd } from "./ends.ts";
 import { showChoice, throughWireguard } from "./probed-path.ts";
 
@@ -23,6 +23,8 @@ export const pathHop: HopKind = {
       case "wireguard":
         return throughWireguard(other.node, path);
       case "outside": {
+        if (other.kind === "container")
+          return unchecked("this node has not planned its routes yet", "see `heddle status`");
         if (!chosen) return failed(`this node has no route to ${other.address}`, "add a route");
         const via = chosen.via === undefined ? "" : ` via ${chosen.via}`;
         return passed(`to ${showEnd(other)} over ${chosen.link}${via}, outside of the fabric`);

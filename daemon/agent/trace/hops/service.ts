@@ -1,9 +1,15 @@
-/** Hops of a service address. The other hops follow the connection to one of its instances. */
-import { failed, type HopKind, passed, probeHop } from "../hop.ts";
+/** Hops of a service. The other hops follow the connection to one of its instances. */
+import { traceLimits } from "../admission.ts";
+import type { InstanceFacts } from "../facts.ts";
+import { failed, type HopKind, passed, probeHop, unchecked } from "../hop.ts";
+import { losesPackets } from "../live.ts";
+
+/** Instances that one hop names. */
+const namedMax = 5;
 
 export const service: HopKind = {
   hop: "service",
-  judge: ({ service: facts }) => {
+  judge: ({ service: facts, other, port: followedPort }) => {
     if (!facts) return undefined;
     const { name, address, port, ports, instances, balanced } = facts;
     if (name === undefined)
@@ -13,8 +19,7 @@ export const service: HopKind = {
         `service ${name} has no healthy instance for ${address}`,
         `see \`heddle explain ${name}.service.consul\``,
       );
-    const [first] = instances;
-    if (!first)
+    if (instances.length === 0)
       return failed(
         `service ${name} has no port ${port}`,
         `use port ${ports.join(" or ")}, or add it to the metadata heddle-virtual-ports`,
@@ -26,7 +31,7 @@ export const service: HopKind = {
         "the agent restores its table; if this persists, see `heddle status` and `nft monitor`",
       );
     return passed(
-      `port ${port} of ${address} leads to service ${name}; following ${first.ip} port ${first.port}, 1 of ${instances.length}`,
+      `port ${port} of ${address} leads to service ${name}; following ${other?.address} port ${followedPort}, 1 of ${instances.length}`,
     );
   },
 };
@@ -40,7 +45,34 @@ export const serviceAnswer: HopKind = {
       ? passed(`${target} answers after ${live.service.tookMs.toFixed(1)} ms`)
       : failed(
           `${target} accepts no connection`,
-          `Linux may have chosen another instance; trace each address of ${facts.name}.service.consul`,
+          "repair the instances that do not answer, or look for rules of other programs with `nft list ruleset`",
         );
   },
 };
+
+export const everyInstance: HopKind = {
+  hop: "instances",
+  judge: ({ instances = [] }) => {
+    const { length: count } = instances;
+    if (count < 2) return undefined;
+    const lost = instances.filter(({ live }) => live && losesPackets(live));
+    if (lost.length > 0)
+      return failed(`${lost.length} of ${count} instances fail: ${showSome(lost)}`, "trace each of them");
+    const untried = instances.filter(({ live }) => !live);
+    if (untried.length === 0) return passed(`all ${count} instances answer`);
+    return unchecked(
+      `no packet was sent to ${untried.length} of ${count} instances: ${showSome(untried)}`,
+      count > traceLimits.traceInstancesMax
+        ? `a trace probes at most ${traceLimits.traceInstancesMax}, so trace the others by address`
+        : `run the trace on the sender's node, as root or with a token that has agent = "write"`,
+    );
+  },
+};
+
+function showSome(instances: readonly InstanceFacts[]): string {
+  const named = instances
+    .slice(0, namedMax)
+    .map(({ end: { address, node } }) => (node === undefined ? address : `${address} on ${node}`));
+  const more = instances.length - named.length;
+  return `${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import {
   apiSockets,
   type Examination,
@@ -105,7 +106,7 @@ function describe({ obstacles, unknown, fixed }: Examination): string {
 
 function conclusion(obstacles: Examination["obstacles"]): string {
   if (obstacles.length === 0) return "No problem found in what was checked on this host.";
-  const count = obstacles.length === 1 ? "1 problem" : `${obstacles.length} problems`;
+  const problems = count(obstacles.length, "problem");
   const isFixable = obstacles.some(({ fixable }) => fixable);
-  return isFixable ? `${count}; \`heddle doctor --fix\` applies the safe fixes.` : `${count}.`;
+  return isFixable ? `${problems}; \`heddle doctor --fix\` applies the safe fixes.` : `${problems}.`;
 }

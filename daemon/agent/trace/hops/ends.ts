@@ -1,4 +1,5 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
+import { count } from "../../../../base/text/index.ts";
 import type { ExplainedInstance } from "../../../../dns/index.ts";
 import type { TraceEnd } from "../facts.ts";
 import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
@@ -57,7 +58,7 @@ export const name: HopKind = {
         : failed(`ACLs hide ${dnsName}, if it exists: ${cause}`, fix);
     }
     if (addresses.length > 0) return passed(`${dnsName} is ${addresses.join(", ")}`);
-    if (instances.length > 0) return passed(`${dnsName} has ${count(instances.length)}`);
+    if (instances.length > 0) return passed(`${dnsName} has ${count(instances.length, "instance")}`);
     return failed(`${dnsName}: ${meaning}`, `see \`heddle explain ${dnsName}\``);
   },
 };
@@ -84,7 +85,7 @@ export const health: HopKind = {
       return failed(`no instance of ${dnsName} has an IP address`, `see \`heddle explain ${dnsName}\``);
     if (addresses.length > 0 || !worst) {
       const named = instances.filter(({ verdict }) => !(verdict in fixes));
-      return passed(`${named.length} of ${count(instances.length)} available`);
+      return passed(`${named.length} of ${count(instances.length, "instance")} available`);
     }
     const checks = worst.failing.map(({ name: check, status }) => `check "${check}" is ${status}`).join(", ");
     return failed(
@@ -112,8 +113,4 @@ export const policy: HopKind = {
 export function showEnd({ address, container, kind, node }: TraceEnd): string {
   const called = container ?? (kind === "node" ? `node ${node}` : undefined);
   return called === undefined ? address : `${called} (${address})`;
-}
-
-function count(instances: number): string {
-  return instances === 1 ? "1 instance" : `${instances} instances`;
 }

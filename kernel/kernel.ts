@@ -118,6 +118,8 @@ export interface Kernel {
    * table does not exist.
    */
   nftTable(family: string, name: string): Promise<readonly unknown[] | undefined>;
+  /** Returns a number that changes whenever another program changes nftables. Starts no process. @throws KERNEL_REFUSED */
+  countForeignNftChanges?(): number;
 
   /**
    * Deletes the tracked flows that `isStale` accepts, and returns their number. The next packet of such a flow meets the

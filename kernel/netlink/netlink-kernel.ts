@@ -223,11 +223,14 @@ export class NetlinkKernel implements Kernel {
     };
   }
 
+  countForeignNftChanges(): number {
+    return readGeneration(() => this.#netfilterSocket()) - this.#nftTransactions;
+  }
+
   events(topics: readonly KernelTopic[], signal: AbortSignal): AsyncIterable<KernelEvent> {
     const feed = new EventFeed(topics, systemClock);
     const ending = AbortSignal.any([signal, this.#closing.signal]);
-    const countForeign = () =>
-      ending.aborted ? Number.NaN : readGeneration(() => this.#netfilterSocket()) - this.#nftTransactions;
+    const countForeign = () => (ending.aborted ? Number.NaN : this.countForeignNftChanges());
     const sources = [routeSource(topics, feed), nftSource(topics, feed, this.#nftRuns, countForeign)];
     for (const source of sources) if (source) subscribe(source, ending, this.#within);
     return feed.events(ending);

@@ -4,6 +4,12 @@ export const hostWatchLimits = {
   hostFirstPollMs: 1000,
   /** Interval at which an agent checks its host for problems. */
   hostPollMs: 10 * 60_000,
+  /** Interval at which an agent looks whether another program has changed nftables, which starts new checks. */
+  firewallPollMs: 2000,
+  /** Checks that such changes start without delay. */
+  firewallChecksBurst: 6,
+  /** Time between further ones, on a host whose rules change all the time. */
+  firewallCheckIntervalMs: 30_000,
   /** Maximum age of the checks that `heddle status` shows. While a problem is known, each status starts new ones. */
   hostPollAgeMs: 10_000,
   /** Maximum wait of `heddle status` for new checks. */

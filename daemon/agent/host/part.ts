@@ -1,7 +1,9 @@
 /** The parts that watch the host: the address ranges that it uses, its problems, and the open files of the process. */
 import type { Cidr } from "../../../base/addr/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
 import { serviceAddressesView, serviceRangesItem } from "../../../control/index.ts";
 import { plannedUndo, serviceRangesName, systemHost, undoFixes, yieldTo } from "../../../host/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
 import { DescriptorWatch } from "../../process/descriptor-watch.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
@@ -9,6 +11,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { wireguardPart } from "../wireguard/part.ts";
 import { agentUses } from "./agent-uses.ts";
+import { followFirewallChanges } from "./firewall-changes.ts";
 import { RangeWatch } from "./range-watch.ts";
 import { HostWatch } from "./watch.ts";
 
@@ -47,7 +50,7 @@ export const hostWatchPart = agentPart({
     ranges: rangesPart,
     wireguard: wireguardPart,
   },
-  open({ options, server, clock, log, teardown }, { node, underlay, dataplane, ranges, wireguard }) {
+  open({ options, server, kernel, clock, log, teardown }, { node, underlay, dataplane, ranges, wireguard }) {
     const uses = () =>
       agentUses({
         options,
@@ -60,12 +63,25 @@ export const hostWatchPart = agentPart({
       });
     const watch = new HostWatch({ host: systemHost(), uses, clock, log });
     teardown.add("host watch", () => watch.stop());
+    const mark = () => `${countNftChanges(kernel)} ${wireguard.uses?.port} ${dataplane.view.nodes.size > 1}`;
+    const changes = followFirewallChanges({ mark, check: () => watch.pollAgain(), clock });
+    teardown.add("firewall changes", () => changes.cancel());
     ranges.onChange(() => void watch.poll());
     return { serve: () => watch.start(), status: async () => [await watch.status()] };
   },
   // Reverts the fixes of `heddle doctor`.
   purge: ({ dataDir }) => ({ undo: (isDryRun) => (isDryRun ? plannedUndo(dataDir) : undoFixes(dataDir)) }),
 });
+
+/** Returns undefined if Linux does not answer, for example without free file descriptors. */
+function countNftChanges(kernel: Kernel): number | undefined {
+  try {
+    return kernel.countForeignNftChanges?.();
+  } catch (error) {
+    if (isFabricError(error)) return undefined;
+    throw error;
+  }
+}
 
 export const descriptorsPart = agentPart({
   name: "descriptors",

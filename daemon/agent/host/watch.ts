@@ -75,6 +75,12 @@ export class HostWatch {
     return this.#polling;
   }
 
+  /** The same, but a run that has already read the host does not count. */
+  async pollAgain(): Promise<void> {
+    await this.#polling;
+    await this.poll();
+  }
+
   async #inspect(): Promise<void> {
     const { host, uses, clock, log } = this.#options;
     this.#reports = await inspect(host, uses());

@@ -61,6 +61,8 @@ export interface NodeViewItem {
 
 export interface NodeListItem {
   readonly up: boolean;
+  /** Servers of release 0.3.0 and earlier never send it. */
+  readonly inMaintenance?: true;
   readonly addresses: readonly Ip[];
 }
 

@@ -6,6 +6,7 @@ export {
   type HostUses,
   poolWarnings,
 } from "../host/index.ts";
+export type { WithdrawnPrefixes } from "./agent/bgp/bgp-component.ts";
 export { agentTokensMax, tokenTtlMs } from "./agent/connection/node-rights.ts";
 export { type NodePath, nodePathsMax } from "./agent/dataplane/node-paths.ts";
 export { viewCatalogLimits } from "./agent/dns/view-catalog.ts";
@@ -15,6 +16,7 @@ export { hostWatchLimits } from "./agent/host/limits.ts";
 export { hostChangeLimits } from "./agent/node/limits.ts";
 export { planPurge, purge } from "./agent/node/purge.ts";
 export { assertMayRollBack, rollBack } from "./agent/node/rollback.ts";
+export { failingPathsMax, type PathsDetails, type ProbedNode } from "./agent/paths/paths-component.ts";
 export { policyMembersWaitMs } from "./agent/policy/node-policies.ts";
 export { aliasNodesMax } from "./agent/registrations/aliases.ts";
 export { definitionPollMs } from "./agent/registrations/definition-folder.ts";

@@ -82,6 +82,28 @@ export interface PacketPort {
   close(): void;
 }
 
+/** A TCP SYN that is routed like a forwarded packet from `source`, and is never fragmented. */
+export interface SynSegment extends Pick<OutgoingPacket, "source" | "sourcePort" | "destination" | "port"> {
+  readonly window: number;
+  /** Size of the whole IP packet. */
+  readonly bytes: number;
+  /** The number that a reset will acknowledge. */
+  readonly ack: number;
+}
+
+export interface ReceivedReset {
+  readonly source: Ip;
+  readonly ack: number;
+}
+
+export interface SynSocket {
+  /** @throws KERNEL_REFUSED, for example without a route */
+  send(segment: SynSegment): void;
+  /** Returns the resets that nftables has logged since the previous call. */
+  resets(): readonly ReceivedReset[];
+  close(): void;
+}
+
 export interface Kernel {
   links(): Promise<readonly Link[]>;
   /** Returns one link by name, without a dump; undefined when there is none. */
@@ -136,6 +158,9 @@ export interface Kernel {
 
   /** @throws KERNEL_REFUSED when there is no such link or address, or the port is taken */
   openPacketPort(options: PacketPortOptions, receive: (source: Ip, payload: Uint8Array) => void): PacketPort;
+
+  /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED, also if another program reads the nflog group */
+  openSynSocket?(logGroup: number): SynSocket;
 
   /** Opens another namespace. @throws KERNEL_NO_NETNS when the path is not a network namespace */
   inside(netns: NetnsPath): Promise<Kernel>;

@@ -72,6 +72,8 @@ export interface RemoteNode {
   readonly tunnel?: RemoteTunnel;
   /** Its release routes directly on a common link, and may have no VXLAN device there. */
   readonly lacksProbes?: true;
+  /** Its kernel answers the probes of monitor/. */
+  readonly answersProbes?: true;
 }
 
 /** A port of the host that leads to a container of this node. */
@@ -107,6 +109,8 @@ export interface NodeDesired {
   readonly remotes: readonly RemoteNode[];
   readonly endpoints: readonly AttachedEndpoint[];
   readonly tunnelPorts?: TunnelPorts;
+  /** Adds the rules of nft/probes.ts. Without `readsAnswers`, they need no nflog in the kernel. */
+  readonly pathProbes?: { readonly node: string; readonly readsAnswers: boolean };
   readonly published?: readonly PublishedPort[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**

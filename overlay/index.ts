@@ -51,9 +51,20 @@ export {
 } from "./entry/index.ts";
 export { FlowSweeper, flowLimits, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
+export {
+  type MonitoredFabric,
+  type MonitoredPath,
+  monitorLimits,
+  openPathMonitor,
+  type PathFault,
+  type PathMonitor,
+  type PathObservation,
+} from "./monitor/index.ts";
 export { readSourceDrops, type SourceDrops } from "./nft/index.ts";
+
 export { kernelHasIpv6 } from "./observed/index.ts";
 export {
+  answerLogGroup,
   type PathChoice,
   type PathReport,
   type PathWithHistory,
@@ -97,7 +108,6 @@ export {
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
-  isNarrow,
   type Mesh,
   type MeshNode,
   type MeshPath,

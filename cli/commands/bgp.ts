@@ -3,6 +3,7 @@ import type { BgpPeerShape } from "../../api/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import type { BgpPeerSpec, BgpSession, IgnoredRoute } from "../../bgp/index.ts";
+import type { PathsDetails, WithdrawnPrefixes } from "../../daemon/index.ts";
 import { connect } from "../connection.ts";
 import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
@@ -82,6 +83,7 @@ interface BgpDetails {
   readonly announced: readonly string[];
   /** Absent in earlier releases. */
   readonly ignored?: readonly IgnoredRoute[];
+  readonly withdrawn?: WithdrawnPrefixes;
   readonly problem?: string;
 }
 
@@ -90,11 +92,21 @@ export async function status(options: RemoteOptions): Promise<void> {
   const { components, node } = await connect(options).status();
   const component = components.find(({ name }) => name === "bgp");
   const details = component?.details as BgpDetails | undefined;
-  const { sessions, announced, ignored = [], problem } = details ?? { sessions: [], announced: [] };
-  print(options, { node, sessions, announced, ignored, ...(problem !== undefined && { problem }) }, () =>
-    component
-      ? sessionTable(sessions, announced) + ignoredTable(ignored)
-      : `node ${node} has no BGP peer; add one with \`heddle bgp peer add\``,
+  const {
+    sessions,
+    announced,
+    withdrawn,
+    ignored = [],
+    problem,
+  } = details ?? { sessions: [], announced: [] };
+  const paths = components.find(({ name }) => name === "paths")?.details as PathsDetails | undefined;
+  const failing = paths?.failing.filter(({ backend }) => backend === "bgp") ?? [];
+  const own = component
+    ? `${sessionTable(sessions)}\n\n${prefixLines(announced, withdrawn)}${ignoredTable(ignored)}`
+    : `node ${node} has no BGP peer; add one with \`heddle bgp peer add\``;
+  const faults = new Set(failing.map(({ summary }) => `\n${summary}`));
+  print(options, { node, sessions, announced, withdrawn, ignored, failing, problem }, () =>
+    faults.size === 0 ? own : `${own}\n${[...faults].join("")}`,
   );
   if (problem === undefined) return;
   process.stderr.write(`heddle: ${problem}\n`);
@@ -111,7 +123,7 @@ function ignoredTable(ignored: readonly IgnoredRoute[]): string {
   return rows.length === 0 ? "" : `\n\n${table(["NOT INSTALLED", "PEER", "REASON"], rows)}`;
 }
 
-function sessionTable(sessions: readonly BgpSession[], announced: readonly string[]): string {
+function sessionTable(sessions: readonly BgpSession[]): string {
   const rows = sessions.map(({ peer, address, as, state, sinceMs, families, lastError }) => [
     peer,
     address,
@@ -123,7 +135,11 @@ function sessionTable(sessions: readonly BgpSession[], announced: readonly strin
     lastError ?? "",
   ]);
   const head = ["PEER", "ADDRESS", "AS", "STATE", "SINCE", "ANNOUNCED", "LEARNED", "LAST ERROR"];
-  const blocks =
-    announced.length === 0 ? "nothing: no network with --advertise has a block here" : announced.join(" ");
-  return `${table(head, rows)}\n\nannounced: ${blocks}`;
+  return table(head, rows);
+}
+
+function prefixLines(announced: readonly string[], withdrawn: WithdrawnPrefixes | undefined): string {
+  if (withdrawn)
+    return `announced: ${announced.join(" ") || "nothing"}\nwithdrawn: ${withdrawn.prefixes.join(" ")}, because ${withdrawn.reason}`;
+  return `announced: ${announced.join(" ") || "nothing: no network with --advertise has a block here"}`;
 }

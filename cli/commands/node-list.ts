@@ -1,7 +1,7 @@
 /** `heddle node ls [--history]`: the nodes, each with its version and the path to it from the node that is asked. */
 
 import { isFabricError } from "../../base/errors/index.ts";
-import type { NodePath } from "../../daemon/index.ts";
+import type { NodePath, PathsDetails, ProbedNode } from "../../daemon/index.ts";
 import type { PathChoice } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -9,35 +9,50 @@ import { print } from "../print.ts";
 import { table } from "../table.ts";
 
 export async function list(options: RemoteOptions & { readonly history?: boolean }): Promise<void> {
-  const [nodes, paths] = await Promise.all([connect(options).nodes(), readPaths(options)]);
+  const [nodes, { paths, probes }] = await Promise.all([connect(options).nodes(), readPaths(options)]);
   const byNode = new Map(paths.map(({ node, ...path }) => [node, path]));
-  const rows = nodes.map((node) => ({ ...node, path: byNode.get(node.name) }));
+  const probed = new Map(probes.map(({ node, ...probe }) => [node, probe]));
+  const rows = nodes.map((node) => ({ ...node, path: byNode.get(node.name), probe: probed.get(node.name) }));
   print(options, rows, () =>
     options.history
       ? historyTable(paths)
       : table(
           ["NODE", "ALIVE", "ADDRESS", "ZONE", "EPOCH", "VERSION", "PATH", "REASON"],
-          rows.map(({ name, alive, underlay, address, zone, epoch, version, path }) => [
+          rows.map(({ name, alive, underlay, address, zone, epoch, version, path, probe }) => [
             name,
             alive ? "yes" : "no",
             underlay.join(" ") || address,
             zone,
             epoch,
             version,
-            path && pathText(path),
-            path?.reason,
+            ...pathCells(path, probe),
           ]),
         ),
   );
 }
 
+/** `path` is the choice among several backends, and `probe` tells whether it works. */
+function pathCells(
+  path: PathChoice | undefined,
+  probe: Omit<ProbedNode, "node"> | undefined,
+): readonly string[] {
+  if (probe?.state === "failing") return [`${probe.backend} (failing)`, probe.reason];
+  if (probe?.state === "unprobed")
+    return [`${path ? pathText(path) : probe.backend} (unknown)`, probe.reason];
+  if (path && (path.way !== "silent" || !probe)) return [pathText(path), path.reason];
+  return probe ? [probe.backend, probe.reason] : ["", ""];
+}
+
 /** Empty for a server without an agent, and for a token that may read nodes but not the status. */
-async function readPaths(options: RemoteOptions): Promise<readonly NodePath[]> {
+async function readPaths(
+  options: RemoteOptions,
+): Promise<{ paths: readonly NodePath[]; probes: PathsDetails["nodes"] }> {
   try {
     const { components } = await connect(options).status();
-    return (components.find(({ name }) => name === "overlay")?.details?.["nodes"] ?? []) as NodePath[];
+    const nodesOf = (row: string) => components.find(({ name }) => name === row)?.details?.["nodes"] ?? [];
+    return { paths: nodesOf("overlay") as NodePath[], probes: nodesOf("paths") as ProbedNode[] };
   } catch (error) {
-    if (isFabricError(error)) return [];
+    if (isFabricError(error)) return { paths: [], probes: [] };
     throw error;
   }
 }

@@ -31,6 +31,7 @@ interface Feature {
 
 const features = {
   "path-probes": { title: "path probes", since: "0.2.0" },
+  "path-monitor": { title: "answers to the path monitor", since: "0.4.0" },
   policies: { title: "network policies", since: "0.2.0", isUsed: ({ policies = [] }) => policies.length > 0 },
   services: { title: "service addresses", since: "0.2.0", isUsed: (use) => use.hasServiceAddresses },
   bridge: { title: "the backend bridge", since: "0.2.0", isUsed: (use) => hasBackend(use, "bridge") },

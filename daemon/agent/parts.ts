@@ -16,6 +16,7 @@ import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
 import { httpPart } from "./http/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
+import { pathsPart } from "./paths/part.ts";
 import { policyPart } from "./policy/part.ts";
 import { registrationsPart } from "./registrations/part.ts";
 import { releasesPart } from "./releases/part.ts";
@@ -43,6 +44,7 @@ export const agentParts: readonly AgentPart[] = [
   flowsPart,
   wireguardPart,
   bgpPart,
+  pathsPart,
   serviceAddressesPart,
   cniPart,
   dockerDriverPart,

@@ -7,6 +7,7 @@ export {
   receive,
   replaceDescriptor,
   send,
+  sendMessage,
   sendTo,
   setSocketOption,
 } from "./libc.ts";

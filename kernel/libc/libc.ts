@@ -3,7 +3,7 @@
  * callbacks run on other threads, and a thread started between two `setns` stays in the wrong namespace. A
  * koffi call costs about 0.3 µs. Symbols come from the process itself, so glibc and musl need no distinction.
  */
-import { errno as lastErrno, load } from "koffi";
+import { errno as lastErrno, load, pointer, struct } from "koffi";
 import { refusal } from "../refusal.ts";
 
 const self = load(null);
@@ -20,6 +20,20 @@ const cReceive = self.func("long recv(int fd, void *bytes, size_t length, int fl
 const cSendTo = self.func(
   "long sendto(int fd, void *bytes, size_t length, int flags, void *address, uint32_t addressLength)",
 ) as (...args: [...Parameters<WithFlags>, address: Uint8Array, addressLength: number]) => number;
+const messageHeader = struct({
+  name: "void *",
+  nameLength: "uint32_t",
+  parts: pointer(struct({ base: "void *", length: "size_t" })),
+  partCount: "size_t",
+  control: "void *",
+  controlLength: "size_t",
+  flags: "int",
+});
+const cSendMessage = self.func("sendmsg", "long", ["int", pointer(messageHeader), "int"]) as (
+  fd: number,
+  message: object,
+  flags: number,
+) => number;
 type SetOption = (fd: number, level: number, name: number, value: Uint8Array, length: number) => number;
 const cSetOption = self.func(
   "int setsockopt(int fd, int level, int name, void *value, uint32_t length)",
@@ -76,6 +90,21 @@ export function send(fd: number, bytes: Uint8Array, length: number): number {
 /** Like `send`, to an address in the form of its family; never blocks. */
 export function sendTo(fd: number, bytes: Uint8Array, address: Uint8Array): number {
   const sent = cSendTo(fd, bytes, bytes.length, doNotWait, address, address.length);
+  return sent < 0 ? -lastErrno() : sent;
+}
+
+/** Like `sendTo`, with control messages (cmsg(3)). */
+export function sendMessage(fd: number, bytes: Uint8Array, address: Uint8Array, control: Uint8Array): number {
+  const message = {
+    name: address,
+    nameLength: address.length,
+    parts: { base: bytes, length: bytes.length },
+    partCount: 1,
+    control,
+    controlLength: control.length,
+    flags: 0,
+  };
+  const sent = cSendMessage(fd, message, doNotWait);
   return sent < 0 ? -lastErrno() : sent;
 }
 

@@ -22,7 +22,7 @@ import { type NetnsHandle, openNetns, withinNetns } from "../libc/index.ts";
 import { applyRuleset, listTable, type NftOptions, NftSession, RecentRuns } from "../nft/index.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
-import { openPacketPort } from "../packets/index.ts";
+import { openPacketPort, openSynSocket } from "../packets/index.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
 import { readAddress, writeAddressQuery } from "./address-codec.ts";
 import { applyOperations } from "./apply.ts";
@@ -238,6 +238,10 @@ export class NetlinkKernel implements Kernel {
 
   openPacketPort(options: PacketPortOptions, receive: (source: Ip, payload: Uint8Array) => void): PacketPort {
     return this.#within(() => openPacketPort(options, receive));
+  }
+
+  openSynSocket(logGroup: number) {
+    return openSynSocket(logGroup, this.#within);
   }
 
   async inside(netns: NetnsPath): Promise<Kernel> {

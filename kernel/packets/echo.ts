@@ -63,8 +63,7 @@ export async function echo({
   const open = () => openSocket(addressFamily[family], raw | nonBlocking, protocols[family]);
   const fd = netns === undefined ? open() : withNetns(netns, (inside) => withinNetns(inside, open));
   try {
-    const [level, option] = mtuDiscovery[family];
-    setSocketOption(fd, level, option, probe);
+    ignorePathMtu(fd, family);
     const nonce = randomBytes(nonceBytes);
     const request = requestOf(family, nonce, packetBytes);
     const startMs = performance.now();
@@ -85,6 +84,11 @@ export async function echo({
   } finally {
     closeDescriptor(fd);
   }
+}
+
+export function ignorePathMtu(fd: number, family: Family): void {
+  const [level, option] = mtuDiscovery[family];
+  setSocketOption(fd, level, option, probe);
 }
 
 function requestOf(family: Family, nonce: Buffer, packetBytes: number): Buffer {

@@ -3,3 +3,4 @@
 export { tryConnect } from "./connect.ts";
 export { echo, type ProbeOptions, type ProbeResult } from "./echo.ts";
 export { openPacketPort } from "./packet-port.ts";
+export { openSynSocket } from "./syn-socket.ts";

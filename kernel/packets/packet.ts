@@ -1,56 +1,89 @@
 /**
- * Builds one UDP packet with its IP header, as a raw socket sends it (RFC 791, RFC 8200, RFC 768). Linux fills
- * in the IPv4 header's length, identification and checksum (raw(7)). The UDP checksum is computed here, because
- * IPv6 requires it.
+ * Builds packets with their IP header, as a raw socket sends them (RFC 791, RFC 8200, RFC 768, RFC 9293). Linux fills
+ * in the IPv4 header's identification and checksum (raw(7)). The checksums of UDP and TCP are computed here.
  */
-import { familyOf, ipToBytes } from "../../base/addr/index.ts";
-import type { OutgoingPacket } from "../kernel.ts";
+import { familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
+import type { OutgoingPacket, ReceivedReset, SynSegment } from "../kernel.ts";
 
-const udpProtocol = 17;
-const udpHeaderBytes = 8;
-const hopLimit = 2;
-
-/** The hop limit lets a packet travel at most one hop beyond `nextHop`. */
-export function packetBytes(packet: OutgoingPacket): Buffer {
-  const udp = udpBytes(packet);
-  const addresses = Buffer.concat([ipToBytes(packet.source), ipToBytes(packet.destination)]);
-  const header = familyOf(packet.source) === 4 ? header4(udp.length) : header6(udp.length);
-  return Buffer.concat([header, addresses, udp]);
+interface Transport {
+  readonly protocol: number;
+  readonly checksumAt: number;
+  readonly hopLimit: number;
+  readonly flags4: number;
 }
 
-function header4(payloadBytes: number): Buffer {
+const dontFragment = 0x4000;
+/** The hop limit lets a packet travel at most one hop beyond `nextHop`. */
+const udp: Transport = { protocol: 17, checksumAt: 6, hopLimit: 2, flags4: 0 };
+const tcp: Transport = { protocol: 6, checksumAt: 16, hopLimit: 64, flags4: dontFragment };
+const ipHeaderBytes = { 4: 20, 6: 40 } as const;
+const udpHeaderBytes = 8;
+const tcpHeaderBytes = 20;
+const tcpFlag = { syn: 2, reset: 4 } as const;
+
+export function packetBytes({ source, destination, sourcePort, port, payload }: OutgoingPacket): Buffer {
+  const datagram = Buffer.alloc(udpHeaderBytes + payload.length);
+  datagram.writeUInt16BE(sourcePort, 0);
+  datagram.writeUInt16BE(port, 2);
+  datagram.writeUInt16BE(datagram.length, 4);
+  datagram.set(payload, udpHeaderBytes);
+  return withIpHeader(source, destination, udp, datagram);
+}
+
+/** The payload is zeros. A reset acknowledges the SYN flag and the payload (RFC 9293 section 3.10.7.1). */
+export function synBytes({ source, destination, sourcePort, port, window, bytes, ack }: SynSegment): Buffer {
+  const segment = Buffer.alloc(bytes - ipHeaderBytes[familyOf(source)]);
+  segment.writeUInt16BE(sourcePort, 0);
+  segment.writeUInt16BE(port, 2);
+  segment.writeUInt32BE((ack - 1 - (segment.length - tcpHeaderBytes)) >>> 0, 4);
+  segment.writeUInt8((tcpHeaderBytes / 4) << 4, 12);
+  segment.writeUInt8(tcpFlag.syn, 13);
+  segment.writeUInt16BE(window, 14);
+  return withIpHeader(source, destination, tcp, segment);
+}
+
+/** Returns undefined for anything but a TCP reset. */
+export function readReset(packet: Buffer): ReceivedReset | undefined {
+  const [first = 0] = packet;
+  const [protocolAt, sourceAt, sourceBytes, tcpAt] =
+    first >> 4 === 4 ? [9, 12, 4, (first & 0xf) * 4] : [6, 8, 16, ipHeaderBytes[6]];
+  if (packet.length < Math.max(tcpAt, ipHeaderBytes[4]) + tcpHeaderBytes) return undefined;
+  if (packet[protocolAt] !== tcp.protocol || !(packet.readUInt8(tcpAt + 13) & tcpFlag.reset))
+    return undefined;
+  const source = ipFromBytes(packet.subarray(sourceAt, sourceAt + sourceBytes));
+  return { source, ack: packet.readUInt32BE(tcpAt + 8) };
+}
+
+function withIpHeader(source: Ip, destination: Ip, transport: Transport, body: Buffer): Buffer {
+  const addresses = Buffer.concat([ipToBytes(source), ipToBytes(destination)]);
+  const sum = sumOfWords(addresses) + transport.protocol + body.length + sumOfWords(body);
+  body.writeUInt16BE(~folded(sum) & 0xffff || 0xffff, transport.checksumAt);
+  const header = (familyOf(source) === 4 ? header4 : header6)(transport, body.length);
+  return Buffer.concat([header, addresses, body]);
+}
+
+function header4({ protocol, hopLimit, flags4 }: Transport, payloadBytes: number): Buffer {
   const header = Buffer.alloc(12);
   header.writeUInt8(0x45, 0);
-  header.writeUInt16BE(20 + payloadBytes, 2);
+  header.writeUInt16BE(ipHeaderBytes[4] + payloadBytes, 2);
+  header.writeUInt16BE(flags4, 6);
   header.writeUInt8(hopLimit, 8);
-  header.writeUInt8(udpProtocol, 9);
+  header.writeUInt8(protocol, 9);
   return header;
 }
 
-function header6(payloadBytes: number): Buffer {
+function header6({ protocol, hopLimit }: Transport, payloadBytes: number): Buffer {
   const header = Buffer.alloc(8);
   header.writeUInt8(0x60, 0);
   header.writeUInt16BE(payloadBytes, 4);
-  header.writeUInt8(udpProtocol, 6);
+  header.writeUInt8(protocol, 6);
   header.writeUInt8(hopLimit, 7);
   return header;
 }
 
-function udpBytes({ source, destination, sourcePort, port, payload }: OutgoingPacket): Buffer {
-  const udp = Buffer.alloc(udpHeaderBytes + payload.length);
-  udp.writeUInt16BE(sourcePort, 0);
-  udp.writeUInt16BE(port, 2);
-  udp.writeUInt16BE(udp.length, 4);
-  udp.set(payload, udpHeaderBytes);
-  const sum = onesComplementSum([ipToBytes(source), ipToBytes(destination), udp]) + udpProtocol + udp.length;
-  udp.writeUInt16BE(~folded(sum) & 0xffff || 0xffff, 6);
-  return udp;
-}
-
-/** Sums 16-bit words; each part but the last must have an even length. */
-function onesComplementSum(parts: readonly Uint8Array[]): number {
+function sumOfWords(bytes: Uint8Array): number {
   let sum = 0;
-  for (const part of parts) for (const [i, byte] of part.entries()) sum += i % 2 === 0 ? byte << 8 : byte;
+  for (let at = 0; at < bytes.length; at += 2) sum += ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
   return sum;
 }
 

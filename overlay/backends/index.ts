@@ -3,7 +3,7 @@
  * the command line, the HTTP API, the Docker driver and the plan read it. Released names stay, because networks are
  * stored with them.
  */
-import type { Cidr } from "../../base/addr/index.ts";
+import { type Cidr, cidrContains } from "../../base/addr/index.ts";
 import type { FabricNetwork, FabricSelf } from "../desired.ts";
 import type { Segment } from "../endpoint/index.ts";
 import { auto } from "./auto.ts";
@@ -16,7 +16,7 @@ import { wireguard } from "./wireguard.ts";
 
 export type { BackendContext, Device, DeviceLink } from "./backend.ts";
 export { segmentLinks } from "./bridge.ts";
-export { vxlanHop } from "./vxlan.ts";
+export { needsWireguard, vxlanHop } from "./vxlan.ts";
 export { carryByWireguard } from "./wireguard-route.ts";
 
 /** The first one is the default. */
@@ -40,6 +40,11 @@ export function bridgeOf(network: FabricNetwork): string | undefined {
 
 export function encryptedPools(networks: readonly FabricNetwork[]): Cidr[] {
   return networks.filter((network) => backendOf(network)?.encrypts).flatMap(({ pools }) => pools);
+}
+
+/** True if the node's own address belongs to an encrypted network. */
+export function isSourceEncrypted({ fabric }: FabricSelf, networks: readonly FabricNetwork[]): boolean {
+  return encryptedPools(networks).some((pool) => fabric?.some((ip) => cidrContains(pool, ip)));
 }
 
 export function hasSegment(network: { readonly backend: string }): boolean {

@@ -51,7 +51,7 @@ function carry(remote: RemoteNode, prefix: Cidr, context: BackendContext): Carry
 
 export function needsWireguard(
   { tunnel }: RemoteNode,
-  { isSourceEncrypted = false }: BackendContext,
+  { isSourceEncrypted = false }: Pick<BackendContext, "isSourceEncrypted">,
 ): boolean {
   return tunnel !== undefined && (tunnel.avoidsVxlan || isSourceEncrypted);
 }

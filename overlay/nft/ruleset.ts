@@ -18,6 +18,7 @@ import type { NodeDesired } from "../desired.ts";
 import { nftFamily, nftTableName } from "../entry/index.ts";
 import { invalidPacketObjects } from "./invalid-packets.ts";
 import { policyObjects } from "./isolation.ts";
+import { probeObjects } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import { redirectChain, segmentSources } from "./segment.ts";
 import { sourceChains } from "./source-rules.ts";
@@ -25,7 +26,7 @@ import { type SourceInput, sourceSets } from "./source-scope.ts";
 import { chain, field, match, type NftObject, protocols, rule } from "./syntax.ts";
 import { wireguardObjects } from "./wireguard.ts";
 
-export type TableInput = SourceInput & Pick<NodeDesired, "published">;
+export type TableInput = SourceInput & Pick<NodeDesired, "published" | "pathProbes">;
 
 /** Hook priority by name in nft(8): srcnat. */
 const srcnatPriority = 100;
@@ -46,6 +47,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     ...invalidPacketObjects(),
     ...redirectChain(networks),
     ...wireguardObjects(input),
+    ...probeObjects(input),
   ];
 }
 

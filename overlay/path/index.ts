@@ -10,4 +10,5 @@ export {
   pathKey,
   probePorts,
 } from "./path-prober.ts";
+export { answerLogGroup, probeBytesMax, probeMarks } from "./probe-marks.ts";
 export { ProbePorts } from "./probe-ports.ts";

@@ -5,13 +5,13 @@
  * Independent of order: remotes are processed by name.
  */
 
-import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
+import { cidrFamily } from "../../base/addr/index.ts";
 import {
   type BackendContext,
   backendOf,
   type Device,
   type DeviceLink,
-  encryptedPools,
+  isSourceEncrypted,
 } from "../backends/index.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode, RemotePrefix } from "../desired.ts";
 import { entryLink, isOurs, type TableEntry, vxlanDevice } from "../entry/index.ts";
@@ -99,9 +99,7 @@ function sharedContext(
     linkNames: new Map(links.map((link) => [link.index, link.name])),
     foreignLinks: new Set(links.filter((link) => !isOurs(link)).map((link) => link.name)),
     wireguardLink: links.find((link) => link.name === self.wireguard?.link && link.up && isOurs(link))?.name,
-    isSourceEncrypted: encryptedPools(networks).some((pool) =>
-      self.fabric?.some((ip) => cidrContains(pool, ip)),
-    ),
+    isSourceEncrypted: isSourceEncrypted(self, networks),
   };
 }
 

@@ -165,6 +165,11 @@ export class Reconciler {
     return { ...this.#status, paths: this.#prober.report(this.#limits.pathsMax) };
   }
 
+  /** The direct paths that `auto` uses, with keys from `pathKey`. */
+  get provenPaths(): ReadonlySet<string> {
+    return this.#prober.proven;
+  }
+
   /** Starts to follow the kernel's notifications. */
   start(): void {
     if (this.#running) return;

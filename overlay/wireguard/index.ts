@@ -8,12 +8,12 @@ export {
   probeRange,
   wireguardLinkName,
   wireguardMtu,
+  wireguardOverheadBytes,
   wireguardPrefix,
 } from "./link.ts";
 export type { MeshNode } from "./members.ts";
 export type { Mesh } from "./mesh.ts";
 export type { MeshPath } from "./mesh-peer.ts";
-export { isNarrow } from "./mtu-search.ts";
 
 export async function openMesh(options: MeshOptions): Promise<Mesh> {
   return await (await import("./mesh.ts")).Mesh.open(options);

@@ -13,7 +13,7 @@ export const meshProbePort = 7274;
 export const encryptedTable = 7372;
 
 /** An outer IPv6 header (40 bytes), UDP (8) and WireGuard (32). A peer's endpoint may change its family at any time. */
-const overheadBytes = 80;
+export const wireguardOverheadBytes = 80;
 
 /** The name differs per node, because `wireguard-go` has one socket directory for all namespaces of a machine. */
 export function wireguardLinkName(nodeId: string): string {
@@ -21,5 +21,5 @@ export function wireguardLinkName(nodeId: string): string {
 }
 
 export function wireguardMtu(underlayMtu: number): number {
-  return Math.max(mtuMin, underlayMtu - overheadBytes);
+  return Math.max(mtuMin, underlayMtu - wireguardOverheadBytes);
 }

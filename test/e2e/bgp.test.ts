@@ -255,6 +255,9 @@ describe("the blocks of a node are withdrawn", () => {
     await second.detach();
     await waitFor("the router to forget the block", () => !routesTo(h2).includes("10.95.") || undefined);
     expect(routesTo(h2)).toContain("10.96.");
+    expect(h2.run(h2.heddle("bgp", "status"))).toMatch(
+      /^withdrawn: .*10\.95\..*, because the node is in maintenance$/m,
+    );
     await maintenance(false);
     await waitFor("the router to learn it again", () => routesTo(h2).includes("10.95.") || undefined);
   });

@@ -3,6 +3,7 @@
  * and masquerading to external addresses.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { ProcessStatus } from "../../api/index.ts";
 import { run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { plainOrTunnelledIcmp, Sniffer } from "../lab/sniffer.ts";
@@ -186,6 +187,26 @@ describe("a cloud that drops packets whose source is not the port's own address"
     await goes(h1, near.ipv4, "dev eth0");
     await goes(h2, own.ipv4, "dev eth0");
     await goes(h1, ipv6Of(near), "dev eth0");
+  });
+});
+
+describe("a router that drops VXLAN packets of one direction", () => {
+  const row = async () => {
+    const { body } = await cluster.http(h1, "GET", "/v1/heddle/status");
+    return (JSON.parse(body) as ProcessStatus).components.find(({ name }) => name === "paths");
+  };
+
+  test("makes `heddle status` name the silent node, until the packets pass again", async () => {
+    await waitFor("every path to work", async () => (await row())?.details?.["unprobed"] === 0);
+    const cut = `type filter hook forward priority 0; ip saddr ${far.address} udp dport 4789 drop`;
+    cluster.lab.router.run(["nft", `table ip cut { chain forward { ${cut}; }; }`]);
+    try {
+      await waitFor("the alarm", async () => (await row())?.state === "degraded");
+      expect((await row())?.summary).toContain("the VXLAN path to node far is silent; let UDP 4789 pass");
+    } finally {
+      cluster.lab.router.run(["nft", "delete table ip cut"]);
+    }
+    await waitFor("the alarm to end", async () => (await row())?.state === "ok");
   });
 });
 

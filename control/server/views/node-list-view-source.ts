@@ -3,7 +3,7 @@
  * subscribers, at a limited rate (see refresh-pace.ts) after changes of any node's record or checks.
  */
 import type { Clock } from "../../../base/clock/index.ts";
-import { type RegistryReads, topicKey } from "../../../registry/index.ts";
+import { nodeMaintenanceCheck, type RegistryReads, topicKey } from "../../../registry/index.ts";
 import type { NodeListItem } from "../../view-items.ts";
 import { RefreshPace } from "./refresh-pace.ts";
 import type { ViewSource } from "./view-source.ts";
@@ -48,6 +48,7 @@ function readNodes(registry: RegistryReads): ReadonlyMap<string, string> {
     if (!fabric) continue;
     const item: NodeListItem = {
       up: registry.isLive(name),
+      ...(registry.checkOfNode(name, nodeMaintenanceCheck) && { inMaintenance: true }),
       addresses: [...new Set([address, ...fabric.underlay])],
     };
     items.set(name, JSON.stringify(item));

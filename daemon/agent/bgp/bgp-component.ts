@@ -5,13 +5,25 @@ import type { Cidr } from "../../../base/addr/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { type BgpSession, bgpLimits, bgpPort, lacksPort, type SpeakerStatus } from "../../../bgp/index.ts";
 
-export function bgpComponent(status: SpeakerStatus, announced: readonly Cidr[]): ComponentStatus {
+/** The node's blocks in advertised networks. */
+export interface OwnPrefixes {
+  readonly announced: readonly Cidr[];
+  readonly withdrawn?: WithdrawnPrefixes;
+}
+
+export interface WithdrawnPrefixes {
+  readonly prefixes: readonly Cidr[];
+  readonly reason: string;
+}
+
+export function bgpComponent(status: SpeakerStatus, { announced, withdrawn }: OwnPrefixes): ComponentStatus {
   const { sessions, ignored, problem } = status;
   const established = sessions.filter(({ isEstablished }) => isEstablished);
   const learned = sessions.flatMap(({ families }) => families).reduce((sum, each) => sum + each.learned, 0);
   const counts = [
     `${established.length} of ${sessions.length} sessions established`,
     `${count(announced.length, "prefix")} announced`,
+    ...(withdrawn ? [`${withdrawn.prefixes.length} withdrawn (${withdrawn.reason})`] : []),
     `${count(learned, "route")} learned`,
     ...(ignored.length > 0 ? [`${ignored.length} not installed`] : []),
   ].join(", ");
@@ -33,6 +45,7 @@ export function bgpComponent(status: SpeakerStatus, announced: readonly Cidr[]):
     details: {
       sessions,
       announced,
+      ...(withdrawn && { withdrawn }),
       ignored: listed.slice(0, bgpLimits.ignoredListedMax),
       ...(problem !== undefined && { problem }),
     },
@@ -44,7 +57,10 @@ function faultOf(session: BgpSession): readonly string[] {
   const name = `${peer} (${address})`;
   if (lacksPort(session))
     return [`${name}: another program has TCP port ${bgpPort}; \`heddle doctor\` names it`];
-  if (!isEstablished) return [`${name}: ${lastError ?? state}`];
+  if (!isEstablished)
+    return [
+      `${name}: ${lastError ?? state}; check that the peer runs, knows this node, and is reachable at TCP ${bgpPort}`,
+    ];
   if (families.some(({ learned }) => learned >= bgpLimits.learnedRoutesMax))
     return [`${name}: routes beyond ${bgpLimits.learnedRoutesMax} are ignored; let the peer announce fewer`];
   return [];

@@ -73,6 +73,8 @@ export class NodeBgp {
   readonly #speaker: BgpSpeaker;
   readonly #servers: ServerAddresses;
   #last: BgpSituation | undefined;
+  #claimed = nothing;
+  /** `#claimed`, while the node may use them. */
   #ownPrefixes = nothing;
   #announced = nothing;
 
@@ -105,11 +107,14 @@ export class NodeBgp {
   async components(): Promise<readonly ComponentStatus[]> {
     const status = await this.#speaker.status();
     if (!status) return [];
+    const announced = new Set(this.#announced.map(({ cidr }) => cidr));
+    const prefixes = this.#claimed.map(({ cidr }) => cidr).filter((cidr) => !announced.has(cidr));
+    const reason = this.#last?.isMember ? "the node is in maintenance" : "the node's lease has ended";
     return [
-      bgpComponent(
-        status,
-        this.#announced.map(({ cidr }) => cidr),
-      ),
+      bgpComponent(status, {
+        announced: [...announced],
+        ...(prefixes.length > 0 && { withdrawn: { prefixes, reason } }),
+      }),
     ];
   }
 
@@ -122,7 +127,8 @@ export class NodeBgp {
     this.#last = situation;
     const { view, self, items, isMember } = situation;
     const hasPeer = view.peers.some((peer) => isPeerOf(peer, self));
-    this.#ownPrefixes = hasPeer && isMember ? announcedBy(self.name, view, items) : nothing;
+    this.#claimed = hasPeer ? announcedBy(self.name, view, items) : nothing;
+    this.#ownPrefixes = isMember ? this.#claimed : nothing;
     this.#speaker.setDesired(hasPeer ? () => this.#desired(situation) : undefined);
   }
 

@@ -124,8 +124,12 @@ export function desiredOf(
     const fabric = view.nodes.get(name)?.fabric;
     if (name === self.name || !fabric) continue;
     const { underlay, vtepMac, vxlanPort, zone } = fabric;
-    const lacksProbes = !offers(releaseOfNode(fabric), "path-probes");
-    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...(lacksProbes && { lacksProbes }) });
+    const release = releaseOfNode(fabric);
+    const probes = {
+      ...(!offers(release, "path-probes") && { lacksProbes: true as const }),
+      ...(offers(release, "path-monitor") && { answersProbes: true as const }),
+    };
+    remotes.push({ name, underlay, vtepMac, vxlanPort, zone, prefixes, ...probes });
   }
   const blocks = (view.prefixes.get(self.name) ?? []).map(({ cidr }) => cidr);
   return {

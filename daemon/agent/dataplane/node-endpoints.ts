@@ -60,7 +60,13 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     },
     store: journal,
     clock,
-    mtu: (name) => containerMtu(underlayMtu, position.self, source.network(name), mesh?.spansNetworks),
+    mtu: async (name) =>
+      containerMtu(
+        await underlayMtu.read(position.self),
+        position.self,
+        source.network(name),
+        mesh?.spansNetworks,
+      ),
     segment: async (name) => {
       const { view, self } = position;
       const network = desiredOf(view, self, []).networks.find((each) => each.name === name);
@@ -75,15 +81,14 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
 }
 
 /** Returns the MTU that fits every path of the network. With `spansNetworks`, WireGuard may replace VXLAN. */
-async function containerMtu(
-  underlayMtu: UnderlayMtu,
+export function containerMtu(
+  linkMtu: number,
   self: FabricSelf,
   network: { readonly backend: string; readonly mtu?: number } | undefined,
   spansNetworks = false,
-): Promise<number> {
+): number {
   if (network?.mtu !== undefined) return network.mtu;
   const { encrypts, usesVxlan, bridgeName } = (network && backendOf(network)) ?? {};
-  const linkMtu = await underlayMtu.read(self);
   const mayUseWireguard = encrypts || (spansNetworks && usesVxlan && !bridgeName);
   return mayUseWireguard ? wireguardMtu(linkMtu) : fabricMtu(linkMtu, self.underlay);
 }

@@ -132,7 +132,6 @@ export class NodeWireguard {
     const { engine, problem } = this.#mesh?.status ?? {};
     const components = wireguardComponents({
       identity: this.#permitted,
-      paths: this.paths,
       engine,
       link: this.#link,
       keyCreatedAtMs: this.#key.createdAtMs,

@@ -1,0 +1,25 @@
+/** Limits of the path monitor. */
+export const monitorLimits = {
+  /** Path monitor: interval between turns. */
+  monitorTurnMs: 1000,
+  /** Working paths that get a probe per turn. */
+  workingPathsMax: 100,
+  /** The share of those that is reserved for paths without traffic. */
+  idlePathsMin: 20,
+  /** Probes per turn on paths that have missed an answer. */
+  doubtfulProbesMax: 200,
+  /** The share of those that is reserved for paths that are known to fail. */
+  failingProbesMin: 60,
+  /** Turns without an answer after which a path fails. */
+  missedTurnsMax: 6,
+  /** The same for a path that has never answered. */
+  newPathTurnsMax: 10,
+  /** The same for a new path that waits for BGP or WireGuard. */
+  slowPathTurnsMax: 20,
+  /** Turns between two readings of conntrack, on a node with more than `workingPathsMax` paths. */
+  trafficTurns: 10,
+  /** Tracked connections per reading. */
+  trafficConnectionsMax: 10_000,
+  /** Time for which a path counts as busy after a packet. */
+  busyMs: 60_000,
+} as const;

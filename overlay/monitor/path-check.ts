@@ -1,0 +1,115 @@
+/**
+ * Decides from the answers to probes whether one path works. Pure; time is counted in turns, so a suspended process does
+ * not mistake its own pause for silence.
+ *
+ * A working path gets one probe of full size per turn. After a miss it also gets a small one, which tells a silent path
+ * from a narrow one. While only smaller probes are answered, each turn divides the range of possible limits by eight.
+ * One answer of full size ends a fault, however late it arrives.
+ */
+export interface PathFault {
+  readonly cause: "silent" | "size";
+  /** For `size`: the largest packet that passes. */
+  readonly sizeBytes?: number;
+  /** Wall time of the first miss. */
+  readonly sinceMs: number;
+}
+
+export const smallProbeBytes = 64;
+const searchSteps = 8;
+/** Turns in which a size must fail before the search forgets that it has passed. */
+const shrinkTurns = 3;
+
+/** The state since the last answer of full size. */
+interface Doubt {
+  readonly sinceMs: number;
+  turns: number;
+  /** Consecutive turns without any answer. */
+  silentTurns: number;
+  /** Turns with an answer to a smaller probe, since the path was last silent. */
+  narrowTurns: number;
+  /** The limit lies between these two sizes. */
+  passes: number;
+  fails: number;
+  /** Consecutive turns in which only sizes below `passes` were answered. */
+  shrunkTurns: number;
+  cause?: PathFault["cause"];
+}
+
+export class PathCheck {
+  #hasWorked = false;
+  #doubt: Doubt | undefined;
+  #sent: readonly number[] = [];
+  #largest = 0;
+
+  /** True once a probe of full size was answered. */
+  get hasWorked(): boolean {
+    return this.#hasWorked;
+  }
+
+  /** Turns since the last answer of full size. */
+  get missedTurns(): number {
+    return this.#doubt?.turns ?? 0;
+  }
+
+  get fault(): PathFault | undefined {
+    if (!this.#doubt?.cause) return undefined;
+    const { cause, passes, sinceMs } = this.#doubt;
+    return { cause, ...(cause === "size" && { sizeBytes: passes }), sinceMs };
+  }
+
+  /** Begins a turn, and returns the sizes to send. They ascend, because a stateful firewall tracks only the last one. */
+  begin(fullBytes: number): readonly number[] {
+    const doubt = this.#doubt;
+    const smaller = doubt ? new Set([smallProbeBytes, ...searchSizes(doubt)]) : [];
+    // A second probe of full size keeps random loss from looking like a limit.
+    this.#sent = [
+      ...[...smaller].filter((bytes) => bytes < fullBytes),
+      fullBytes,
+      ...(doubt ? [fullBytes] : []),
+    ];
+    return this.#sent;
+  }
+
+  answered(bytes: number): void {
+    this.#largest = Math.max(this.#largest, bytes);
+  }
+
+  /** Ends the turn. The path fails after `turnsMax` turns without an answer of full size. */
+  end(turnsMax: number, beganAtMs: number): void {
+    const largest = this.#largest;
+    const fullBytes = this.#sent.at(-1) ?? 0;
+    this.#largest = 0;
+    if (largest >= fullBytes) {
+      this.#hasWorked = true;
+      this.#doubt = undefined;
+      return;
+    }
+    const counts = { turns: 0, silentTurns: 0, narrowTurns: 0, shrunkTurns: 0 };
+    this.#doubt ??= { sinceMs: beganAtMs, passes: 0, fails: fullBytes, ...counts };
+    const doubt = this.#doubt;
+    doubt.turns++;
+    doubt.silentTurns = largest > 0 ? 0 : doubt.silentTurns + 1;
+    if (largest > 0) narrow(doubt, largest, this.#sent);
+    if (doubt.silentTurns >= turnsMax) Object.assign(doubt, { cause: "silent", narrowTurns: 0, passes: 0 });
+    // The first turn had no small probe.
+    else if (doubt.narrowTurns >= turnsMax - 1) doubt.cause = "size";
+  }
+}
+
+function narrow(doubt: Doubt, largest: number, sent: readonly number[]): void {
+  doubt.narrowTurns++;
+  doubt.shrunkTurns = largest < doubt.passes ? doubt.shrunkTurns + 1 : 0;
+  if (doubt.shrunkTurns > 0 && doubt.shrunkTurns < shrinkTurns) return;
+  doubt.shrunkTurns = 0;
+  doubt.passes = largest;
+  doubt.fails = sent.find((bytes) => bytes > largest) ?? doubt.fails;
+}
+
+/** Both bounds are probed again, so the search recovers from a lost probe and follows a limit that moves. */
+function searchSizes({ passes, fails }: Doubt): number[] {
+  if (passes === 0) return [];
+  return Array.from(
+    { length: searchSteps + 1 },
+    (_, step) => passes + Math.ceil(((fails - passes) * step) / searchSteps),
+  );
+}

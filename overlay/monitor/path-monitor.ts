@@ -1,0 +1,233 @@
+/**
+ * Probes every path of a node at a bounded rate. A probe is a TCP SYN between addresses of the two nodes' blocks, so it
+ * takes the routes, tunnels and source rules of containers' packets. The other node's kernel answers it (nft/probes.ts).
+ * The caller runs the turns; an answer counts in the turn in which it is read.
+ *
+ * Each path is in one queue, and each queue has a share of a turn. A share that is not used goes to its neighbour.
+ * - `suspect` paths have missed an answer. The oldest get every turn until they work or fail.
+ * - `failing` paths take turns, so that a large outage hides no new one.
+ * - `busy` paths carry traffic, and precede `idle` ones.
+ *
+ * Cost per turn: `workingPathsMax` probes, and about `doubtfulProbesMax` more during an outage, whatever the size of the fabric.
+ */
+import type { Ip } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { refusedErrno, type SynSocket } from "../../kernel/index.ts";
+import { probeMarks, probePorts } from "../path/index.ts";
+import { monitorLimits } from "./limits.ts";
+import {
+  type MonitoredFabric,
+  type MonitoredPath,
+  monitoredPaths,
+  type PathEnds,
+} from "./monitored-paths.ts";
+import { PathCheck, type PathFault } from "./path-check.ts";
+
+const { workingPathsMax, idlePathsMin, doubtfulProbesMax, failingProbesMin, missedTurnsMax } = monitorLimits;
+
+export interface MonitorOptions {
+  readonly node: string;
+  readonly socket: Pick<SynSocket, "send" | "resets">;
+  readonly clock: Pick<Clock, "wallMs">;
+  /** Returns the reason why the other node cannot answer, if there is one. It is called only after missed answers. */
+  readonly excuse: (path: MonitoredPath) => string | undefined;
+  /** Returns the largest packet that passes WireGuard according to the mesh; 0 if none does. */
+  readonly meshBytes: (node: string) => number;
+  /** Called when a path begins or ceases to fail, or fails for another cause. */
+  readonly onChange: (node: string) => void;
+}
+
+export type PathObservation = { readonly path: MonitoredPath } & (
+  | { readonly state: "working" }
+  | { readonly state: "failing"; readonly fault: PathFault; readonly hasRoute: boolean }
+  /** Without a reason, the path has not had its turn yet. */
+  | { readonly state: "unprobed"; readonly reason: string | undefined }
+);
+
+interface Target {
+  path: MonitoredPath;
+  check: PathCheck;
+  /** Counts the answered turns. So probes move from block to block, and stay at one that fails. */
+  block: number;
+  /** Why Linux did not send the probes of the last turn. */
+  errno?: string | undefined;
+  /** Why silence says nothing about the path. */
+  excuse: string | undefined;
+}
+
+type QueueName = "suspect" | "failing" | "busy" | "idle";
+
+/** One lost probe is too common to ask for an excuse. */
+const excuseAfterTurns = 2;
+/** Containers' packets are forwarded, so they do not meet that filter. */
+const outputFiltered = `this host's firewall drops outgoing probes, TCP ${probePorts.port}`;
+
+export class PathMonitor {
+  readonly #options: MonitorOptions;
+  readonly #ackBase: number;
+  #targets = new Map<string, Target>();
+  readonly #queues: Readonly<Record<QueueName, Set<Target>>> = {
+    suspect: new Set(),
+    failing: new Set(),
+    busy: new Set(),
+    idle: new Set(),
+  };
+  #busyNodes: ReadonlySet<string> = new Set();
+  /** The targets of the current turn, and those with an address by that address. */
+  #probed: Target[] = [];
+  readonly #awaited = new Map<Ip, Target>();
+  #beganAtMs = 0;
+  #probes = 0;
+
+  constructor(options: MonitorOptions) {
+    this.#options = options;
+    this.#ackBase = probeMarks(options.node).ackBase;
+  }
+
+  /** Probes since the start. */
+  get probes(): number {
+    return this.#probes;
+  }
+
+  /** True if not all paths fit into one turn, so that `prefer` has an effect. */
+  get isCrowded(): boolean {
+    return this.#targets.size > workingPathsMax;
+  }
+
+  *observations(): Generator<PathObservation> {
+    for (const { path, check, errno, excuse } of this.#targets.values()) {
+      const { fault } = check;
+      if (fault)
+        yield {
+          path,
+          state: "failing",
+          fault,
+          hasRoute: errno !== "EHOSTUNREACH" && errno !== "ENETUNREACH",
+        };
+      else yield check.hasWorked ? { path, state: "working" } : { path, state: "unprobed", reason: excuse };
+    }
+  }
+
+  /** Replaces the paths. Those that remain keep their state and their place. */
+  follow(fabric: MonitoredFabric): void {
+    const gone = this.#targets;
+    this.#targets = new Map();
+    for (const path of monitoredPaths(fabric)) {
+      const known = gone.get(path.key);
+      const isKept = known !== undefined && canAnswer(known.path) === canAnswer(path);
+      const target = isKept ? Object.assign(known, { path }) : newTarget(path);
+      this.#targets.set(path.key, target);
+      if (isKept) gone.delete(path.key);
+      else if (canAnswer(path)) this.#enqueue(target);
+    }
+    for (const target of gone.values()) {
+      for (const queue of Object.values(this.#queues)) queue.delete(target);
+      if (target.check.fault) this.#options.onChange(target.path.remote.name);
+    }
+    if (gone.size === 0) return;
+    const isCurrent = (target: Target) => this.#targets.get(target.path.key) === target;
+    this.#probed = this.#probed.filter(isCurrent);
+    for (const [ip, target] of this.#awaited) if (!isCurrent(target)) this.#awaited.delete(ip);
+  }
+
+  /** Sets the nodes with which this one exchanges traffic. */
+  prefer(nodes: ReadonlySet<string>): void {
+    this.#busyNodes = nodes;
+    const { busy, idle } = this.#queues;
+    for (const target of [...busy, ...idle]) this.#enqueue(target);
+  }
+
+  /** Ends the current turn and begins the next. */
+  turn(): void {
+    const { socket, clock } = this.#options;
+    for (const { source, ack } of socket.resets())
+      this.#awaited.get(source)?.check.answered(ack - this.#ackBase);
+    for (const target of this.#probed) this.#conclude(target);
+    this.#probed = [];
+    this.#beganAtMs = clock.wallMs();
+    const { suspect, failing, busy, idle } = this.#queues;
+    const doubtful = this.#probeFrom(
+      suspect,
+      doubtfulProbesMax - Math.min(failingProbesMin, failing.size * 3),
+    );
+    this.#probeFrom(failing, doubtfulProbesMax - doubtful);
+    const working = this.#probeFrom(busy, workingPathsMax - Math.min(idlePathsMin, idle.size));
+    this.#probeFrom(idle, workingPathsMax - working);
+  }
+
+  /** Returns the number of probes. The last path may exceed `probesMax` by its own. */
+  #probeFrom(queue: ReadonlySet<Target>, probesMax: number): number {
+    let probes = 0;
+    for (const target of queue) {
+      if (probes >= probesMax) break;
+      const { path, check } = target;
+      const sizes = check.begin(path.fullBytes);
+      if (path.ends) this.#send(target, path.ends, sizes);
+      else check.answered(this.#options.meshBytes(path.remote.name));
+      this.#probed.push(target);
+      probes += sizes.length;
+    }
+    return probes;
+  }
+
+  #send(target: Target, { source, destinations }: PathEnds, sizes: readonly number[]): void {
+    const destination = destinations[target.block % destinations.length] ?? source;
+    const { window } = probeMarks(target.path.remote.name);
+    this.#awaited.set(destination, target);
+    target.errno = undefined;
+    for (const bytes of sizes) {
+      try {
+        this.#options.socket.send({
+          source,
+          destination,
+          ...probePorts,
+          window,
+          bytes,
+          ack: this.#ackBase + bytes,
+        });
+        this.#probes++;
+      } catch (error) {
+        target.errno = refusedErrno(error);
+        if (target.errno === undefined) throw error;
+      }
+    }
+  }
+
+  #conclude(target: Target): void {
+    const { path, check } = target;
+    const before = check.fault?.cause;
+    // The mesh's probes stop while the other agent restarts.
+    check.end(check.hasWorked && path.ends ? missedTurnsMax : path.startTurns, this.#beganAtMs);
+    if (check.missedTurns === 0) target.block++;
+    const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
+    if (!isDoubtful) target.excuse = undefined;
+    else target.excuse = target.errno === "EPERM" ? outputFiltered : this.#options.excuse(path);
+    // When the excuse ends, the path gets the time of a new one.
+    if (target.excuse !== undefined) target.check = new PathCheck();
+    this.#enqueue(target, true);
+    if (target.check.fault?.cause !== before) this.#options.onChange(path.remote.name);
+  }
+
+  /** A target that stays in its queue keeps its place, unless it had its turn and is no suspect. */
+  #enqueue(target: Target, hadTurn = false): void {
+    const name = this.#queueOf(target);
+    for (const [each, queue] of Object.entries(this.#queues))
+      if (each !== name || (hadTurn && name !== "suspect")) queue.delete(target);
+    this.#queues[name].add(target);
+  }
+
+  #queueOf({ check, path }: Target): QueueName {
+    if (check.fault) return "failing";
+    if (check.missedTurns > 0) return "suspect";
+    return this.#busyNodes.has(path.remote.name) ? "busy" : "idle";
+  }
+}
+
+function canAnswer({ ends, remote }: MonitoredPath): boolean {
+  return ends === undefined || remote.answersProbes === true;
+}
+
+function newTarget(path: MonitoredPath): Target {
+  const excuse = canAnswer(path) ? undefined : "its release answers no probes";
+  return { path, check: new PathCheck(), block: 0, excuse };
+}

@@ -7,6 +7,7 @@ import type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 import type { MesosBackend } from "./consul/mesos-backend.ts";
 import type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 import type { FollowLog } from "./consul/routes/monitor.ts";
+import type { AddressBackend } from "./heddle/addresses.ts";
 import type { BgpBackend } from "./heddle/bgp.ts";
 import type {
   AuthorityBackend,
@@ -53,6 +54,7 @@ export interface ServerBackends {
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
   readonly fabric?: FabricBackend;
+  readonly addresses?: AddressBackend;
   readonly authorities?: AuthorityBackend;
   readonly recovery?: RecoveryBackend;
   readonly policies?: PolicyBackend;

@@ -120,7 +120,7 @@ describe("/v1/heddle", () => {
       calls.push(spec);
       return network;
     },
-    labelNetwork: async () => network,
+    updateNetwork: async () => network,
     deleteNetwork: async (name, options) => {
       calls.push([name, options]);
       throw new FabricError("IPAM_NETWORK_IN_USE", "in use", { details: { name } });

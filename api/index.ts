@@ -35,6 +35,13 @@ export { txnBytesMax } from "./consul/routes/txn.ts";
 export { packSnapshot, snapshotBytesMax, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export { warningsMax } from "./consul/warnings.ts";
 export { createApi } from "./create-api.ts";
+export type {
+  AddressBackend,
+  AddressHolder,
+  ContainerFilter,
+  ContainerList,
+  NodeDetails,
+} from "./heddle/addresses.ts";
 export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
 export { needsMax } from "./heddle/discover.ts";
 export { heartbeatMs, streamsMax } from "./heddle/event-stream.ts";
@@ -42,6 +49,7 @@ export type {
   AuthorityBackend,
   AuthorityStatus,
   ComponentStatus,
+  CountedPool,
   FabricBackend,
   JoinTokenInfo,
   LocalBackend,
@@ -53,7 +61,8 @@ export type {
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
 export type * from "./heddle/fabric-status.ts";
-export type { Container, NamedLease } from "./heddle/lease-shapes.ts";
+export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
+export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export { type CheckShape, type FabricNode, nodeOf } from "./heddle/shapes.ts";

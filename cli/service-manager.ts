@@ -35,12 +35,21 @@ export function startingUnits(): readonly string[] {
 
 /** Returns when the unit has stopped. @throws DAEMON_STOP_FAILED */
 export function stopUnit(unit: string): void {
-  const { status, stderr, error } = spawnSync("systemctl", ["stop", "--", unit], { encoding: "utf8" });
+  change("stop", unit);
+}
+
+/** Keeps the unit from starting at boot. @throws DAEMON_STOP_FAILED */
+export function disableUnit(unit: string): void {
+  change("disable", unit);
+}
+
+function change(verb: "stop" | "disable", unit: string): void {
+  const { status, stderr, error } = spawnSync("systemctl", [verb, "--", unit], { encoding: "utf8" });
   if (status === 0) return;
   const reason = error?.message ?? stderr.trim().split("\n")[0];
   throw new FabricError(
     "DAEMON_STOP_FAILED",
-    `stop ${unit}: ${reason}; run \`systemctl stop ${unit}\` as root`,
+    `${verb} ${unit}: ${reason}; run \`systemctl ${verb} ${unit}\` as root`,
   );
 }
 

@@ -40,6 +40,7 @@ export const controlService: Definitions = {
   claimStatic: define(Control.method.claimStatic),
   releaseStatic: define(Control.method.releaseStatic),
   relinquish: define(Control.method.relinquish),
+  leave: define(Control.method.leave),
   restate: define(Control.method.restate),
   askNode: define(Control.method.askNode),
   http: define(Control.method.http),

@@ -11,6 +11,7 @@ export type {
 export { controlBlockSource, relinquishNodeLease } from "./agent/control-block-source.ts";
 export { ControlClient } from "./agent/control-client.ts";
 export type { RegistrationSource } from "./agent/registration-sync.ts";
+export { reportDeparture } from "./agent/report-departure.ts";
 export { type CachedView, storeViewCache, type ViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";

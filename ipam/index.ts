@@ -13,18 +13,21 @@ export {
 export type { BlockSource, EmptyBlocksRequest } from "./block-source.ts";
 export { type BootClock, systemBootClock } from "./boot-clock.ts";
 export { ipamLimits } from "./limits.ts";
-export { type LeaseJournal, NodeIpam, storeLeaseJournal } from "./node/index.ts";
+export { type LeaseJournal, NodeIpam, type Shortage, storeLeaseJournal } from "./node/index.ts";
 export {
   type AddressLease,
   type BlockClaim,
+  changeNetwork,
   defineNetwork,
   drawPool,
   familiesOf,
   type Isolation,
   ipamKeys,
   isDefaultRoute,
+  isUsable,
   type LabelChanges,
   type LeaseOwner,
+  type NetworkChanges,
   type NetworkRecord,
   type NetworkSpec,
   type NodeLease,

@@ -53,6 +53,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/coordinate/update": { body: { Node: "n1", Segment: "new", Coord: coordinate } },
     "/v1/health/node/*": node,
     "/v1/health/state/*": { rest: "any" },
+    "/v1/heddle/addresses/*": { rest: "127.0.0.1" },
     "/v1/heddle/bgp/peers": { body: { name } },
     "/v1/heddle/discover": { query: "?need=/all" },
     "/v1/heddle/explain": { query: "?name=example.org" },

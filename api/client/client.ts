@@ -12,10 +12,11 @@ import {
 import { pipeline } from "node:stream/promises";
 import { FabricError, isErrorCode, messageOf } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
-import type { LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { LabelChanges, NetworkChanges, NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
 import type { ConsulRoots } from "../consul/routes/connect-ca.ts";
 import type {
   AuthorityStatus,
+  CountedPool,
   JoinTokenInfo,
   NewJoinToken,
   ProcessStatus,
@@ -87,7 +88,11 @@ export class ApiClient {
   }
 
   labelNetwork(name: string, labels: LabelChanges): Promise<NetworkRecord> {
-    return this.json("PUT", `/v1/heddle/networks/${encodeURIComponent(name)}`, { labels });
+    return this.updateNetwork(name, { labels });
+  }
+
+  updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord> {
+    return this.json("PUT", `/v1/heddle/networks/${encodeURIComponent(name)}`, changes);
   }
 
   async deleteNetwork(name: string, options: { readonly force?: boolean } = {}): Promise<void> {
@@ -97,7 +102,7 @@ export class ApiClient {
     );
   }
 
-  poolUse(network?: string): Promise<readonly PoolUse[]> {
+  poolUse(network?: string): Promise<readonly CountedPool[]> {
     return this.json("GET", `/v1/heddle/ipam${network ? `?network=${encodeURIComponent(network)}` : ""}`);
   }
 

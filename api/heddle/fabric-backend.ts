@@ -4,11 +4,21 @@
  */
 
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
-import type { LabelChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
+import type { NetworkChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
 import type { NamedLease } from "./lease-shapes.ts";
+import type { Leave } from "./leave.ts";
 import type { FabricNode } from "./shapes.ts";
 import type { Trace, TraceRequest } from "./trace.ts";
+
+/** The claims of a pool, with the counts that its nodes report. */
+export interface CountedPool extends PoolUse {
+  readonly used: string;
+  readonly quarantined: string;
+  readonly free: string;
+  /** Nodes with addresses of the pool but without a current report. */
+  readonly unobserved: readonly string[];
+}
 
 /** Address plan and fabric nodes; present on servers. */
 export interface FabricBackend {
@@ -16,11 +26,11 @@ export interface FabricBackend {
   /** @throws IPAM_NETWORK_INVALID, IPAM_NETWORK_EXISTS */
   createNetwork(spec: NetworkSpec): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
-  labelNetwork(name: string, changes: LabelChanges): Promise<NetworkRecord>;
+  updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord>;
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE */
   deleteNetwork(name: string, options: { readonly force: boolean }): Promise<void>;
   /** Usage of one network's pools, or of all. @throws IPAM_NETWORK_NOT_FOUND */
-  poolUse(network: string | undefined): Promise<readonly PoolUse[]>;
+  poolUse(network: string | undefined): Promise<readonly CountedPool[]>;
   nodes(): Promise<readonly FabricNode[]>;
   /** @throws IPAM_NODE_NOT_FOUND */
   forgetNode(name: string, options: { readonly force: boolean }): Promise<void>;
@@ -147,6 +157,8 @@ export interface LocalBackend {
   leases(): Promise<readonly NamedLease[]>;
   /** Returns what a purge would remove from the kernel, one line per step in the format of ip(8). */
   purgePlan(): Promise<readonly string[]>;
+  /** Present only on an agent's local socket. */
+  readonly leave?: Leave;
   /** Explains the answer of this node's DNS to a question; absent on a process without DNS. @throws DNS_INVALID_NAME */
   explain?(question: ExplainQuestion): Promise<Explanation>;
   /** Follows a connection between two ends; absent on a process without a network. @throws DAEMON_TRACE_END */

@@ -58,6 +58,12 @@ const poolUse = z
     network: z.string(),
     pool: z.string(),
     size: z.string().describe("Number of addresses that containers can get, in decimal."),
+    used: z.string().describe("Number of them that are assigned, according to the nodes' reports."),
+    quarantined: z.string(),
+    free: z.string().describe("Includes the free addresses in the blocks of every node."),
+    unobserved: z
+      .array(z.string())
+      .describe("Nodes without a current report. They count with their last one, or as empty."),
     blockPrefix: z.int(),
     blocks: z.string(),
     blocksClaimed: z.int(),
@@ -114,11 +120,17 @@ export function fabricOperations(fabric: FabricBackend): readonly Operation[] {
       needs: "operator:write",
       method: "PUT",
       path: "/v1/heddle/networks/{name}",
-      summary: "Sets labels of a network. `null` removes a label, and labels that are not named stay.",
+      summary:
+        "Adds pools to a network, and sets its labels. `null` removes a label, and labels that are not named stay.",
       argument: { description: "Name of the network." },
-      body: z.strictObject({ labels: z.record(labelText, labelText.nullable()) }),
+      body: z
+        .strictObject({
+          labels: z.record(labelText, labelText.nullable()).exactOptional(),
+          pools: networkSpec.shape.pools.exactOptional().describe("Pools to add. Existing ones stay."),
+        })
+        .refine(({ labels, pools }) => labels ?? pools, "Give labels or pools"),
       answers: { 200: { description: "The network.", schema: network } },
-      handle: async (call, { body }) => json(call, await fabric.labelNetwork(call.rest, body.labels)),
+      handle: async (call, { body }) => json(call, await fabric.updateNetwork(call.rest, body)),
     }),
     operation({
       id: "deleteNetwork",

@@ -7,6 +7,7 @@ import type { RouteBackends } from "../access/route-backends.ts";
 import type { SelfInfo } from "../agent/agent-backend.ts";
 import type { ReadContext } from "../blocking/blocking.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
+import { addressOperations } from "./addresses.ts";
 import { bgpOperations } from "./bgp.ts";
 import { checksOperation } from "./checks.ts";
 import { discoverOperation } from "./discover.ts";
@@ -16,6 +17,7 @@ import { fabricOperations, localOperations } from "./fabric.ts";
 import type { LocalBackend } from "./fabric-backend.ts";
 import { exportOperations, linkOperations } from "./federation.ts";
 import { kvOperations } from "./kv.ts";
+import { leaveOperation } from "./leave.ts";
 import type { Operation } from "./operation.ts";
 import { policyOperations } from "./policy.ts";
 import { recoveryOperations } from "./recovery.ts";
@@ -35,6 +37,7 @@ export interface OperationParts {
 
 export const onEveryProcess: readonly ((local: LocalBackend | undefined) => readonly Operation[])[] = [
   (local) => localOperations(local),
+  (local) => [leaveOperation(local?.leave)],
   (local) => [explainOperation(local)],
   (local) => [traceOperation(local)],
 ];
@@ -51,6 +54,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ context }) => kvOperations(context),
   ({ context }) => [discoverOperation(context), checksOperation(context)],
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
+  ({ context, backends: { addresses } }) => (addresses ? addressOperations(context, addresses) : []),
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),

@@ -1,5 +1,6 @@
-/** Schemas of a container and of the lease of an address. */
+/** The leases of a node with their holders. */
 import * as z from "zod";
+import { familyOf } from "../../base/addr/index.ts";
 import type { AddressLease } from "../../ipam/index.ts";
 import { models } from "./shapes.ts";
 
@@ -20,7 +21,11 @@ export const leaseShape = z
     epoch: z.int(),
     allocatedAtMs: z.int(),
     isStatic: z.boolean(),
-    holder: z.enum(["container", "node"]).describe("`node`: the source address of the host's own packets."),
+    holder: z
+      .enum(["container", "node", "gateway"])
+      .describe(
+        "`node`: the source of the host's own packets. `gateway`: on the bridge of another CNI plugin.",
+      ),
     container: containerShape.exactOptional().describe("Absent until Docker has started the container."),
   })
   .register(models, { id: "Lease" });
@@ -28,6 +33,23 @@ export const leaseShape = z
 export type Container = Readonly<z.infer<typeof containerShape>>;
 
 export interface NamedLease extends AddressLease {
-  readonly holder: "container" | "node";
+  readonly holder: "container" | "node" | "gateway";
   readonly container?: Container;
+}
+
+/** Groups the leases of containers: one entry per container and network, sorted by name. */
+export function attachedContainers(leases: readonly NamedLease[]) {
+  const groups = Map.groupBy(
+    leases.filter(({ holder }) => holder === "container"),
+    ({ network, container, ip }) => `${container?.name ?? "~"} ${container?.id ?? ip} ${network}`,
+  );
+  return [...groups]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .flatMap(([, own]) => {
+      const [first] = own;
+      if (!first) return [];
+      const { network, container, allocatedAtMs: sinceMs } = first;
+      const addresses: string[] = own.map(({ ip }) => ip).sort((a, b) => familyOf(a) - familyOf(b));
+      return [{ network, addresses, ...(container && { container }), sinceMs }];
+    });
 }

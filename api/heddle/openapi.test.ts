@@ -52,9 +52,9 @@ async function start() {
   const fabric = {
     networks: async () => [network],
     createNetwork: async () => network,
-    labelNetwork: async () => ({ ...network, labels: { stage: "dev" }, generation: 1 }),
+    updateNetwork: async () => ({ ...network, labels: { stage: "dev" }, generation: 1 }),
     deleteNetwork: async () => undefined,
-    poolUse: async () => [use],
+    poolUse: async () => [{ ...use, used: "1", quarantined: "0", free: "9", unobserved: [] }],
     nodes: async () => (started.api?.registry.nodes() ?? []).map((node) => nodeOf(node, true)),
     forgetNode: async () => undefined,
   } as unknown as FabricBackend;

@@ -70,7 +70,7 @@ async function agentsPlan(
   return running.some(({ role }) => role !== "server") ? connect(flags).purgePlan() : undefined;
 }
 
-async function stop({ role, pid }: RunningProcess): Promise<void> {
+export async function stop({ role, pid }: RunningProcess): Promise<void> {
   process.kill(pid, "SIGTERM");
   for (let waitedMs = 0; waitedMs < stopTimeoutMs; waitedMs += pollMs) {
     if (!isRunning(pid)) return;

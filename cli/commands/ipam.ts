@@ -1,50 +1,132 @@
-/** `heddle ipam show`: use of the pools, the blocks of each node, and the addresses on this node. */
-import type { ApiClient } from "../../api/index.ts";
+/** `heddle ipam show | who`: the use of the pools, the addresses on this node, and the holder of any address. */
+import type { AddressHolder, ApiClient, NamedLease } from "../../api/index.ts";
+import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
-import type { PoolUse } from "../../ipam/index.ts";
+import { printable } from "../../base/files/index.ts";
+import { ago, count, formatAge } from "../../base/text/index.ts";
+import { shortId } from "../../plugins/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
+import { fields, instanceTable, poolTable, sections } from "./address-tables.ts";
 
+/** Shows each half if it is known and permitted, and says why the other one is missing. */
 export async function show(network: string | undefined, options: RemoteOptions): Promise<void> {
   const client = connect(options);
-  const [pools, all] = await Promise.all([poolsIfKnown(client, network), client.leases()]);
-  const leases = all.filter((lease) => network === undefined || lease.network === network);
-  print(options, { pools, leases }, () => {
-    const use = table(
-      ["NETWORK", "POOL", "ADDRESSES", "BLOCKS", "CLAIMED", "NODES"],
-      pools.map(({ network: name, pool, size, blocks, blockPrefix, blocksClaimed, byNode }) => [
-        name,
-        pool,
-        size,
-        `${blocks} × /${blockPrefix}`,
-        blocksClaimed,
-        byNode.map((holder) => `${holder.node}:${holder.blocks.length}`).join(" "),
-      ]),
-    );
-    if (leases.length === 0) return `${use}\n\nno container on this node has an address`;
-    const blockTable = table(
-      ["ADDRESS", "NETWORK", "CONTAINER", "INTERFACE", "SINCE"],
-      leases.map(({ ip, network: name, owner, allocatedAtMs }) => [
-        ip,
-        name,
-        owner.containerId.slice(0, 12),
-        owner.ifname,
-        new Date(allocatedAtMs).toISOString(),
-      ]),
-    );
-    return `${use}\n\n${blockTable}`;
+  const [ofFabric, ofNode] = await Promise.all([attempt(client.poolUse(network)), attempt(client.leases())]);
+  if (ofFabric instanceof Error && ofNode instanceof Error) throw ofFabric;
+  const pools = ofFabric instanceof Error ? undefined : ofFabric;
+  const own = ofNode instanceof Error ? undefined : ofNode;
+  const leases = own?.filter((lease) => network === undefined || lease.network === network);
+  if (ofFabric instanceof Error) note("the pools of the fabric are", ofFabric, "operator:read");
+  if (ofNode instanceof Error) note("the addresses on this node are", ofNode, "agent:read");
+  const missing = [...(pools ? [] : ["pools"]), ...(leases ? [] : ["leases"])];
+  print(options, { pools: pools ?? [], leases: leases ?? [], ...(missing.length > 0 && { missing }) }, () =>
+    sections(pools && poolTable(pools), leases && leaseTable(leases)),
+  );
+}
+
+export async function who(address: string, options: RemoteOptions): Promise<void> {
+  const client = connect(options);
+  const ip = parseIp(address);
+  const found = await attempt(client.json<AddressHolder>("GET", `/v1/heddle/addresses/${ip}`));
+  const holder = found instanceof Error ? await onThisNode(client, ip, found) : found;
+  print(options, holder, () => describe(holder));
+}
+
+/** @throws the failure of the fabric's look-up, unless this node has the address */
+async function onThisNode(client: ApiClient, ip: Ip, failure: Error): Promise<AddressHolder> {
+  const lease = (await client.leases().catch(() => [])).find((each) => each.ip === ip);
+  if (!lease) throw failure;
+  note("the services of the address are", failure, "operator:read");
+  const { holder: kind, network, pool, container, allocatedAtMs: sinceMs } = lease;
+  const { node } = await client.status();
+  return { address: ip, kind, node, network, pool, ...(container && { container }), sinceMs, services: [] };
+}
+
+/** Returns the error if no server responds or the token lacks the right. */
+function attempt<T>(request: Promise<T>): Promise<T | Error> {
+  return request.catch((error: unknown) => {
+    if (isFabricError(error, "CONTROL_UNAVAILABLE") || isFabricError(error, "REGISTRY_PERMISSION_DENIED"))
+      return error;
+    throw error;
   });
 }
 
-/** Only servers know the pools. Without a server the command still shows the addresses on this node. */
-async function poolsIfKnown(client: ApiClient, network: string | undefined): Promise<readonly PoolUse[]> {
-  try {
-    return await client.poolUse(network);
-  } catch (error) {
-    if (!isFabricError(error, "CONTROL_UNAVAILABLE")) throw error;
-    process.stderr.write(`heddle: ${error.message}; showing only the addresses on this node\n`);
-    return [];
+function note(subject: string, error: Error, right: string): void {
+  const why = isFabricError(error, "REGISTRY_PERMISSION_DENIED")
+    ? `hidden: the token lacks ${right}; set HEDDLE_TOKEN to one that has it`
+    : `not shown: ${error.message}`;
+  process.stderr.write(`heddle: ${subject} ${why}\n`);
+}
+
+function leaseTable(leases: readonly NamedLease[]): string {
+  if (leases.length === 0) return "no container on this node has an address";
+  const unnamed = { node: "(this node)", gateway: "(gateway)", container: "(name not known)" };
+  return table(
+    ["ADDRESS", "NETWORK", "CONTAINER", "ID", "INTERFACE", "AGE"],
+    leases.map(({ ip, network, holder = "container", container, owner, allocatedAtMs }) => {
+      const isDocker = container ? container.runtime === "docker" : owner.containerId.startsWith("docker-");
+      // An agent of an earlier release sends no names.
+      const id = container?.id ?? (holder === "container" && !isDocker ? owner.containerId : undefined);
+      return [
+        ip,
+        network,
+        container?.name ?? unnamed[holder],
+        id && shortId(id),
+        // Docker chooses the interface's name without telling its drivers.
+        isDocker || holder === "gateway" ? undefined : owner.ifname,
+        formatAge(Date.now() - allocatedAtMs),
+      ];
+    }),
+  );
+}
+
+function describe(holder: AddressHolder): string {
+  const { address, kind, node, network, pool, block, container, sinceMs, services } = holder;
+  const details = fields([
+    ["id", container && `${container.id} (${container.runtime})`],
+    ["node", node],
+    ["network", network],
+    [network === undefined ? "range" : "pool", pool && (block ? `${pool}, block ${block}` : pool)],
+    ["assigned", sinceMs === undefined ? undefined : ago(Date.now() - sinceMs)],
+  ]);
+  const heading = `${address} ${printable(verdict(holder))}`;
+  const none = kind === "container" ? "no services" : undefined;
+  return sections(
+    [heading, details].filter(Boolean).join("\n"),
+    services.length > 0 ? instanceTable(services) : none,
+  );
+}
+
+function verdict({ kind, node, network, container, service, services, reason }: AddressHolder): string {
+  switch (kind) {
+    case "container":
+      return container
+        ? `is container ${container.name} on ${node}`
+        : `is a Docker container on ${node}; its name is not known`;
+    case "node":
+      return network === undefined
+        ? `is node ${node}`
+        : `is node ${node}: the source of its own packets to containers`;
+    case "gateway":
+      return network === undefined
+        ? "is the containers' gateway, on every node"
+        : `is a gateway of network ${network}`;
+    case "service":
+      return `is the address of service ${service}, which has ${count(services.length, "instance")}`;
+    case "quarantined":
+      return `is in quarantine on ${node}: a container released it a moment ago`;
+    case "reserved":
+      return "is reserved: an edge of its pool, or in an excluded range";
+    case "free":
+      return "is free";
+    case "outside":
+      return "is outside of the fabric";
+    case "unobserved":
+      return `belongs to node ${node}; its holder was not observed: ${reason}`;
+    default:
+      return kind satisfies never;
   }
 }

@@ -1,8 +1,9 @@
 /** `heddle network create | update | ls | rm`. */
 
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
-import type { NetworkSpec } from "../../ipam/index.ts";
+import type { NetworkRecord, NetworkSpec } from "../../ipam/index.ts";
 import { type BackendName, backendOf } from "../../overlay/index.ts";
 import { isLabelKey, type Labels } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
@@ -11,10 +12,14 @@ import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 
-interface CreateOptions extends RemoteOptions {
+interface PoolOptions {
+  readonly pool?: readonly string[];
+  readonly blockPrefix?: readonly string[];
+}
+
+interface CreateOptions extends RemoteOptions, PoolOptions {
   readonly pool: readonly string[];
   readonly backend?: BackendName;
-  readonly blockPrefix?: readonly string[];
   readonly mtu?: string;
   readonly masquerade: boolean;
   readonly policy: "isolated" | "open" | "internal";
@@ -27,15 +32,10 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const warnings = options.http === undefined ? poolWarnings(options.pool) : [];
   const network = await connect(options).createNetwork(specOf(name, options));
   for (const warning of warnings) process.stderr.write(`heddle: ${warning}\n`);
-  print(
-    options,
-    network,
-    () =>
-      `created network ${network.name}: ${network.pools.map(({ cidr, blockPrefix }) => `${cidr} in blocks of /${blockPrefix}`).join(", ")}`,
-  );
+  print(options, network, () => `created network ${network.name}: ${showPools(network)}`);
 }
 
-interface UpdateOptions extends RemoteOptions {
+interface UpdateOptions extends RemoteOptions, PoolOptions {
   readonly label?: readonly string[];
   readonly removeLabel?: readonly string[];
 }
@@ -44,8 +44,10 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const { label = [], removeLabel = [] } = options;
   const fail = (why: string) =>
     new FabricError("CLI_USAGE", `update network ${JSON.stringify(name)}: ${why}`);
-  if (label.length + removeLabel.length === 0)
-    throw fail("nothing to change; give --label or --remove-label");
+  const pools = poolSpecs(`update network ${JSON.stringify(name)}`, options);
+  const hasLabels = label.length + removeLabel.length > 0;
+  if (!hasLabels && pools.length === 0)
+    throw fail("nothing to change; give --pool, --label or --remove-label");
   const added = keyValues("--label", label);
   for (const key of removeLabel) {
     if (!isLabelKey(key))
@@ -53,11 +55,35 @@ export async function update(name: string, options: UpdateOptions): Promise<void
     if (Object.hasOwn(added, key)) throw fail(`label ${key} is both set and removed; omit one`);
   }
   const removed = Object.fromEntries(removeLabel.map((key) => [key, null]));
-  const network = await connect(options).labelNetwork(name, { ...added, ...removed });
-  print(options, network, () => `updated network ${name}: ${showLabels(network.labels) ?? "no labels"}`);
+  const client = connect(options);
+  const known = pools.length > 0 ? (await client.networks()).flatMap((each) => each.pools) : [];
+  const fresh = pools.map(({ cidr }) => cidr).filter((cidr) => !known.some((pool) => pool.cidr === cidr));
+  const warnings = options.http === undefined ? poolWarnings(fresh) : [];
+  const network = await client.updateNetwork(name, {
+    ...(hasLabels && { labels: { ...added, ...removed } }),
+    ...(pools.length > 0 && { pools }),
+  });
+  for (const warning of warnings) process.stderr.write(`heddle: ${warning}\n`);
+  if (fresh.length > 0)
+    process.stderr.write(
+      "heddle: restart containers that are in several networks, so that they get a route to the new pool\n",
+    );
+  const changed = [
+    ...(pools.length > 0 ? [showPools(network)] : []),
+    ...(hasLabels ? [showLabels(network.labels) ?? "no labels"] : []),
+  ];
+  print(options, network, () => `updated network ${name}: ${changed.join("; ")}`);
 }
 
-function showLabels(labels: Labels = {}): string | undefined {
+function showPools({ pools }: NetworkRecord): string {
+  return pools.map(({ cidr, blockPrefix }) => `${cidr} in blocks of /${blockPrefix}`).join(", ");
+}
+
+export function isAdvertised(network: NetworkRecord): boolean {
+  return network.advertise || backendOf(network)?.usesBgp === true;
+}
+
+export function showLabels(labels: Labels = {}): string | undefined {
   return (
     Object.entries(labels)
       .map(([key, value]) => `${key}=${value}`)
@@ -70,16 +96,16 @@ export async function list(options: RemoteOptions): Promise<void> {
   print(options, networks, () =>
     table(
       ["NAME", "POOLS", "BLOCKS", "BACKEND", "MTU", "MASQUERADE", "POLICY", "ADVERTISED", "LABELS"],
-      networks.map(({ name, pools, backend, mtu, masquerade, policy, advertise, labels }) => [
-        name,
-        pools.map(({ cidr }) => cidr).join(" "),
-        pools.map(({ blockPrefix }) => `/${blockPrefix}`).join(" "),
-        backend,
-        mtu,
-        masquerade ? "yes" : "no",
-        policy,
-        advertise || backendOf({ backend })?.usesBgp ? "yes" : "no",
-        showLabels(labels),
+      networks.map((network) => [
+        network.name,
+        network.pools.map(({ cidr }) => cidr).join(" "),
+        network.pools.map(({ blockPrefix }) => `/${blockPrefix}`).join(" "),
+        network.backend,
+        network.mtu,
+        network.masquerade ? "yes" : "no",
+        network.policy,
+        isAdvertised(network) ? "yes" : "no",
+        showLabels(network.labels),
       ]),
     ),
   );
@@ -96,7 +122,7 @@ export async function remove(name: string, options: RemoveOptions): Promise<void
 
 function specOf(
   name: string,
-  { pool, backend, blockPrefix = [], mtu, masquerade, policy, advertise, encrypt, label }: CreateOptions,
+  { backend, mtu, masquerade, policy, advertise, encrypt, label, ...rest }: CreateOptions,
 ): NetworkSpec {
   if (encrypt && backend !== undefined && backend !== "auto" && backend !== "wireguard") {
     throw new FabricError(
@@ -104,21 +130,9 @@ function specOf(
       `create network ${JSON.stringify(name)}: backend ${backend} does not encrypt; omit --backend or --encrypt`,
     );
   }
-  if (blockPrefix.length > 0 && blockPrefix.length !== pool.length) {
-    throw new FabricError(
-      "CLI_USAGE",
-      `create network ${JSON.stringify(name)}: ${pool.length} pools and ${blockPrefix.length} block prefixes; give one --block-prefix per pool, or none`,
-    );
-  }
-  const pools = pool.map((cidr, i) => {
-    const length = blockPrefix[i];
-    return length === undefined
-      ? { cidr }
-      : { cidr, blockPrefix: wholeNumber("--block-prefix", length, 0, 128) };
-  });
   return {
     name,
-    pools,
+    pools: poolSpecs(`create network ${JSON.stringify(name)}`, rest),
     ...(backend && { backend }),
     ...(encrypt && { backend: "wireguard" }),
     masquerade,
@@ -127,4 +141,20 @@ function specOf(
     ...(label && { labels: keyValues("--label", label) }),
     ...(mtu !== undefined && { mtu: wholeNumber("--mtu", mtu, 1, 65_535) }),
   };
+}
+
+/** @throws CLI_USAGE */
+function poolSpecs(action: string, { pool = [], blockPrefix = [] }: PoolOptions): NetworkSpec["pools"] {
+  if (blockPrefix.length > 0 && blockPrefix.length !== pool.length) {
+    throw new FabricError(
+      "CLI_USAGE",
+      `${action}: ${count(pool.length, "pool")} and ${count(blockPrefix.length, "block prefix")}; give one --block-prefix per pool, or none`,
+    );
+  }
+  return pool.map((cidr, i) => {
+    const length = blockPrefix[i];
+    return length === undefined
+      ? { cidr }
+      : { cidr, blockPrefix: wholeNumber("--block-prefix", length, 0, 128) };
+  });
 }

@@ -8,11 +8,21 @@ export function defineIpam(program: Command): void {
     define(
       ipam,
       "show",
-      "show pools, the blocks of each node and the addresses on this node",
+      "show how full the pools are, the blocks of each node and the addresses on this node",
       "heddle ipam show",
       "heddle ipam show default",
     ),
   )
     .argument("[network]", "name of a network (default: all networks)")
     .action(async (name, options) => (await import("../commands/ipam.ts")).show(name, options));
+  remote(
+    define(
+      ipam,
+      "who",
+      "show who has an address anywhere in the fabric: a container, a node or a service",
+      "heddle ipam who 10.20.3.7",
+    ),
+  )
+    .argument("<address>", "IPv4 or IPv6 address")
+    .action(async (address, options) => (await import("../commands/ipam.ts")).who(address, options));
 }

@@ -55,17 +55,30 @@ export function defineNetwork(program: Command): void {
     define(
       network,
       "update",
-      "change the labels of a network",
+      "add pools to a network, or change its labels",
+      "heddle network update shop --pool 10.30.0.0/16",
       "heddle network update shop --label stage=prod --remove-label team",
     ),
   )
     .argument("<name>", "name of the network")
+    .option("--pool <cidr...>", "address pools to add; running containers keep their addresses")
+    .option("--block-prefix <length...>", "prefix length of the blocks assigned to nodes, one per added pool")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
     .action(async (name, options) => (await import("../commands/network.ts")).update(name, options));
   remote(define(network, "ls", "list networks", "heddle network ls")).action(async (options) =>
     (await import("../commands/network.ts")).list(options),
   );
+  remote(
+    define(
+      network,
+      "show",
+      "show a network with its pools, policies, nodes and containers",
+      "heddle network show default",
+    ),
+  )
+    .argument("<name>", "name of the network")
+    .action(async (name, options) => (await import("../commands/network-show.ts")).show(name, options));
   remote(define(network, "rm", "delete an unused network", "heddle network rm shop"))
     .argument("<name>", "name of the network")
     .option(

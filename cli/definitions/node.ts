@@ -1,6 +1,6 @@
 /** `heddle node`. */
 import type { Command } from "commander";
-import { define, remote } from "./options.ts";
+import { define, remote, runDirOption } from "./options.ts";
 
 export function defineNode(program: Command): void {
   const node = define(program, "node", "manage the nodes of the fabric", "heddle node ls");
@@ -15,6 +15,27 @@ export function defineNode(program: Command): void {
   )
     .option("--history", "list the previous paths too, with time and reason")
     .action(async (options) => (await import("../commands/node-list.ts")).list(options));
+  remote(
+    define(
+      node,
+      "show",
+      "show a node with its certificate, blocks, containers, services and checks",
+      "heddle node show",
+      "heddle node show node-3",
+    ),
+  )
+    .argument("[name]", "name of the node (default: this node)")
+    .action(async (name, options) => (await import("../commands/node-show.ts")).show(name, options));
+  define(
+    node,
+    "leave",
+    "take this node out of the fabric: free its blocks, then stop and disable its agent (as root on the node)",
+    "heddle node leave",
+  )
+    .addOption(runDirOption("directory of the local sockets"))
+    .option("--force", "disconnect the containers that are still attached")
+    .option("--json", "print JSON")
+    .action(async (options) => (await import("../commands/node-leave.ts")).leave(options));
   remote(
     define(
       node,

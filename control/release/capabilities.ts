@@ -45,6 +45,7 @@ const features = {
     isUsed: (use) => use.hasRelayList,
     isServerOnly: true,
   },
+  "node-leave": { title: "nodes that leave by themselves", since: "0.4.0", isServerOnly: true },
   "node-peers": {
     title: "policies that select nodes",
     since: "0.3.0",

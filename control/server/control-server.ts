@@ -55,6 +55,8 @@ export interface ControlServerOptions {
   readonly registry: RegistryReads;
   readonly writer: RegistryWrites;
   readonly pools: PoolService;
+  /** Removes a node at its own request; absent: such requests are refused. */
+  readonly leave?: (node: string, epoch: number) => Promise<void>;
   readonly store: Store;
   /** Serves HTTP API requests forwarded by agents. */
   readonly http: HttpHandler;
@@ -119,12 +121,13 @@ export class ControlServer {
     this.#hub = new ViewHub(sources, clock, limits);
     this.#grpc = this.#newGrpc({ isAuthenticated: true });
     const log = (event: ControlServerEvent) => options.log?.(event);
-    const { pools, http, httpStream } = options;
+    const { pools, leave, http, httpStream } = options;
     serveCalls(this.#grpc, {
       pools,
+      leave,
       http,
       httpStream,
-      ask: (target, json) => askNode(this.#table, target, json),
+      ask: (target, json) => this.askNode(target, json),
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
       log: (method, error) => log({ kind: "callFailed", method, error }),
@@ -175,6 +178,11 @@ export class ControlServer {
     this.#plain.push(listener);
     if (isExposed(address)) this.#options.log?.({ kind: "exposed", address: listener.address });
     return listener.address;
+  }
+
+  /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */
+  askNode(node: string, json: string): Promise<string> {
+    return askNode(this.#table, node, json);
   }
 
   /** Asks all agents of this server to return empty blocks, and waits for `emptyBlocksWaitMs`. */

@@ -199,6 +199,12 @@ export class CertificateIssuer {
     return (await this.#read(issuedPrefix + node)) !== undefined;
   }
 
+  /** Returns the end of the node's last certificate; undefined if none is on record. */
+  async validUntilMs(node: string): Promise<number | undefined> {
+    const item = await this.#read(issuedPrefix + node);
+    return item && decode<IssuedRecord>(item).untilMs;
+  }
+
   /** Forgets the node's key, so that the node needs a join token to return. */
   async forget(node: string): Promise<void> {
     await this.#store.txn({ success: [{ op: "delete", key: issuedPrefix + node }] });

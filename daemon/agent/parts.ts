@@ -7,7 +7,7 @@ import type { AgentPart } from "./agent-part.ts";
 import { bgpPart } from "./bgp/part.ts";
 import { cniPart } from "./cni/part.ts";
 import { connectionPart, rightsPart } from "./connection/part.ts";
-import { containerNamesPart } from "./containers/part.ts";
+import { blocksPart, containerNamesPart } from "./containers/part.ts";
 import { dataplanePart } from "./dataplane/part.ts";
 import { catalogPart, dnsPart } from "./dns/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
@@ -15,6 +15,7 @@ import { containersPart, dockerDriverPart } from "./docker/part.ts";
 import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
 import { httpPart } from "./http/part.ts";
+import { leavePart } from "./leave/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { policyPart } from "./policy/part.ts";
@@ -39,6 +40,7 @@ export const agentParts: readonly AgentPart[] = [
   // Its start finds the host's own ranges, so it precedes every part that adds a route.
   rangesPart,
   containerNamesPart,
+  blocksPart,
   containersPart,
   policyPart,
   flowsPart,
@@ -46,6 +48,7 @@ export const agentParts: readonly AgentPart[] = [
   bgpPart,
   pathsPart,
   serviceAddressesPart,
+  leavePart,
   cniPart,
   dockerDriverPart,
   catalogPart,

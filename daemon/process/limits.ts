@@ -28,6 +28,18 @@ export const reportLimits = {
   reportTxnBytes: 128 * 1024,
 } as const;
 
+/** Limits of the look-ups of addresses and containers, and the interval of a node's care for its blocks. */
+export const addressLimits = {
+  /** Maximum number of look-ups per server that wait for nodes. */
+  lookupsMax: 32,
+  /** Maximum number of nodes that one look-up asks. */
+  nodesAskedMax: 256,
+  /** Timeout for their answers. */
+  answerWaitMs: 5000,
+  /** Interval at which a node returns empty blocks, and tries a full pool again. */
+  blockReviewMs: 5000,
+} as const;
+
 /** The limits that an operator can set, grouped by the part that receives them. Absent ones have their defaults. */
 export interface ProcessLimits {
   readonly http?: Some<"bodyBytesMax" | "connectionsMax" | "keepAliveMs">;

@@ -37,10 +37,10 @@ export async function createDefaultNetwork(options: DefaultNetworkOptions): Prom
   }
   const network = (await pools.networks()).find((each) => each.name === name);
   const now = network?.pools.map(({ cidr }) => cidr) ?? [];
-  if (desired && desired.join() !== now.join())
+  if (desired && (desired.length === 0 ? now.length > 0 : desired.some((pool) => !now.includes(pool))))
     log.warn(
       { wanted: desired, now },
-      "--default-pool has no effect on an existing fabric; add a network with `heddle network create`",
+      "--default-pool has no effect on an existing fabric; add a pool with `heddle network update default --pool CIDR`",
     );
   return now;
 }

@@ -1,9 +1,11 @@
 /** The backend of the API's routes for the address plan and the nodes. Runs on servers. */
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
-import type { PoolAuthority } from "../../ipam/index.ts";
+import { changeNetwork, defineNetwork, type PoolAuthority } from "../../ipam/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
+import { countPool } from "./addresses/pool-counts.ts";
 import { assertFabricOffers } from "./releases.ts";
+import type { NodeReports } from "./reports/node-reports.ts";
 import { assertNoServiceRange } from "./service-ranges.ts";
 
 export function fabricBackend(
@@ -11,27 +13,28 @@ export function fabricBackend(
   registry: RegistryReads,
   writer: RegistryWrites,
   issuer: Pick<CertificateIssuer, "forget">,
+  reports: Pick<NodeReports, "share">,
 ): FabricBackend {
   return {
     networks: () => pools.networks(),
     async createNetwork(spec) {
-      assertNoServiceRange(spec, registry.serviceRanges);
+      assertNoServiceRange(defineNetwork(spec, 0), registry.serviceRanges, "create");
       assertFabricOffers(registry, `create network "${spec.name}"`, { networks: [spec] });
       return pools.createNetwork(spec);
     },
-    async labelNetwork(name, changes) {
+    async updateNetwork(name, changes) {
       const labels = Object.fromEntries(
-        Object.entries(changes).flatMap(([key, value]) => (value === null ? [] : [[key, value]])),
+        Object.entries(changes.labels ?? {}).flatMap(([key, value]) =>
+          value === null ? [] : [[key, value]],
+        ),
       );
       assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
-      return pools.labelNetwork(name, changes);
+      const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
+      if (network) assertNoServiceRange(changeNetwork(network, changes), registry.serviceRanges, "update");
+      return pools.updateNetwork(name, changes);
     },
     deleteNetwork: (name, options) => pools.deleteNetwork(name, options),
-    async poolUse(network) {
-      if (network !== undefined) return pools.poolUse(network);
-      const names = (await pools.networks()).map(({ name }) => name);
-      return (await Promise.all(names.map((name) => pools.poolUse(name)))).flat();
-    },
+    poolUse: async (network) => (await pools.poolUse(network)).map((use) => countPool(use, reports)),
     nodes: async () => registry.nodes().map((node) => nodeOf(node, registry.isLive(node.name))),
     async forgetNode(nameOrId, options) {
       const name = fabricNodeName(registry, nameOrId);

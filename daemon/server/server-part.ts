@@ -12,6 +12,8 @@ export interface ServerContext extends ProcessContext {
 export interface ServerHooks {
   /** Asks the agents to return their empty blocks. */
   askForEmptyBlocks?(request: EmptyBlocksRequest): Promise<void>;
+  /** Asks an agent of this server a question. One part has this hook. */
+  askNode?(node: string, json: string): Promise<string>;
 }
 
 export type ServerPart<Value = unknown> = Part<ServerContext, ServerHooks, Value>;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
-import { PoolAuthority, type UsedRange } from "../../ipam/index.ts";
+import { defineNetwork, PoolAuthority, type UsedRange } from "../../ipam/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { assertNoServiceRange, chooseServiceRanges } from "./service-ranges.ts";
@@ -52,8 +52,10 @@ describe("the ranges of service addresses", () => {
   });
 
   test("cannot be pools of a network", () => {
-    const spec = { name: "web", pools: [{ cidr: "10.96.8.0/24" }] };
-    expect(() => assertNoServiceRange(spec, [parseCidr("10.96.0.0/12")])).toThrow("service addresses");
-    expect(() => assertNoServiceRange(spec, [parseCidr("240.72.0.0/16")])).not.toThrow();
+    const spec = defineNetwork({ name: "web", pools: [{ cidr: "10.96.8.0/24" }] }, 0);
+    expect(() => assertNoServiceRange(spec, [parseCidr("10.96.0.0/12")], "create")).toThrow(
+      "service addresses",
+    );
+    expect(() => assertNoServiceRange(spec, [parseCidr("240.72.0.0/16")], "create")).not.toThrow();
   });
 });

@@ -6,9 +6,7 @@ import { type Cidr, cidrFamily, cidrOverlaps, cidrPrefix, familyBits } from "../
 import { FabricError } from "../../base/errors/index.ts";
 import { usedRanges } from "../../host/index.ts";
 import {
-  defineNetwork,
   type NetworkRecord,
-  type NetworkSpec,
   type PoolAuthority,
   reservedRanges,
   type UsedRange,
@@ -40,14 +38,17 @@ export async function chooseServiceRanges(options: ServiceRangesOptions): Promis
 }
 
 /** @throws IPAM_NETWORK_INVALID */
-export function assertNoServiceRange(spec: NetworkSpec, ranges: readonly Cidr[]): void {
-  const { name, pools } = defineNetwork(spec, 0);
+export function assertNoServiceRange(
+  { name, pools }: NetworkRecord,
+  ranges: readonly Cidr[],
+  verb: "create" | "update",
+): void {
   for (const { cidr: pool } of pools) {
     const range = ranges.find((each) => cidrOverlaps(each, pool));
     if (range)
       throw new FabricError(
         "IPAM_NETWORK_INVALID",
-        `create network ${JSON.stringify(name)}: pool ${pool} overlaps ${range}, the range of service addresses; choose another range`,
+        `${verb} network ${JSON.stringify(name)}: pool ${pool} overlaps ${range}, the range of service addresses; choose another range`,
       );
   }
 }

@@ -11,6 +11,7 @@
 import { addressCount, type Cidr, type Ip, subnetCount } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
 import type { Store } from "../../store/index.ts";
 import {
   type BlockClaim,
@@ -71,8 +72,11 @@ export class BlockClaims {
     const index = await this.#indexOf(request.network);
     const requestedPool = index.network.pools.find((pool) => pool.cidr === request.pool);
     if (!requestedPool) {
-      if (this.#refresh(index)) return { kind: "again" };
-      throw noSuchPool(index.network, request.pool);
+      const key = ipamKeys.network(request.network);
+      const current = liveNetwork(await readTogether(this.#store, [key]), request.network);
+      if (!current.pools.some(({ cidr }) => cidr === request.pool)) throw noSuchPool(current, request.pool);
+      this.forgetNetwork(request.network);
+      return { kind: "again" };
     }
     const forgotten = request.held && index.forgottenBy(node, epoch, requestedPool.cidr, request.held);
     const block = forgotten ?? index.nextFree(requestedPool, node, request.within);
@@ -221,7 +225,7 @@ function exhausted(request: ClaimBlockRequest, pool: PoolRecord, index: BlockInd
   }
   return new FabricError(
     "IPAM_POOL_EXHAUSTED",
-    `claim block of network "${request.network}": pool ${pool.cidr} is full (${size} addresses in ${blocks} blocks of /${pool.blockPrefix}, ${taken} taken, none free); stop containers or add a pool`,
+    `claim block of network "${request.network}": pool ${pool.cidr} is full (${count(size, "address")} in ${count(blocks, "block")} of /${pool.blockPrefix}, ${taken} taken, none free); stop containers, or add a pool with \`heddle network update ${request.network} --pool CIDR\``,
     {
       details: {
         network: request.network,

@@ -12,13 +12,13 @@ beforeEach(async () => {
   await authority.createNetwork({ name: "web", pools, labels: { stage: "dev", team: "ops" } });
 });
 
-test("labelNetwork() sets and removes the labels that it names, and keeps the others", async () => {
-  await authority.labelNetwork("web", { team: null, "example.org/tier": "front" });
+test("updateNetwork() sets and removes the labels that it names, and keeps the others", async () => {
+  await authority.updateNetwork("web", { labels: { team: null, "example.org/tier": "front" } });
   expect((await authority.networks())[0]?.labels).toEqual({ stage: "dev", "example.org/tier": "front" });
 });
 
 test("concurrent changes all take effect, and a repeated one is not counted", async () => {
-  await Promise.all(["a", "b", "a"].map((key) => authority.labelNetwork("web", { [key]: "1" })));
+  await Promise.all(["a", "b", "a"].map((key) => authority.updateNetwork("web", { labels: { [key]: "1" } })));
   expect(await authority.networks()).toMatchObject([{ labels: { a: "1", b: "1" }, generation: 2 }]);
 });
 
@@ -31,11 +31,11 @@ test.each([
 ])("labels are refused at creation and later: %s", async (why, labels) => {
   const other = { name: "other", pools: [{ cidr: "10.8.0.0/24" }], labels };
   await expect(authority.createNetwork(other)).rejects.toThrow(why);
-  await expect(authority.labelNetwork("web", labels)).rejects.toThrow(why);
+  await expect(authority.updateNetwork("web", { labels })).rejects.toThrow(why);
 });
 
 test("a network that does not exist gets no labels", async () => {
-  await expect(authority.labelNetwork("wbe", { a: "1" })).rejects.toMatchObject({
+  await expect(authority.updateNetwork("wbe", { labels: { a: "1" } })).rejects.toMatchObject({
     code: "IPAM_NETWORK_NOT_FOUND",
   });
 });

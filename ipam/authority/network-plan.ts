@@ -1,8 +1,9 @@
 /**
- * Creates, labels and deletes networks.
+ * Creates, updates and deletes networks.
  *
  * Invariants:
- * - Pools of different networks do not overlap, because every creation compares and rewrites `ipam/plan`.
+ * - Pools of different networks do not overlap, because every transaction that adds a pool compares and rewrites
+ *   `ipam/plan`.
  * - No claim succeeds in a deleted network. Every claim compares the network record, and a deletion changes
  *   that record (`deleting`) before it looks for claims.
  */
@@ -12,13 +13,13 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
 import type { RangeResult, Store, Write } from "../../store/index.ts";
 import {
-  changeLabels,
+  changeNetwork,
   checkPlan,
   decide,
   decodeRecord,
   encodeRecord,
   ipamKeys,
-  type LabelChanges,
+  type NetworkChanges,
   type NetworkRecord,
   networkNotFound,
   readAll,
@@ -95,23 +96,26 @@ export async function listNetworks(store: Store): Promise<readonly NetworkRecord
   return networks;
 }
 
-/** Sets and removes labels of a network. @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
-export function labelNetwork(store: Store, name: string, changes: LabelChanges): Promise<NetworkRecord> {
+/** Adds pools to a network, and sets and removes its labels. @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
+export function updateNetwork(store: Store, name: string, changes: NetworkChanges): Promise<NetworkRecord> {
   const key = ipamKeys.network(name);
-  const operation = `update network ${JSON.stringify(name)}`;
-  const fail = (why: string) => new FabricError("IPAM_NETWORK_INVALID", `${operation}: ${why}`);
-  return decide(store, operation, async () => {
-    const snapshot = await readTogether(store, [key]);
+  return decide(store, `update network ${JSON.stringify(name)}`, async () => {
+    const snapshot = await readTogether(store, [key, ipamKeys.plan]);
     const record = snapshot.get<NetworkRecord>(key);
     if (!record) throw networkNotFound("update", name);
-    const labels = changeLabels(record.labels ?? {}, changes, fail);
-    if (isDeepStrictEqual(labels, record.labels ?? {})) return { kind: "answer", answer: record };
-    const next: NetworkRecord = { ...record, labels, generation: (record.generation ?? 0) + 1 };
-    return {
-      kind: "write",
-      txn: transaction([snapshot.unchanged(key)], [{ op: "put", key, value: encodeRecord(next) }]),
-      answer: () => next,
-    };
+    const changed = changeNetwork(record, changes);
+    if (isDeepStrictEqual(changed, record)) return { kind: "answer", answer: record };
+    const next: NetworkRecord = { ...changed, generation: (record.generation ?? 0) + 1 };
+    const compare = [snapshot.unchanged(key)];
+    const writes: Write[] = [{ op: "put", key, value: encodeRecord(next) }];
+    if (next.pools.length > record.pools.length) {
+      const others = (await listNetworks(store)).filter((other) => other.name !== name);
+      checkPlan(next, others, "update");
+      const mark = snapshot.get<PlanMark>(ipamKeys.plan) ?? { lastCreatedAtMs: record.createdAtMs };
+      compare.push(snapshot.unchanged(ipamKeys.plan));
+      writes.push({ op: "put", key: ipamKeys.plan, value: encodeRecord(mark) });
+    }
+    return { kind: "write", txn: transaction(compare, writes), answer: () => next };
   });
 }
 

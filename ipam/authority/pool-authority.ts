@@ -13,7 +13,7 @@ import { reclaimAfterDefaultMs } from "../fence.ts";
 import {
   type BlockClaim,
   ipamKeys,
-  type LabelChanges,
+  type NetworkChanges,
   type NetworkRecord,
   type NetworkSpec,
   type NodeLease,
@@ -23,7 +23,7 @@ import {
 import { isGathering, Recovery } from "../recovery/index.ts";
 import { BlockClaims, type ClaimBlockRequest } from "./block-claims.ts";
 import { NetworkCreations } from "./network-creations.ts";
-import { deleteNetwork, labelNetwork, listNetworks } from "./network-plan.ts";
+import { deleteNetwork, listNetworks, updateNetwork } from "./network-plan.ts";
 import {
   confirmNodeLease,
   joinNode,
@@ -63,6 +63,8 @@ export class PoolAuthority {
   readonly #blocks: BlockClaims;
   readonly #creations: NetworkCreations;
   readonly #watch: NodeLeaseWatch;
+  /** Network → the request for empty blocks that is in progress. */
+  readonly #rounds = new Map<string, Promise<void>>();
   /**
    * True after the first sweep, which frees claims left by a server that died between two transactions of a
    * reclaim.
@@ -84,8 +86,8 @@ export class PoolAuthority {
   }
 
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_INVALID */
-  labelNetwork(name: string, changes: LabelChanges): Promise<NetworkRecord> {
-    return labelNetwork(this.#store, name, changes);
+  updateNetwork(name: string, changes: NetworkChanges): Promise<NetworkRecord> {
+    return updateNetwork(this.#store, name, changes);
   }
 
   /** @throws IPAM_NETWORK_NOT_FOUND, IPAM_NETWORK_IN_USE unless `force` */
@@ -105,9 +107,10 @@ export class PoolAuthority {
     return listNetworks(this.#store);
   }
 
-  /** @throws IPAM_NETWORK_NOT_FOUND */
-  poolUse(network: string): Promise<readonly PoolUse[]> {
-    return poolUse(this.#store, network);
+  /** Returns the pools of one network, or of all. @throws IPAM_NETWORK_NOT_FOUND */
+  async poolUse(network: string | undefined): Promise<readonly PoolUse[]> {
+    const names = network === undefined ? (await this.networks()).map(({ name }) => name) : [network];
+    return (await Promise.all(names.map((name) => poolUse(this.#store, name)))).flat();
   }
 
   /** Returns active leases, and retired ones that are not reclaimed yet. */
@@ -140,8 +143,16 @@ export class PoolAuthority {
     } catch (error) {
       if (!ask || !isFabricError(error, "IPAM_POOL_EXHAUSTED")) throw error;
     }
-    await ask({ network: request.network, deleting: false });
-    this.#blocks.forgetNetwork(request.network);
+    const { network } = request;
+    // Concurrent claims share one round, because every node of a full network asks and every node is asked.
+    const round =
+      this.#rounds.get(network) ??
+      ask({ network, deleting: false }).finally(() => {
+        this.#rounds.delete(network);
+        this.#blocks.forgetNetwork(network);
+      });
+    this.#rounds.set(network, round);
+    await round;
     return this.#blocks.claim(node, epoch, request);
   }
 

@@ -12,12 +12,14 @@ import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { BlockSource } from "../block-source.ts";
 import { blockCidrs } from "./block.ts";
 import type { CommitQueue } from "./commit-queue.ts";
+import { FullPools } from "./full-pools.ts";
 import type { NodeEffect } from "./node-messages.ts";
 import { poolStatus } from "./pool-status.ts";
 
 type BlockNeed = Extract<NodeEffect, { readonly kind: "claim block" }>;
 
 export class NodeClaims {
+  readonly fullPools = new FullPools();
   readonly #source: BlockSource;
   readonly #queue: CommitQueue;
   readonly #claiming = new Map<Cidr, Promise<void>>();
@@ -71,11 +73,13 @@ export class NodeClaims {
 
   async #claimBlock({ network, pools, within }: BlockNeed): Promise<void> {
     let exhausted: unknown;
-    for (const pool of pools) {
+    for (const pool of this.fullPools.inOrder(pools)) {
       try {
-        return await this.#claimOnce(network, pool, within);
+        await this.#claimOnce(network, pool, within);
+        return this.fullPools.delete(pool);
       } catch (error) {
         if (!isFabricError(error, "IPAM_POOL_EXHAUSTED")) throw error;
+        if (within === undefined) this.fullPools.add(network, pool);
         exhausted ??= error;
       }
     }
@@ -113,12 +117,14 @@ export class NodeClaims {
   }
 
   #exhausted(network: string, pools: readonly Cidr[], cause: unknown): FabricError {
-    const here = poolStatus(this.#queue.state, network, undefined)
-      .filter(({ pool }) => pools.includes(pool))
-      .map(
-        ({ used, quarantined }) =>
-          `this node has ${used} in use and ${quarantined} in quarantine after their release`,
-      );
+    const own = poolStatus(this.#queue.state, network, undefined).filter(({ pool }) => pools.includes(pool));
+    const total = (key: "used" | "quarantined") => own.reduce((sum, each) => sum + each[key], 0);
+    const here =
+      own.length === 0
+        ? []
+        : [
+            `this node has ${total("used")} in use and ${total("quarantined")} in quarantine after their release`,
+          ];
     const known = cause instanceof FabricError ? cause : undefined;
     return new FabricError("IPAM_POOL_EXHAUSTED", [known?.message ?? "", ...here].join("; "), {
       cause,

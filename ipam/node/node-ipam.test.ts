@@ -315,6 +315,44 @@ test("empty blocks are released except one; a block with an address in quarantin
   expect((await authority.poolUse("web"))[0]?.blocksClaimed).toBe(0);
 });
 
+test("a node whose other blocks are full keeps one empty block", async () => {
+  for (let i = 0; i < 40; i++) await ask(`c${i}`);
+  const [first = parseCidr("0.0.0.0/32")] = ipam.status("web")[0]?.blocks ?? [];
+  for (const { ip, owner } of ipam.leases()) if (!cidrContains(first, ip)) await ipam.release("web", owner);
+  await clock.advance(36_000);
+  await ipam.releaseIdleBlocks();
+  expect(ipam.status("web")[0]?.blocks).toHaveLength(2);
+});
+
+describe("shortages()", () => {
+  const allocate = (id: string) => ipam.allocate({ network: "tiny", owner: ownerOf(id) });
+
+  beforeEach(async () => {
+    for (const id of ["a", "b"]) await allocate(id);
+    await expect(allocate("c")).rejects.toThrow("heddle network update tiny --pool");
+  });
+
+  test("names a full network until an address has left its quarantine", async () => {
+    await ipam.release("tiny", ownerOf("a"));
+    expect(ipam.shortages()).toEqual([{ network: "tiny", family: 4, pools: ["10.8.0.0/30"] }]);
+    await clock.advance(36_000);
+    expect(ipam.shortages()).toEqual([]);
+  });
+
+  test("ends with a new pool, which the next claim tries first", async () => {
+    views.set("tiny", await authority.updateNetwork("tiny", { pools: [{ cidr: "10.7.0.0/24" }] }));
+    expect(ipam.shortages()).toEqual([]);
+    calls = [];
+    expect(await allocate("c")).toMatchObject([{ pool: "10.7.0.0/24" }]);
+    expect(calls).toHaveLength(1);
+  });
+
+  test("ends with the network", () => {
+    views.delete("tiny");
+    expect(ipam.shortages()).toEqual([]);
+  });
+});
+
 test("an exhausted pool reclaims empty blocks from other nodes before allocation fails", async () => {
   const requesting = new PoolAuthority(new MemoryStore({ clock }), clock, {
     askForEmptyBlocks: async () => requesting.releaseBlock(block),

@@ -36,6 +36,7 @@ import {
   showOwner,
 } from "../plan/index.ts";
 import { CommitQueue } from "./commit-queue.ts";
+import type { Shortage } from "./full-pools.ts";
 import type { LeaseJournal } from "./lease-journal.ts";
 import { NodeClaims } from "./node-claims.ts";
 import type { NodeEffect, NodeInput } from "./node-messages.ts";
@@ -144,6 +145,10 @@ export class NodeIpam {
     return this.#queue.state.leases.get(ip);
   }
 
+  isQuarantined(ip: Ip): boolean {
+    return this.#queue.state.quarantined.has(ip);
+  }
+
   leasesOf(owner: LeaseOwner): readonly AddressLease[] {
     return this.leases().filter((lease) => isSameOwner(lease.owner, owner));
   }
@@ -162,6 +167,14 @@ export class NodeIpam {
   status(network?: string): PoolStatus[] {
     const known = network === undefined ? undefined : this.#options.source.network(network);
     return poolStatus(this.#queue.state, network, known);
+  }
+
+  /** Returns the networks in which an allocation found every pool full, until the node has a free address again. */
+  shortages(): readonly Shortage[] {
+    return this.#claims.fullPools.shortages(
+      (name) => this.#options.source.network(name),
+      () => this.status(),
+    );
   }
 
   /**
@@ -211,7 +224,7 @@ export class NodeIpam {
     return gone;
   }
 
-  /** Releases empty blocks, but keeps one per pool. */
+  /** Releases empty blocks, but keeps one in a pool where the node would otherwise have no free address. */
   async releaseIdleBlocks(network?: string): Promise<void> {
     await this.#submit({ kind: "surrender", network, keep: 1 });
   }

@@ -23,7 +23,7 @@ export type NodeInput =
   | { readonly kind: "abandon"; readonly network: string; readonly owner: LeaseOwner }
   | { readonly kind: "block released"; readonly claim: BlockClaim }
   | { readonly kind: "static released"; readonly claim: StaticClaim }
-  /** Release empty blocks; at least `keep` blocks stay per pool. */
+  /** Release empty blocks; `keep` of them stay in a pool whose other blocks are full. */
   | { readonly kind: "surrender"; readonly network: string | undefined; readonly keep: number }
   | {
       readonly kind: "renewed";

@@ -125,8 +125,8 @@ function surrender(draft: StateDraft, network: string | undefined, keep: number)
   const given: BlockClaim[] = [];
   for (const blocks of Map.groupBy(usable, (block) => block.claim.pool).values()) {
     const empty = blocks.filter(isEmptyBlock);
-    const busy = blocks.length - empty.length;
-    given.push(...empty.slice(Math.max(0, keep - busy)).map((block) => block.claim));
+    const hasRoom = blocks.some((block) => block.free > 0 && !empty.includes(block));
+    given.push(...empty.slice(hasRoom ? 0 : keep).map((block) => block.claim));
   }
   const now = given.slice(0, endingsPerStepMax);
   for (const claim of now) draft.put({ kind: "block", claim, releasing: true });

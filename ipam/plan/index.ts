@@ -12,11 +12,13 @@ export {
 } from "./claims.ts";
 export {
   blockAddressesMax,
+  changeNetwork,
   checkPlan,
   defineNetwork,
   excludesMax,
   familiesOf,
   type Isolation,
+  type NetworkChanges,
   type NetworkRecord,
   type NetworkSpec,
   type PoolRecord,
@@ -25,7 +27,7 @@ export {
   poolsOfFamily,
   reservedRanges,
 } from "./network.ts";
-export { changeLabels, type LabelChanges, networkLabelsMax } from "./network-labels.ts";
+export { type LabelChanges, networkLabelsMax } from "./network-labels.ts";
 export {
   attemptsMax,
   type Decision,

@@ -10,6 +10,7 @@
  * nodes can share a small one: /24 → /28, /28 and smaller → single addresses. Small blocks cost more claims and
  * more routes; large ones leave free addresses on nodes that do not need them.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   type Cidr,
   cidrContains,
@@ -25,7 +26,7 @@ import {
 } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { Labels } from "../../policy/index.ts";
-import { changeLabels } from "./network-labels.ts";
+import { changeLabels, type LabelChanges } from "./network-labels.ts";
 
 /**
  * Which peers its containers can reach: their own network and the outside; also all open networks; only their
@@ -106,6 +107,13 @@ export const reservedRanges: readonly (readonly [Cidr, string])[] = (
   ] as const
 ).map(([cidr, meaning]) => [parseCidr(cidr), meaning] as const);
 
+/** A change of a network. */
+export interface NetworkChanges {
+  readonly labels?: LabelChanges;
+  /** Pools to add. */
+  readonly pools?: NetworkSpec["pools"];
+}
+
 /** Checks the operator's definition and fills in defaults. @throws IPAM_NETWORK_INVALID */
 export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRecord {
   const fail = (why: string, cause?: unknown) =>
@@ -120,10 +128,7 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     throw fail(`the MTU must be ${mtuMin}-${mtuMax}`);
   }
   const pools = spec.pools.map((pool) => definePool(pool, fail));
-  for (const [i, pool] of pools.entries()) {
-    const other = pools.slice(0, i).find((earlier) => cidrOverlaps(earlier.cidr, pool.cidr));
-    if (other) throw fail(`its pools ${other.cidr} and ${pool.cidr} overlap`);
-  }
+  assertDisjoint(pools, fail);
   return {
     name: spec.name,
     pools,
@@ -136,6 +141,36 @@ export function defineNetwork(spec: NetworkSpec, createdAtMs: number): NetworkRe
     ...(spec.labels && { labels: changeLabels({}, spec.labels, fail) }),
     createdAtMs,
   };
+}
+
+/**
+ * Returns the network with the changes. A pool that it already has changes nothing, so a request can be repeated.
+ * @throws IPAM_NETWORK_INVALID
+ */
+export function changeNetwork(network: NetworkRecord, changes: NetworkChanges): NetworkRecord {
+  const fail = (why: string, cause?: unknown) =>
+    new FabricError("IPAM_NETWORK_INVALID", `update network ${JSON.stringify(network.name)}: ${why}`, {
+      cause,
+    });
+  const pools = [...network.pools];
+  for (const spec of changes.pools ?? []) {
+    const pool = definePool(spec, fail);
+    const known = pools.find(({ cidr }) => cidr === pool.cidr);
+    if (!known) pools.push(pool);
+    else if (!isDeepStrictEqual(known, definePool({ ...known, ...spec }, fail)))
+      throw fail(`pool ${pool.cidr} exists with other settings, which cannot change; add another range`);
+  }
+  if (pools.length > poolsMax) throw fail(`a network has at most ${poolsMax} pools; create another network`);
+  assertDisjoint(pools, fail);
+  const labels = changeLabels(network.labels ?? {}, changes.labels ?? {}, fail);
+  return { ...network, pools, ...(!isDeepStrictEqual(labels, network.labels ?? {}) && { labels }) };
+}
+
+function assertDisjoint(pools: readonly PoolRecord[], fail: Fail): void {
+  for (const [i, pool] of pools.entries()) {
+    const other = pools.slice(0, i).find((earlier) => cidrOverlaps(earlier.cidr, pool.cidr));
+    if (other) throw fail(`its pools ${other.cidr} and ${pool.cidr} overlap; choose another range`);
+  }
 }
 
 function definePool(spec: NetworkSpec["pools"][number], fail: Fail): PoolRecord {
@@ -180,14 +215,14 @@ export function defaultBlockPrefix(pool: Cidr): number {
 }
 
 /** @throws IPAM_NETWORK_INVALID if a pool of `network` overlaps one of `others` */
-export function checkPlan(network: NetworkRecord, others: readonly NetworkRecord[]): void {
+export function checkPlan(network: NetworkRecord, others: readonly NetworkRecord[], verb = "create"): void {
   for (const other of others) {
     for (const pool of network.pools) {
       const clash = other.pools.find((taken) => cidrOverlaps(taken.cidr, pool.cidr));
       if (!clash) continue;
       throw new FabricError(
         "IPAM_NETWORK_INVALID",
-        `create network "${network.name}": pool ${pool.cidr} overlaps ${clash.cidr} of network "${other.name}"; choose another range`,
+        `${verb} network "${network.name}": pool ${pool.cidr} overlaps ${clash.cidr} of network "${other.name}"; choose another range`,
         { details: { network: network.name, pool: pool.cidr, other: other.name, otherPool: clash.cidr } },
       );
     }

@@ -228,7 +228,7 @@ describe("a recovery", () => {
   test("keeps labels that a network got after the copy", async () => {
     const { nodes, fabric } = await setUp();
     const backup = await copyOf(fabric.store);
-    const labelled = await fabric.servers.labelNetwork("web", { stage: "dev" });
+    const labelled = await fabric.servers.updateNetwork("web", { labels: { stage: "dev" } });
     const { after, recovery } = await recover(nodes, backup, [labelled]);
     await recovery.finish([], async () => undefined);
     expect(await after.servers.networks()).toEqual([labelled]);

@@ -6,6 +6,7 @@
  */
 
 import { existsSync } from "node:fs";
+import { familyOf } from "../../base/addr/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import {
   type AttachedEndpoint,
@@ -62,7 +63,12 @@ export class Attacher {
     if (existing && (!isRepeat || existing.phase === "detaching")) await this.#detacher.detach(request);
     const createdAtMs = isRepeat ? existing.createdAtMs : this.#options.clock.wallMs();
     if (existing?.phase === "attached")
-      return this.#make(request, createdAtMs, await this.#allocate(request), existing.link);
+      return this.#make(
+        request,
+        createdAtMs,
+        await this.#allocate(request, existing.addresses),
+        existing.link,
+      );
     this.#assertPossible(request);
     const attaching = { phase: "attaching", request, createdAtMs } as const;
     // Takes its place and its ports at once, because other containers are checked while the disk writes.
@@ -92,10 +98,20 @@ export class Attacher {
     this.#journal.assertRoom(request);
   }
 
-  async #allocate(request: AttachRequest): Promise<readonly EndpointAddress[]> {
+  /** A repeated attach keeps its families, although the network may have got a pool of the other one since. */
+  async #allocate(
+    request: AttachRequest,
+    earlier?: readonly EndpointAddress[],
+  ): Promise<readonly EndpointAddress[]> {
     const { network, addresses } = request;
     if (request.form.kind === "handover") return this.#leased(request);
-    const leases = await this.#options.addresses.allocate({ network, owner: ownerOf(request), addresses });
+    const families = earlier && { families: earlier.map(({ ip }) => familyOf(ip)) };
+    const leases = await this.#options.addresses.allocate({
+      network,
+      owner: ownerOf(request),
+      addresses,
+      ...families,
+    });
     return leases.map(({ ip, pool }) => ({ ip, pool }));
   }
 

@@ -1,4 +1,5 @@
 /** Container interfaces for all plugins. */
+export { containerName, containerNameCharsMax, shortId } from "./container-name.ts";
 export { withinDeadline } from "./deadline.ts";
 export type {
   AttachRequest,

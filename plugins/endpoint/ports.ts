@@ -1,5 +1,5 @@
 /** The parts of `ipam` and `overlay` that endpoints use. */
-import type { Cidr, Ip } from "../../base/addr/index.ts";
+import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
 import type { AttachedEndpoint, DetachTarget, EndpointSpec } from "../../overlay/index.ts";
 import type { EndpointRef } from "./endpoint.ts";
 
@@ -16,6 +16,8 @@ export interface AddressSource {
     readonly network: string;
     readonly owner: EndpointRef;
     readonly addresses?: readonly Ip[];
+    /** Default: all families of the network. */
+    readonly families?: readonly Family[];
   }): Promise<readonly Lease[]>;
   /** Releases and returns the owner's leases, if any. */
   release(network: string | undefined, owner: EndpointRef): Promise<readonly Lease[]>;

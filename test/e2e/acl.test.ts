@@ -69,6 +69,11 @@ describe("two hosts that deny by default", () => {
     }
     await cluster.resolves("web.service.consul", []);
     await cluster.resolves("h2.node.consul", []);
+    expect(h2.tryRun(h2.heddle("ipam", "show")), "root sees the node's own part").toMatchObject({
+      status: 0,
+      stdout: expect.stringMatching(/^(ADDRESS |no container on this node)/),
+      stderr: expect.stringContaining("the pools of the fabric are hidden: the token lacks operator:read"),
+    });
   });
 
   test("honour a token at an agent, with and without a server, until it is revoked", async () => {

@@ -93,6 +93,32 @@ describe("containers of two engines", () => {
     expect(shown.pools.every(({ blocksClaimed }) => blocksClaimed > 0)).toBe(true);
   });
 
+  test("are known by their names on every node", async () => {
+    const { ipv4 } = lab.run(h1, "demo", "c1");
+    const id = lab.docker(h1, "inspect", "-f", "{{.Id}}", "c1");
+    lab.docker(h1, "rename", "c1", "shop-web");
+    const holder = { kind: "container", node: "h1", container: { id, name: "shop-web", runtime: "docker" } };
+    await expect.poll(() => lab.fabric.ask(h2, "ipam", "who", ipv4)).toMatchObject(holder);
+    expect(h1.run(h1.heddle("ipam", "show"))).toMatch(
+      new RegExp(`^${ipv4} +demo +shop-web +${id.slice(0, 12)} `, "m"),
+    );
+  });
+
+  longTest("get addresses of a pool that was added later, although Docker does not know it", async () => {
+    lab.createNetwork("grown", "--subnet", "10.95.0.0/30", "-o", "heddle.network=grown");
+    const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
+    expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
+    lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.96.0.0/24");
+    await waitFor("the container to start", () => lab.docker(h2, "start", "c3"));
+    const added = lab.inspect(h2, "grown", "c3");
+    expect(added.ipv4).toMatch(/^10\.96\./);
+    await lab.reaches(added, first?.ipv4 ?? "", h1.address);
+    const { stdout } = h1.tryRun(h1.heddle("trace", "c1", added.ipv4, "--json"));
+    expect(JSON.parse(stdout)).toMatchObject({ from: { container: "c1" }, to: { container: "c3" } });
+    await lab.clear();
+    for (const host of lab.hosts) lab.docker(host, "network", "rm", "grown");
+  });
+
   test("reach addresses outside the fabric", () => {
     const container = lab.run(h1, "demo", "c1");
     expect(lab.pings(container, "10.77.1.1")).toBe(true);

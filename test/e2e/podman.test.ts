@@ -66,6 +66,7 @@ function pings(host: Host, ip: string): boolean {
 test("podman run -p: the port answers on localhost, to other hosts and to containers, by IPv4 and IPv6", async () => {
   podman.serve("web", "-p", "8080:80", "-p", "127.0.0.1:8081:80");
   await listens("web");
+  expect(h1.run(h1.heddle("ipam", "show"))).toMatch(/^\S+ +\S+ +web +[0-9a-f]{12} +eth0 /m);
   const [ipv6] = /fd77[0-9a-f:]+/.exec(h1.run(["ip", "-6", "addr", "show", "dev", "eth0"])) ?? [];
   for (const address of ["127.0.0.1", "[::1]"]) expect(get(h1, `http://${address}:8080/`)).toBe(greeting);
   for (const address of [h1.address, `[${ipv6}]`])

@@ -150,11 +150,18 @@ describe("a server over etcd with an agent beside it, and a second host", () => 
   });
 
   test("the addresses of the containers from before the power cuts are released", async () => {
-    const leases = () => second.sh("heddle ipam show").match(/^10\.50\.\S+ +shop +docker/gm) ?? [];
+    const leases = () => second.sh("heddle ipam show").match(/^10\.50\.\S+ +shop +(?!\(this node)\S/gm) ?? [];
     await expect.poll(leases, { interval: 1000 }).toHaveLength(2);
   });
 
   test("systemd restarts the agent after a crash", () => expectRestart(first, "heddle-agent"));
+
+  test("a node that has left does not come back", async () => {
+    expect(second.sh("heddle node leave --force")).toContain("stopped and disabled heddle-agent.service");
+    expect(second.property("heddle-agent", "ActiveState")).toBe("inactive");
+    expect(second.property("heddle-agent", "UnitFileState")).toBe("disabled");
+    await expect.poll(() => first.sh("heddle node ls")).not.toMatch(/^second /m);
+  });
 
   test("systemctl reload reaches server and agent, and heddle down stops both units", async () => {
     await expectReload(first, "heddle-server");

@@ -100,6 +100,7 @@ const rows = `
 /v1/health/service/* | GET | - | node:read service:read | empty yes yes
 /v1/health/state/* | GET | - | node:read service:read | empty part yes
 /v1/heddle/acl/rights | GET | - | - | yes yes yes
+/v1/heddle/addresses/* | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/admitted | GET | operator:read | - | no no yes
 /v1/heddle/admitted/* | DELETE | operator:write | - | no no yes
 /v1/heddle/authority | GET | operator:read | - | no no yes
@@ -110,6 +111,7 @@ const rows = `
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes
 /v1/heddle/bgp/peers/* | DELETE | operator:write | - | no no yes
 /v1/heddle/checks | GET | - | node:read service:read | empty part yes
+/v1/heddle/containers | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/discover | GET | - | node:read service:read | empty part yes
 /v1/heddle/explain | GET | agent:read | - | no no yes
 /v1/heddle/exports | GET | operator:read | - | no no yes
@@ -122,6 +124,7 @@ const rows = `
 /v1/heddle/kv/* | GET | key:read | - | no yes no
 /v1/heddle/kv/* | PUT DELETE | key:write | - | no yes no
 /v1/heddle/leases | GET | agent:read | - | no no yes
+/v1/heddle/leave | POST | agent:write | - | no no yes
 /v1/heddle/links | GET | operator:read | - | no no yes
 /v1/heddle/links | POST | operator:write | - | no no yes
 /v1/heddle/links/* | DELETE | operator:write | - | no no yes
@@ -129,6 +132,7 @@ const rows = `
 /v1/heddle/networks | POST | operator:write | - | no no yes
 /v1/heddle/networks/* | PUT DELETE | operator:write | - | no no yes
 /v1/heddle/nodes | GET | operator:read | - | no no yes
+/v1/heddle/nodes/* | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/nodes/* | DELETE | operator:write | - | no no yes
 /v1/heddle/openapi.json | GET | - | - | yes yes yes
 /v1/heddle/policies | GET | operator:read | - | no no yes

@@ -14,7 +14,7 @@ const paths: Readonly<Record<string, string>> = {
   "/v1/config": "configuration entries",
   "/v1/config/*": "configuration entries",
   "/v1/agent/join/*": "joining by gossip: agents are configured with their servers",
-  "/v1/agent/leave": "leaving by gossip: use `heddle down`",
+  "/v1/agent/leave": "leaving by gossip: use `heddle node leave`",
   "/v1/agent/connect/*": "the service mesh",
   "/v1/event/fire/_rexec":
     "`consul exec`: agents run no remote commands; use ssh, or `heddle watch --type event`",

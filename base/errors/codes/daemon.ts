@@ -1,6 +1,20 @@
 /** Starting, running and stopping a process. */
 export const daemonCodes = [
   /**
+   * `heddle node leave` changed nothing: containers are attached, no server of this release is connected, or the process
+   * is also a server.
+   * Fix: Remove the containers, or pass `--force`. Without a server, run `heddle down --purge` on the node and `heddle
+   * node forget --force NAME` on another host.
+   */
+  "DAEMON_LEAVE_REFUSED",
+  /**
+   * The node has ended its session and given up its addresses, but could not detach an endpoint or reach a server. Its
+   * blocks stay claimed.
+   * Fix: Repeat `heddle node leave`. If the agent was stopped meanwhile, run `heddle node forget --force NAME` on another
+   * host.
+   */
+  "DAEMON_LEAVE_FAILED",
+  /**
    * Another process already runs this role with the same `--run-dir`.
    * Fix: Stop it with `heddle down`.
    */

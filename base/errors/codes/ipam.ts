@@ -81,7 +81,7 @@ export const ipamCodes = [
   /**
    * Every address of the pool is in use or lies in a block of another node. The message contains the pool, its
    * size and its use.
-   * Fix: Stop containers, return empty blocks, or add a network with more addresses. Released addresses are free
+   * Fix: Stop containers, or add a pool with `heddle network update NAME --pool CIDR`. Released addresses are free
    * again after 30 s.
    */
   "IPAM_POOL_EXHAUSTED",

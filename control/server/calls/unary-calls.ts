@@ -22,6 +22,7 @@ import type { PoolService } from "./pool-service.ts";
 
 export interface UnaryContext {
   readonly pools: PoolService;
+  readonly leave?: ((node: string, epoch: number) => Promise<void>) | undefined;
   readonly http: HttpHandler;
   /** Passes a question to the agent of a node. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT */
   readonly ask: (target: string, json: string) => Promise<string>;
@@ -36,7 +37,7 @@ type Work<Name extends UnaryName> = (
 
 export type UnaryCalls = { readonly [Name in UnaryName]: Work<Name> };
 
-export function unaryCalls({ pools, http, ask, datacenter, calls }: UnaryContext): UnaryCalls {
+export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: UnaryContext): UnaryCalls {
   const counted =
     <Name extends UnaryName>(work: Work<Name>): Work<Name> =>
     async (request, signal) => {
@@ -73,6 +74,12 @@ export function unaryCalls({ pools, http, ask, datacenter, calls }: UnaryContext
     }),
     relinquish: counted<"relinquish">(async ({ node, epoch }) => {
       await pools.relinquish(node, Number(epoch));
+      return create(ReleaseReplySchema);
+    }),
+    leave: counted<"leave">(async ({ node, epoch }) => {
+      if (!leave)
+        throw new FabricError("CONTROL_PROTOCOL", `remove node "${node}": this server removes no nodes`);
+      await leave(node, Number(epoch));
       return create(ReleaseReplySchema);
     }),
     restate: counted<"restate">(async ({ node, hello, statement }) => {

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import type { AddressLease } from "../../../ipam/index.ts";
+import { containerName } from "../../../plugins/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
-import { containerName } from "./container-name.ts";
 import { ContainerNames } from "./container-names.ts";
 
 const id = "3f2a90c1d2e4".padEnd(64, "7");

@@ -11,10 +11,14 @@
 import type { Container, NamedLease } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { AddressLease, NodeIpam } from "../../../ipam/index.ts";
-import type { EndpointService } from "../../../plugins/index.ts";
+import {
+  containerName,
+  containerNameCharsMax,
+  type EndpointService,
+  isNodeGateway,
+} from "../../../plugins/index.ts";
 import type { Store, Write } from "../../../store/index.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
-import { containerName, containerNameCharsMax } from "./container-name.ts";
 
 const prefix = "docker-names/";
 
@@ -55,10 +59,10 @@ export class ContainerNames {
     this.#ofDocker = ofDocker;
   }
 
-  /** Undefined for a free address, the node's own one, and that of a Docker container that has not started yet. */
+  /** Undefined for a free address, one of the node itself, and that of a Docker container that has not started yet. */
   at(ip: Ip): Container | undefined {
     const lease = this.#options.ipam.leaseAt(ip);
-    if (!lease) return undefined;
+    if (!lease || isNodeGateway(lease.owner)) return undefined;
     const known = this.#ofDocker.get(ip);
     if (known?.allocatedAtMs === lease.allocatedAtMs)
       return { id: known.id, name: known.name, runtime: "docker" };
@@ -75,7 +79,8 @@ export class ContainerNames {
 
   named(lease: AddressLease): NamedLease {
     const container = this.at(lease.ip);
-    return { ...lease, holder: isNodeAddress(lease) ? "node" : "container", ...(container && { container }) };
+    const holder = isNodeAddress(lease) ? "node" : isNodeGateway(lease.owner) ? "gateway" : "container";
+    return { ...lease, holder, ...(container && { container }) };
   }
 
   /** Records the name of a Docker container, also after a rename, and drops the names of released addresses. */

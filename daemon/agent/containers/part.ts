@@ -1,5 +1,8 @@
-/** The part that knows the containers of this node by their names. */
+/** The parts that know the containers of this node by their names, and tell the servers about its addresses. */
+import { every } from "../../../base/clock/index.ts";
+import { addressLimits } from "../../process/limits.ts";
 import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart } from "../node/part.ts";
 import { ContainerNames } from "./container-names.ts";
@@ -9,6 +12,46 @@ export const containerNamesPart = agentPart({
   needs: { journal: journalPart, dataplane: dataplanePart },
   async open({ log }, { journal, dataplane: { ipam, endpoints } }) {
     const onFailure = (error: unknown) => log.warn({ error }, "store the name of a container");
-    return { value: await ContainerNames.open({ journal, ipam, endpoints, onFailure }) };
+    const names = await ContainerNames.open({ journal, ipam, endpoints, onFailure });
+    const load = () => import("./address-answers.ts");
+    return {
+      value: names,
+      answers: {
+        address: async (json) => JSON.stringify((await load()).answerAddress(json, ipam, names)),
+        containers: async (json) => JSON.stringify((await load()).answerContainers(json, names)),
+      },
+    };
+  },
+});
+
+/** Reports the use of the node's blocks, returns empty ones, and notices when a full pool has room again. */
+export const blocksPart = agentPart({
+  name: "blocks",
+  needs: { connection: connectionPart, dataplane: dataplanePart },
+  open({ clock, log, teardown }, { connection: { client, reportChanged }, dataplane: { ipam, endpoints } }) {
+    const review = async () => {
+      // A block that is being released is unusable, so without a server the node keeps them all.
+      const { connected, storeSilentMs } = client.state;
+      if (!connected || storeSilentMs !== undefined) return;
+      await ipam.releaseIdleBlocks().catch((error: unknown) => log.warn({ error }, "release empty blocks"));
+      // The row `ipam` reports a shortage that lasts.
+      for (const { network } of ipam.shortages())
+        await ipam.assertCanAllocate(network).catch(() => undefined);
+    };
+    endpoints.onChange(reportChanged);
+    return {
+      start() {
+        const timer = every(addressLimits.blockReviewMs, clock, review);
+        teardown.add("blocks", () => timer.cancel());
+      },
+      report() {
+        const taken = ipam.status().filter(({ used, quarantined }) => used + quarantined > 0);
+        return {
+          addresses: Object.fromEntries(
+            taken.map(({ pool, used, quarantined }) => [pool, [used, quarantined]]),
+          ),
+        };
+      },
+    };
   },
 });

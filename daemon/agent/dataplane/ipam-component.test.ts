@@ -20,6 +20,7 @@ function facts(leases: readonly string[]): IpamFacts {
     epoch: () => 4,
     fenceStatus: () => ({ kind: "open", epoch: 4, untilMs: 1000 }),
     leases: () => leases.map(lease),
+    shortages: () => [],
     status: () => [
       { network: "web", pool, blocks: [block], capacity: 64, used: 1, quarantined: 0, free: 63 },
     ],

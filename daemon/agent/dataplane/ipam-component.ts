@@ -7,9 +7,9 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import { type Cidr, cidrContains } from "../../../base/addr/index.ts";
 import { count } from "../../../base/text/index.ts";
-import type { NodeIpam } from "../../../ipam/index.ts";
+import type { NodeIpam, Shortage } from "../../../ipam/index.ts";
 
-export type IpamFacts = Pick<NodeIpam, "epoch" | "fenceStatus" | "leases" | "status">;
+export type IpamFacts = Pick<NodeIpam, "epoch" | "fenceStatus" | "leases" | "shortages" | "status">;
 
 /** `claimed` has this node's prefixes from the fabric view; undefined while the view is not up to date. */
 export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefined): ComponentStatus {
@@ -21,9 +21,19 @@ export function ipamComponent(ipam: IpamFacts, claimed: readonly Cidr[] | undefi
   const details = { epoch: ipam.epoch(), pools, ...(lost.length > 0 && { unclaimed: lost }) };
   if (fence.kind === "fenced")
     return { name: "ipam", state: "degraded", summary: `no new addresses (${fence.why}), ${used}`, details };
+  const shortages = ipam.shortages();
+  if (lost.length === 0 && shortages.length > 0) {
+    const summary = shortages.map(describeShortage).join("; ");
+    return { name: "ipam", state: "degraded", summary, details: { ...details, shortages } };
+  }
   if (lost.length === 0) return { name: "ipam", state: "ok", summary: used, details };
   const summary = `the servers do not know the blocks ${lost.join(", ")} of this node; if this persists, their store was restored from an older copy: run \`heddle node forget\` for this node`;
   return { name: "ipam", state: "degraded", summary, details };
+}
+
+function describeShortage({ network, pools }: Shortage): string {
+  const full = pools.length === 1 ? `pool ${pools[0]} is full` : `pools ${pools.join(", ")} are full`;
+  return `no container can join network "${network}" on this node: ${full}; stop containers, or add a pool with \`heddle network update ${network} --pool CIDR\``;
 }
 
 function unclaimed(

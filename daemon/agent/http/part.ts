@@ -16,6 +16,7 @@ import { seenByServer } from "../connection/server-connection.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
+import { leavePart } from "../leave/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { tracePart } from "../trace/index.ts";
@@ -29,13 +30,14 @@ export const httpPart = agentPart({
     connection: connectionPart,
     dataplane: dataplanePart,
     containers: containerNamesPart,
+    leave: leavePart,
     rights: rightsPart,
     dns: dnsPart,
     tracer: tracePart,
   },
   async open(
     context,
-    { node, underlay, registrations, connection, dataplane, containers, rights, dns, tracer },
+    { node, underlay, registrations, connection, dataplane, containers, leave, rights, dns, tracer },
   ) {
     const { options, server, clock, log, teardown, parts } = context;
     const { datacenter } = options;
@@ -89,7 +91,7 @@ export const httpPart = agentPart({
       onWarning: (warning) => log.warn({}, warning),
       onError: requestFailureLog(log, clock),
     };
-    const handlers = apiHandlers(api, server?.trust);
+    const handlers = apiHandlers(api, server?.trust, leave);
     const names = () => {
       const ofNode = namesOfNode(node.name, datacenter, underlay.addresses);
       return server ? joinNames(ofNode, serverNames(options)) : ofNode;

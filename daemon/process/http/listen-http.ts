@@ -8,6 +8,7 @@ import {
   everybody,
   guardHost,
   HttpServer,
+  type Leave,
   ResponseTimes,
   type TrustBackend,
 } from "../../../api/index.ts";
@@ -31,11 +32,15 @@ export interface ApiHandlers {
  * The socket requires no token, because its users can already access the store's file or control the node. On a server
  * it also manages which nodes may join. Requests that an agent forwards are authorized by its server as usual.
  */
-export function apiHandlers(options: ApiOptions, trust: TrustBackend | undefined): ApiHandlers {
-  const { server } = options;
+export function apiHandlers(
+  options: ApiOptions,
+  trust: TrustBackend | undefined,
+  leave?: Leave,
+): ApiHandlers {
+  const { server, local } = options;
   const times = new ResponseTimes();
   const measured = { ...options, meters: [...(options.meters ?? []), () => [times.read()]] };
-  const owned = { ...measured, rightsOf: everybody };
+  const owned = { ...measured, rightsOf: everybody, ...(local && leave && { local: { ...local, leave } }) };
   return {
     times,
     tcp: createApi(measured),

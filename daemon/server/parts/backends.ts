@@ -14,6 +14,8 @@ import {
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";
+import { addressBackend } from "../addresses/address-backend.ts";
+import { questionsPart } from "../addresses/part.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
 import { fullBackup } from "../full-backup.ts";
@@ -23,7 +25,7 @@ import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
-import { poolsPart, registryPart, storePart } from "./state.ts";
+import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
 
 export const issuerPart = serverPart({
   name: "certificate authority",
@@ -69,10 +71,12 @@ export const backendsPart = serverPart({
     plan: poolsPart,
     authority: issuerPart,
     federation: federationPart,
+    reports: nodeReportsPart,
+    questions: questionsPart,
   },
   async open(
     { options, clock, log },
-    { storage: { store }, catalog, plan: { pools }, authority, federation },
+    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions },
   ) {
     const { registry, writer } = catalog;
     const mesos = mesosOf(options, registry);
@@ -83,7 +87,8 @@ export const backendsPart = serverPart({
       value: {
         registry,
         writer,
-        fabric: fabricBackend(pools, registry, writer, authority.issuer),
+        fabric: fabricBackend(pools, registry, writer, authority.issuer, reports),
+        addresses: addressBackend({ pools, registry, issuer: authority.issuer, questions }),
         bgp: guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry),
         autopilot: new AutopilotSettings(store),
         datacenters: federation,

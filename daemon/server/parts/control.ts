@@ -9,6 +9,7 @@ import { serveForwarded, serveForwardedStreams } from "../../process/http/forwar
 import { controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { version } from "../../process/version.ts";
+import { removeLeavingNode } from "../addresses/node-departure.ts";
 import { logControl } from "../control-log.ts";
 import { watchRecovery } from "../recovery.ts";
 import { guardedPools } from "../releases.ts";
@@ -41,6 +42,7 @@ export const controlPart = serverPart({
       registry,
       writer,
       pools: guardedPools(plan.pools, registry),
+      leave: (node, epoch) => removeLeavingNode({ store, registry, fabric: api.fabric }, node, epoch),
       store,
       http: serveForwarded(forwarded),
       httpStream: serveForwardedStreams(forwarded),
@@ -59,6 +61,7 @@ export const controlPart = serverPart({
         await control.listen(localAddress);
         if (grpc) await control.listen(printHostPort(grpc));
       },
+      askNode: (node, json) => control.askNode(node, json),
       askForEmptyBlocks: (request) => control.askForEmptyBlocks(request),
       status: () => {
         const { sessions, views, gate } = control.status();

@@ -3,6 +3,7 @@
  * bottom, and stop from bottom to top.
  */
 import { configurationPart } from "../../process/configuration-part.ts";
+import { questionsPart } from "../addresses/part.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
@@ -19,6 +20,7 @@ export const serverParts: readonly ServerPart[] = [
   poolsPart,
   issuerPart,
   federationPart,
+  questionsPart,
   backendsPart,
   controlPart,
   recoveryPart,

@@ -55,6 +55,7 @@ const sections: readonly Section[] = [
       "resourceLimits",
       "reportLimits",
       "releaseLimits",
+      "addressLimits",
       "aliasNodesMax",
       "checkLogLimits",
       "nodePathsMax",

@@ -77,6 +77,7 @@ const server = {
   policies: placeholder,
   recovery: placeholder,
   fabric: placeholder,
+  addresses: placeholder,
 } as never;
 const operations = heddleOperations(
   { self: placeholder, clock: placeholder, local: placeholder, server },

@@ -3,7 +3,7 @@
  *
  * Sources: the CNI_ARGS of containerd's CRI plugin, CRI-O, podman, nerdctl and Nomad.
  */
-import type { AttachRequest } from "../../../plugins/index.ts";
+import type { AttachRequest } from "./endpoint.ts";
 
 /** Maximum length of a name: that of a Kubernetes namespace, a slash and a pod. */
 export const containerNameCharsMax = 317;

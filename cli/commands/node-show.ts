@@ -1,0 +1,78 @@
+/** `heddle node show`: one node with its certificate, blocks, containers, services and checks. */
+import type { ApiClient, ContainerList, FabricStatus, NodeDetails } from "../../api/index.ts";
+import { ago, formatAge } from "../../base/text/index.ts";
+import { connect } from "../connection.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+import { table } from "../table.ts";
+import { containerTable, fields, instanceTable, sections, someOf } from "./address-tables.ts";
+import { showLabels } from "./network.ts";
+
+/** Maximum length of a check's output in the table. */
+const outputCharsMax = 80;
+
+export async function show(name: string | undefined, options: RemoteOptions): Promise<void> {
+  const client = connect(options);
+  const encoded = encodeURIComponent(name || (await client.status()).node);
+  const node = await client.json<NodeDetails>("GET", `/v1/heddle/nodes/${encoded}`);
+  const list = await client.json<ContainerList>("GET", `/v1/heddle/containers?node=${encoded}`);
+  const lastSeenAtMs = node.alive ? Date.now() : await downSince(client, node.name);
+  print(options, { ...node, lastSeenAtMs, ...list }, () =>
+    sections(
+      summary(node, lastSeenAtMs),
+      containerTable(list, "network"),
+      node.services.length > 0 ? instanceTable(node.services) : "no services",
+      node.checks.length > 0 ? checkTable(node.checks) : "no checks",
+    ),
+  );
+}
+
+async function downSince(client: ApiClient, name: string): Promise<number | undefined> {
+  const status = await client.json<FabricStatus>("GET", "/v1/heddle/status/fabric").catch(() => undefined);
+  return status?.nodes.find((node) => node.name === name)?.sinceMs;
+}
+
+function summary(node: NodeDetails, lastSeenAtMs: number | undefined): string {
+  const blocks = [...Map.groupBy(node.blocks, ({ network }) => network)].map(
+    ([network, own]) =>
+      `${someOf(
+        own.map(({ cidr }) => cidr),
+        " ",
+      )} (${network})`,
+  );
+  const seen = lastSeenAtMs === undefined ? "not observed" : ago(Date.now() - lastSeenAtMs);
+  const hasAgent = node.epoch !== undefined;
+  return fields([
+    ["node", node.name],
+    ["id", node.id],
+    ["state", hasAgent ? (node.alive ? "alive" : "down") : "in the catalog, without an agent"],
+    ["last seen", hasAgent ? seen : undefined],
+    ["version", node.version],
+    ["addresses", node.underlay.join(" ") || node.address],
+    ["zone", node.zone],
+    ["metadata", showLabels(node.meta)],
+    ["certificate", hasAgent ? certificate(node.certificateExpiresAtMs) : undefined],
+    ["blocks", hasAgent ? blocks.join(", ") || "none" : undefined],
+  ]);
+}
+
+function certificate(expiresAtMs: number | undefined): string {
+  if (expiresAtMs === undefined) return "none: it connects by a local socket, or without TLS";
+  const leftMs = expiresAtMs - Date.now();
+  return leftMs > 0 ? `valid for ${formatAge(leftMs)}; its agent renews it` : `expired ${ago(-leftMs)}`;
+}
+
+function checkTable(checks: NodeDetails["checks"]): string {
+  return table(
+    ["CHECK", "SERVICE", "STATUS", "OUTPUT"],
+    checks.map(({ id, serviceName, status, output }) => {
+      const text = output.trim();
+      return [
+        id,
+        serviceName,
+        status,
+        text.length > outputCharsMax ? `${text.slice(0, outputCharsMax)}…` : text,
+      ];
+    }),
+  );
+}

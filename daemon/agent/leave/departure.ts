@@ -1,0 +1,88 @@
+/**
+ * Takes this node out of the fabric, in an order that frees no address while it is in use:
+ *
+ * 1. All checks, while a refusal still changes nothing.
+ * 2. The session ends, and the node drops its leases and detaches its endpoints.
+ * 3. A server frees the blocks and removes the node from the catalog.
+ *
+ * A repeated request continues after a failure. The agent stays without a session until it is stopped. Its next start
+ * joins the fabric as a node without addresses.
+ */
+import { attachedContainers, type LeftNode } from "../../../api/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { type AgentTrust, type ControlClient, reportDeparture } from "../../../control/index.ts";
+import type { Log } from "../../process/log.ts";
+import type { ContainerNames } from "../containers/container-names.ts";
+import type { Dataplane } from "../dataplane/dataplane.ts";
+
+export interface DepartureOptions {
+  readonly client: Pick<ControlClient, "node" | "state" | "close">;
+  readonly servers: readonly string[];
+  readonly trust: AgentTrust | undefined;
+  readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "apply">;
+  readonly names: Pick<ContainerNames, "leases">;
+  readonly hasServer: boolean;
+  readonly log: Log;
+}
+
+/** Maximum number of containers that a refusal names. */
+const namesShownMax = 5;
+
+export class Departure {
+  readonly #options: DepartureOptions;
+  #begun: { readonly epoch: number; readonly left: LeftNode } | undefined;
+
+  constructor(options: DepartureOptions) {
+    this.#options = options;
+  }
+
+  /** @throws DAEMON_LEAVE_REFUSED, DAEMON_LEAVE_FAILED */
+  async leave({ force }: { readonly force: boolean }): Promise<LeftNode> {
+    const { client, servers, trust, dataplane, log } = this.#options;
+    this.#begun ??= this.#check(force);
+    const { epoch, left } = this.#begun;
+    try {
+      // Queued without a wait after the check, so that no container gets an address in between. No store uses epoch 0.
+      await Promise.all([dataplane.ipam.fence(0), client.close({ goodbye: true })]);
+      const errors = await dataplane.endpoints.detachVoid();
+      if (errors.length > 0) throw errors[0];
+      dataplane.apply();
+      await reportDeparture({ node: left.node, epoch, servers: [client.state.address, ...servers], trust });
+    } catch (cause) {
+      throw new FabricError(
+        "DAEMON_LEAVE_FAILED",
+        `leave the fabric: ${messageOf(cause)}; the node has stopped working and keeps its blocks: repeat the command`,
+        { cause },
+      );
+    }
+    log.info({ blocks: left.blocks.length, detached: left.detached.length }, "the node has left the fabric");
+    return left;
+  }
+
+  #check(force: boolean) {
+    const { client, dataplane, names, hasServer } = this.#options;
+    const node = client.node.name;
+    const { connected, storeSilentMs, welcome } = client.state;
+    const refused = (why: string) => new FabricError("DAEMON_LEAVE_REFUSED", `leave the fabric: ${why}`);
+    const instead = `run \`heddle down --purge\` here, then \`heddle node forget --force ${node}\` on another host`;
+    if (hasServer) throw refused("this process is also a server; stop it with `heddle down`");
+    if (!connected || !welcome || storeSilentMs !== undefined)
+      throw refused(`no server with a working store is connected; try again later, or ${instead}`);
+    if (!welcome.capabilities.includes("node-leave"))
+      throw refused(`server ${welcome.server} runs an earlier release; upgrade it, or ${instead}`);
+    const attached = attachedContainers(names.leases()).map(
+      ({ container, addresses }) => container?.name ?? addresses.join(),
+    );
+    const detached = [...new Set(attached)];
+    if (detached.length > 0 && !force) {
+      const shown =
+        detached.slice(0, namesShownMax).join(", ") + (detached.length > namesShownMax ? ", …" : "");
+      throw refused(
+        `${count(detached.length, "container is", "containers are")} attached (${shown}); remove them, or disconnect them with --force`,
+      );
+    }
+    const blocks = dataplane.ipam.holdings().blocks.map(({ cidr }) => cidr);
+    return { epoch: welcome.epoch, left: { node, blocks, detached } };
+  }
+}

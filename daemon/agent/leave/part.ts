@@ -1,0 +1,28 @@
+/** The part for `heddle node leave`. Its value takes the node out of the fabric. */
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { containerNamesPart } from "../containers/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import type { Departure } from "./departure.ts";
+
+export const leavePart = agentPart({
+  name: "leave",
+  needs: { connection: connectionPart, dataplane: dataplanePart, names: containerNamesPart },
+  open({ options: { servers }, server, log }, { connection: { client, trust }, dataplane, names }) {
+    let departure: Departure | undefined;
+    const leave = async (request: { readonly force: boolean }) => {
+      const { Departure } = await import("./departure.ts");
+      departure ??= new Departure({
+        client,
+        servers,
+        trust,
+        dataplane,
+        names,
+        log,
+        hasServer: server !== undefined,
+      });
+      return departure.leave(request);
+    };
+    return { value: leave };
+  },
+});

@@ -1,0 +1,69 @@
+import { afterEach, expect, test } from "vitest";
+import { FabricError } from "../../../base/errors/index.ts";
+import { MemoryStore } from "../../../store/index.ts";
+import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { addressLimits } from "../../process/limits.ts";
+import { AgentQuestions } from "./agent-questions.ts";
+
+const clock = new ManualClock();
+const running: AgentQuestions[] = [];
+
+afterEach(() => {
+  for (const each of running.splice(0)) each.close();
+});
+
+function server(store: MemoryStore | undefined, agents: Readonly<Record<string, () => Promise<string>>>) {
+  const absent = new FabricError("CONTROL_NODE_UNREACHED", "absent", { details: { reason: "absent" } });
+  const askHere = (node: string) => agents[node]?.() ?? Promise.reject(absent);
+  const questions = new AgentQuestions({ store, clock, askHere });
+  void questions.serve();
+  running.push(questions);
+  return questions;
+}
+
+const never = () => new Promise<string>(() => undefined);
+
+test("ask() reaches the agents of other servers, and leaves no key behind", async () => {
+  const store = new MemoryStore({ clock });
+  const older = () => Promise.reject(new FabricError("CONTROL_PROTOCOL", "another format"));
+  server(store, { n2: async () => "2", n3: older });
+  const replies = await server(store, { n1: async () => "1" }).ask(["n1", "n2", "n3"], "{}");
+  expect([...replies.values()]).toEqual([
+    { json: "1" },
+    { json: "2" },
+    { reason: expect.stringContaining("earlier release") },
+  ]);
+  await expect.poll(async () => (await store.range("")).items).toEqual([]);
+});
+
+test("ask() writes nothing if this server has every session", async () => {
+  const store = new MemoryStore({ clock });
+  const { revision } = await store.range("");
+  await server(store, { n1: async () => "1" }).ask(["n1"], "{}");
+  expect((await store.range("")).revision).toBe(revision);
+});
+
+test("silent agents cost only their own answers", async () => {
+  const store = new MemoryStore({ clock });
+  server(store, { n2: async () => "2" });
+  const asking = server(store, { n1: never }).ask(["n1", "n2", "n3"], "{}");
+  await expect.poll(async () => (await store.range("questions/answered/")).items).toHaveLength(1);
+  await clock.advance(addressLimits.answerWaitMs);
+  const late = { reason: expect.stringContaining("did not answer in time") };
+  expect([...(await asking).values()]).toEqual([late, { json: "2" }, late]);
+  await expect.poll(async () => (await store.range("")).items).toEqual([]);
+});
+
+test("the only server knows at once that an agent is not connected", async () => {
+  const replies = await server(undefined, {}).ask(["n1"], "{}");
+  expect(replies.get("n1")).toEqual({ reason: expect.stringContaining("not connected") });
+});
+
+test("ask() refuses more than lookupsMax look-ups at a time", async () => {
+  const questions = server(undefined, { n1: never });
+  const waiting = Array.from({ length: addressLimits.lookupsMax }, () => questions.ask(["n1"], "{}"));
+  await expect(questions.ask(["n1"], "{}")).rejects.toMatchObject({ code: "CONTROL_LIMIT" });
+  await clock.advance(addressLimits.answerWaitMs);
+  await Promise.all(waiting);
+  expect(await questions.ask([], "{}")).toEqual(new Map());
+});

@@ -1,0 +1,180 @@
+/**
+ * Asks agents a question, whichever server has their session (docs/internals/decisions/051-addresses.md). Servers do
+ * not connect to each other, so a question for the agents of other servers passes through the shared store: it is
+ * written to `questions/asked/<id>`, and each server writes the answers of its own agents to
+ * `questions/answered/<id>/<node>`. All these keys have one lease, which ends with the question.
+ *
+ * Cost: none while nobody asks, and no write if this server has all the sessions.
+ */
+import { randomUUID } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
+import * as z from "zod";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import type { Store, StoreItem } from "../../../store/index.ts";
+import { addressLimits } from "../../process/limits.ts";
+
+const askedPrefix = "questions/asked/";
+const answeredPrefix = "questions/answered/";
+/** Applies only if the asking server dies. */
+const leaseTtlMs = 30_000;
+const retryMs = 500;
+
+const questionShape = z.object({ nodes: z.array(z.string()), json: z.string() });
+const replyShape = z.union([z.object({ json: z.string() }), z.object({ reason: z.string() })]);
+
+/** The agent's answer, or the reason why there is none. */
+export type Reply = z.infer<typeof replyShape>;
+
+export interface AgentQuestionsOptions {
+  /** Undefined if no other server uses the store. */
+  readonly store: Store | undefined;
+  readonly clock: Clock;
+  /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */
+  readonly askHere: (node: string, json: string) => Promise<string>;
+}
+
+export class AgentQuestions {
+  readonly #options: AgentQuestionsOptions;
+  readonly #ending = new AbortController();
+  #pending = 0;
+
+  constructor(options: AgentQuestionsOptions) {
+    this.#options = options;
+  }
+
+  /** Passes the questions of other servers to this server's agents, until `close`. */
+  async serve(): Promise<void> {
+    const { store, clock } = this.#options;
+    const { signal } = this.#ending;
+    while (store && !signal.aborted) {
+      try {
+        const { items, revision } = await store.range(askedPrefix);
+        for (const item of items) this.#answer(store, item);
+        for await (const { events } of store.watch(askedPrefix, revision + 1, signal))
+          for (const event of events) if (event.kind === "put") this.#answer(store, event.item);
+      } catch {
+        // The row `store` reports a lost store.
+      }
+      await clock.sleep(retryMs, signal).catch(() => undefined);
+    }
+  }
+
+  close(): void {
+    this.#ending.abort();
+  }
+
+  /** Returns a reply for each node, after `answerWaitMs` at the latest. @throws CONTROL_LIMIT */
+  async ask(nodes: readonly string[], json: string): Promise<ReadonlyMap<string, Reply>> {
+    const { lookupsMax, answerWaitMs } = addressLimits;
+    if (this.#pending >= lookupsMax)
+      throw new FabricError(
+        "CONTROL_LIMIT",
+        `ask the nodes: ${lookupsMax} look-ups are in progress; try again`,
+        {
+          details: { limit: "lookupsMax", max: lookupsMax },
+        },
+      );
+    const replies = new Map<string, Reply>();
+    const done = new AbortController();
+    this.#pending += 1;
+    try {
+      await waitAtMost(this.#options.clock, answerWaitMs, this.#collect(nodes, json, replies, done.signal));
+    } finally {
+      this.#pending -= 1;
+      done.abort();
+    }
+    const silence = {
+      reason: "it did not answer in time; check its agent, and upgrade its server if that is older",
+    };
+    return new Map(nodes.map((node) => [node, replies.get(node) ?? silence]));
+  }
+
+  async #collect(nodes: readonly string[], json: string, replies: Map<string, Reply>, done: AbortSignal) {
+    const { store } = this.#options;
+    const elsewhere: string[] = [];
+    const here = nodes.map(async (node) => {
+      const reply = await this.#askHere(node, json);
+      if (reply) replies.set(node, reply);
+      else elsewhere.push(node);
+    });
+    // A missing session is known at once, so a slow agent here does not delay the others.
+    await setImmediate();
+    const fail = (reason: string) => {
+      for (const node of elsewhere) if (!replies.has(node)) replies.set(node, { reason });
+    };
+    if (store && elsewhere.length > 0)
+      await askThrough(store, { nodes: [...elsewhere], json }, replies, done).catch((error) =>
+        fail(messageOf(error)),
+      );
+    await Promise.all(here);
+    if (!done.aborted) fail("its agent is not connected; start the agent");
+  }
+
+  /** Returns undefined if the node has no session with this server. */
+  async #askHere(node: string, json: string): Promise<Reply | undefined> {
+    try {
+      return { json: await this.#options.askHere(node, json) };
+    } catch (error) {
+      const isUnreached = isFabricError(error, "CONTROL_NODE_UNREACHED");
+      if (isUnreached && error.details["reason"] === "absent") return undefined;
+      const isOlder = isUnreached || isFabricError(error, "CONTROL_PROTOCOL");
+      return { reason: isOlder ? "its agent runs an earlier release; upgrade the agent" : messageOf(error) };
+    }
+  }
+
+  #answer(store: Store, item: StoreItem): void {
+    const { lease } = item;
+    const question = decode(questionShape, item);
+    if (!question || lease === undefined) return;
+    const answer = async (node: string) => {
+      const reply = await this.#askHere(node, question.json);
+      const key = `${answeredPrefix}${item.key.slice(askedPrefix.length)}/${node}`;
+      if (reply) await store.txn({ success: [{ op: "put", key, value: encode(reply), lease }] });
+    };
+    // The write fails when the other server has stopped waiting.
+    for (const node of question.nodes) answer(node).catch(() => undefined);
+  }
+}
+
+async function askThrough(
+  store: Store,
+  question: z.infer<typeof questionShape>,
+  replies: Map<string, Reply>,
+  done: AbortSignal,
+): Promise<void> {
+  const id = randomUUID();
+  const prefix = `${answeredPrefix}${id}/`;
+  const { id: lease } = await store.grantLease(leaseTtlMs);
+  try {
+    const { revision } = await store.txn({
+      success: [{ op: "put", key: askedPrefix + id, value: encode(question), lease }],
+    });
+    for await (const { events } of store.watch(prefix, revision + 1, done)) {
+      for (const event of events) {
+        const reply = event.kind === "put" && decode(replyShape, event.item);
+        if (reply) replies.set(event.item.key.slice(prefix.length), reply);
+      }
+      if (question.nodes.every((node) => replies.has(node))) return;
+    }
+  } finally {
+    store.revokeLease(lease).catch(() => undefined);
+  }
+}
+
+function encode(value: object): Uint8Array {
+  return Buffer.from(JSON.stringify(value));
+}
+
+function decode<T>(shape: z.ZodType<T>, { value }: StoreItem): T | undefined {
+  return readAs(shape, Buffer.from(value).toString());
+}
+
+/** Returns undefined for text of another format. */
+export function readAs<T>(shape: z.ZodType<T>, json: string): T | undefined {
+  try {
+    return shape.parse(JSON.parse(json));
+  } catch {
+    return undefined;
+  }
+}

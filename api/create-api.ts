@@ -39,6 +39,7 @@ import { profileRoutes } from "./consul/routes/profile.ts";
 import { unsupportedRoutes } from "./consul/routes/unsupported.ts";
 import { Warnings } from "./consul/warnings.ts";
 import { heartbeatMs } from "./heddle/event-stream.ts";
+import { fabricStatusOperation } from "./heddle/fabric-status-routes.ts";
 import * as heddle from "./heddle/index.ts";
 import { documentOperation } from "./heddle/openapi.ts";
 import { type Operation, operationRoutes } from "./heddle/operation.ts";
@@ -177,10 +178,11 @@ export function heddleOperations(
   options: ApiOptions,
   context = options.server && contextOf(options, options.server),
 ): readonly Operation[] {
-  const { self, clock, server, local, heartbeatEveryMs = heartbeatMs } = options;
+  const { self, clock, server, local, fabricStatus, heartbeatEveryMs = heartbeatMs } = options;
   const asLocal = (operation: Operation): Operation => ({ ...operation, isLocal: true });
   const ofProcess = heddle.onEveryProcess.flatMap((make) => make(local)).map(asLocal);
-  if (!server || !context) return local ? ofProcess : [];
+  if (!server || !context)
+    return [...(local ? ofProcess : []), ...(fabricStatus ? [fabricStatusOperation(fabricStatus)] : [])];
   const parts = { context, self, clock, backends: routeBackends(server), heartbeatMs: heartbeatEveryMs };
   const operations = [...ofProcess, ...heddle.onServer.flatMap((make) => make(parts))];
   return [...operations, asLocal(documentOperation(operations, self.version))];

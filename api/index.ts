@@ -1,6 +1,7 @@
 /** Public API of this module: Consul-compatible routes, Heddle's own routes, the HTTP listener and a client. */
 
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
+export { seesCheck } from "./access/guarded-reads.ts";
 export { loginLimits } from "./access/login/verifier.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions } from "./api-options.ts";
@@ -60,7 +61,13 @@ export type {
   Relays,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
-export type * from "./heddle/fabric-status.ts";
+export {
+  type FabricProblem,
+  type FabricStatus,
+  type ProblemKind,
+  problemKinds,
+} from "./heddle/fabric-status.ts";
+export type { FabricStatusBackend, FabricStatusSource } from "./heddle/fabric-status-routes.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";

@@ -29,6 +29,7 @@ const unreachable: readonly ErrorCode[] = ["API_UNREACHABLE", "CONTROL_UNAVAILAB
 const notFound: readonly ErrorCode[] = [
   "CLI_NOT_FOUND",
   "CONTROL_LINK_NOT_FOUND",
+  "DAEMON_SERVER_NOT_FOUND",
   "DAEMON_TRACE_END",
   "IPAM_NETWORK_NOT_FOUND",
   "IPAM_NODE_NOT_FOUND",

@@ -31,7 +31,7 @@ import { defineRecover } from "./definitions/recover.ts";
 import { defineRender } from "./definitions/render.ts";
 import { defineService } from "./definitions/service.ts";
 import { defineSnapshot } from "./definitions/snapshot.ts";
-import { defineStatus } from "./definitions/status.ts";
+import { defineServerForget, defineStatus } from "./definitions/status.ts";
 import { defineToken } from "./definitions/token.ts";
 import { defineTrace } from "./definitions/trace.ts";
 import { defineVersion } from "./definitions/version.ts";
@@ -41,6 +41,7 @@ import { exitStatusOf, reportError } from "./exit.ts";
 /** In the order of the help text. */
 const definitions: readonly ((program: Command) => void)[] = [
   defineProcesses,
+  defineServerForget,
   defineStatus,
   defineDoctor,
   defineNetwork,
@@ -104,7 +105,11 @@ export async function runProgram(): Promise<void> {
   try {
     const program = createProgram();
     // For other commands, `--version` may also follow the command.
-    program.enablePositionalOptions(["watch", "lock"].includes(process.argv[2] ?? ""));
+    const [first = "", second] = process.argv.slice(2);
+    // `server` has options of the same names as its subcommand.
+    program.enablePositionalOptions(
+      ["watch", "lock"].includes(first) || (first === "server" && second === "forget"),
+    );
     await program.parseAsync();
   } catch (error) {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;

@@ -10,6 +10,7 @@ export type {
 } from "./agent/client-contract.ts";
 export { controlBlockSource, relinquishNodeLease } from "./agent/control-block-source.ts";
 export { ControlClient } from "./agent/control-client.ts";
+export { forwardWithoutSession } from "./agent/own-channel.ts";
 export type { RegistrationSource } from "./agent/registration-sync.ts";
 export { reportDeparture } from "./agent/report-departure.ts";
 export { type CachedView, storeViewCache, type ViewCache } from "./agent/view-cache.ts";

@@ -27,7 +27,7 @@ export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, parseHostPort } from "./process/host-port.ts";
 export { httpsRefreshMs } from "./process/http/pem-files.ts";
 export { handOverMs } from "./process/http/shared-ports.ts";
-export { type ProcessLimits, reportLimits, resourceLimits } from "./process/limits.ts";
+export { fabricStatusLimits, type ProcessLimits, reportLimits, resourceLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export {
   type Log,

@@ -118,6 +118,13 @@ export interface Replacement {
   readonly items: readonly { readonly key: string; readonly value: Uint8Array }[];
 }
 
+/** A member of an engine's cluster, as this process sees it. */
+export interface StoreMember {
+  readonly address: string;
+  /** `leaderless`: it responds, but is not part of a quorum. `unobserved`: this process cannot ask it. */
+  readonly state: "answering" | "leaderless" | "silent" | "unobserved";
+}
+
 export interface Store {
   /** UUID of this history; survives a restart. Revisions of two stores are comparable only when their ids are equal. */
   readonly id: string;
@@ -145,6 +152,8 @@ export interface Store {
   keepAlive(lease: string): Promise<void>;
   /** Ends the lease and deletes its keys. Does nothing when the lease has already ended. */
   revokeLease(lease: string): Promise<void>;
+  /** Asks every member of a shared engine whether it works. Never rejects. */
+  members?(timeoutMs: number): Promise<readonly StoreMember[]>;
   /** Completes acknowledged writes and closes files and sockets. */
   close(): Promise<void>;
 }

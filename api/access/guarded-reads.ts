@@ -275,7 +275,7 @@ export class GuardedReads implements ContentReads {
 }
 
 /** Reading a check of a service requires the right to read both the node and the service. */
-function seesCheck(rights: Rights, check: Pick<CheckEntry, "node" | "serviceName">): boolean {
+export function seesCheck(rights: Rights, check: Pick<CheckEntry, "node" | "serviceName">): boolean {
   return (
     rights.allows("node", check.node, "read") &&
     (check.serviceName === "" || rights.allows("service", check.serviceName, "read"))

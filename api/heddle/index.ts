@@ -15,6 +15,7 @@ import { StreamCount } from "./event-stream.ts";
 import { explainOperation } from "./explain.ts";
 import { fabricOperations, localOperations } from "./fabric.ts";
 import type { LocalBackend } from "./fabric-backend.ts";
+import { fabricStatusOperations } from "./fabric-status-routes.ts";
 import { exportOperations, linkOperations } from "./federation.ts";
 import { kvOperations } from "./kv.ts";
 import { leaveOperation } from "./leave.ts";
@@ -56,6 +57,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ backends: { fabric } }) => (fabric ? fabricOperations(fabric) : []),
   ({ context, backends: { addresses } }) => (addresses ? addressOperations(context, addresses) : []),
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
+  ({ backends: { fabricStatus } }) => (fabricStatus ? fabricStatusOperations(fabricStatus) : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),

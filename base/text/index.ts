@@ -1,3 +1,4 @@
 /** Functions on text that several layers need. */
 export { editDistance } from "./edit-distance.ts";
 export { ago, count, formatAge, formatDuration, formatNumber } from "./quantities.ts";
+export { someOf } from "./some-of.ts";

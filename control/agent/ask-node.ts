@@ -4,25 +4,17 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { isSocket } from "../grpc/address.ts";
 import { statusCode } from "../grpc/status.ts";
 import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";
-import { grpcChannels, type OpenChannel } from "./channel.ts";
 import type { ControlClientOptions } from "./client-contract.ts";
 import type { ControlClient } from "./control-client.ts";
+import { withOwnChannel } from "./own-channel.ts";
 
 export interface NodeQuestion {
   readonly target: string;
   readonly json: string;
 }
-
-/** There is one attempt per server, so the TCP connection gets as much time as the handshake. */
-const openChannel: OpenChannel = (server, tls) =>
-  grpcChannels({ ...controlClientLimits, connectTimeoutMs: controlClientLimits.handshakeTimeoutMs })(
-    server,
-    tls,
-  );
 
 /** @throws CONTROL_NODE_UNREACHED, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the other agent's error */
 export async function askOtherNode(
@@ -39,16 +31,12 @@ export async function askOtherNode(
     const others = servers.filter((server) => server !== address);
     if (!isAbsent(error) || others.length === 0) throw explained(error, target);
     for (const server of others) {
-      const tls = isSocket(server) ? undefined : await trust?.credentials(server);
-      const channel = openChannel(server, tls);
       try {
-        await channel.reached(controlClientLimits.handshakeTimeoutMs);
-        return (await channel.call("askNode", request, options)).json;
+        return (await withOwnChannel(server, trust, (channel) => channel.call("askNode", request, options)))
+          .json;
       } catch (cause) {
         // A server that is away says nothing about the node.
         if (!isAbsent(cause) && !isFabricError(cause, "CONTROL_UNAVAILABLE")) throw explained(cause, target);
-      } finally {
-        channel.close();
       }
     }
     throw error;

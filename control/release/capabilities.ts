@@ -51,6 +51,7 @@ const features = {
     since: "0.3.0",
     isUsed: (use) => use.policies?.some(hasNodePeer),
   },
+  reports: { title: "reports for the status of the fabric", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;

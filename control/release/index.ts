@@ -6,6 +6,12 @@ export {
   type FabricUse,
   featureOf,
 } from "./capabilities.ts";
-export { capabilitiesOfVersion, offers, releaseOfNode, unknownVersion } from "./peer-release.ts";
+export {
+  capabilitiesOfVersion,
+  offers,
+  releaseOfNode,
+  releaseOfServer,
+  unknownVersion,
+} from "./peer-release.ts";
 export { withheldBy } from "./retention.ts";
 export { assertOffered, describeShortfall, findShortfalls, type Member, membersOf } from "./shortfalls.ts";

@@ -3,6 +3,7 @@
  * bottom; they stop and are purged from bottom to top. A new part goes to the end, unless a comment here says otherwise.
  */
 import { configurationPart } from "../process/configuration-part.ts";
+import { httpsCertificatePart } from "../process/status/https-part.ts";
 import type { AgentPart } from "./agent-part.ts";
 import { bgpPart } from "./bgp/part.ts";
 import { cniPart } from "./cni/part.ts";
@@ -22,6 +23,7 @@ import { policyPart } from "./policy/part.ts";
 import { registrationsPart } from "./registrations/part.ts";
 import { releasesPart } from "./releases/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
+import { statusPart } from "./status/part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";
 import { wireguardPart } from "./wireguard/part.ts";
@@ -56,8 +58,10 @@ export const agentParts: readonly AgentPart[] = [
   dnsPart,
   tracePart,
   releasesPart,
+  statusPart,
   hostWatchPart,
   descriptorsPart,
   configurationPart,
+  httpsCertificatePart,
   httpPart,
 ];

@@ -26,6 +26,36 @@ export const reportLimits = {
   reportsPerTxnMax: 64,
   /** Size from which a transaction takes no further report. */
   reportTxnBytes: 128 * 1024,
+  /** Maximum number of failing paths, BGP sessions and full networks that a node names; all paths and sessions are counted. */
+  reportItemsMax: 16,
+  /** Maximum length of a summary, a fix or a check's output. */
+  reportTextMax: 400,
+} as const;
+
+/** Limits and intervals of `heddle status` and its option `--fabric`. */
+export const fabricStatusLimits = {
+  /** Maximum wait for the status rows of one part; the part then counts as failed. */
+  partWaitMs: 8000,
+  /** Time for which a server answers with the same status of the fabric. */
+  statusCacheMs: 1000,
+  /** Maximum wait for the store, after which the status shows the last known pools. */
+  storeWaitMs: 1500,
+  /** Maximum wait of an agent for its own server, and then for the others. */
+  serverWaitMs: 3000,
+  /** Pause between two probes of the members of etcd or Consul. */
+  memberProbeEveryMs: 1500,
+  /** Timeout of such a probe. A member is lost after two failed probes. */
+  memberProbeTimeoutMs: 2500,
+  /** Maximum number of listed problems per kind; all are counted. */
+  problemsPerKindMax: 100,
+  /** Maximum number of entries in the lists of failing paths, sessions and checks. */
+  listedMax: 200,
+  /** Remaining lifetime below which the certificate of a node or link is a problem. Renewal begins at 8 h. */
+  certificateWarningMs: 4 * 3600_000,
+  /** The same for the fabric's authority. */
+  authorityWarningMs: 90 * 24 * 3600_000,
+  /** The same for `--https-cert`, or a sixth of its lifetime if that is less. */
+  httpsWarningMs: 14 * 24 * 3600_000,
 } as const;
 
 /** Limits of the look-ups of addresses and containers, and the interval of a node's care for its blocks. */

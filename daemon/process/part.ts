@@ -12,12 +12,20 @@
  * calls later ones only through hooks: optional members of `OpenPart` that the calling part defines.
  */
 import type { ComponentStatus, Meter, Metric } from "../../api/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
+import { type Clock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
+import { formatDuration } from "../../base/text/index.ts";
+import { fabricStatusLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import type { Teardown } from "./teardown.ts";
 
 type MaybePromise<T> = T | Promise<T>;
+
+/**
+ * `request`: a client asks. `report`: the process reads its own rows every few seconds, for the status of the fabric. A
+ * part must then write nothing and do no expensive work.
+ */
+export type StatusReason = "request" | "report";
 
 /** The services that every process provides to its parts. */
 export interface ProcessContext {
@@ -40,7 +48,7 @@ export interface OpenPart<Value = unknown> {
   start?(): unknown;
   serve?(): unknown;
   /** Returns its rows of `heddle status`. */
-  status?(): MaybePromise<readonly ComponentStatus[]>;
+  status?(reason: StatusReason): MaybePromise<readonly ComponentStatus[]>;
   readonly metrics?: Meter;
 }
 
@@ -62,8 +70,8 @@ export interface PartsView<Hooks> {
   /** The hooks of all parts in the order of the list. It is complete from the phase `start` on. */
   readonly hooks: readonly Hooks[];
   /** Returns the rows of all parts. A part that fails to report becomes a row in the state `failed`. */
-  status(): Promise<readonly ComponentStatus[]>;
-  /** Returns the metrics of all parts, without those of a part that fails to measure. */
+  status(reason?: StatusReason): Promise<readonly ComponentStatus[]>;
+  /** Returns the metrics of all parts. A part that fails to measure is left out, and appears in the row `metrics`. */
   metrics(): Promise<readonly Metric[]>;
 }
 
@@ -71,6 +79,10 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
   readonly hooks: (OpenPart & Hooks)[] = [];
   readonly #opened = new Map<Part<Context, Hooks>, OpenPart>();
   readonly #log: Log;
+  readonly #clock: Clock;
+  /** The errors of the last reading, by part. */
+  readonly #statusFailures = new Map<string, string>();
+  readonly #metricFailures = new Map<string, string>();
 
   /**
    * Runs the three phases. After a failure the caller runs `context.teardown`.
@@ -81,15 +93,16 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     context: Context,
   ): Promise<Parts<Context, Hooks>> {
     assertOrder(list);
-    const parts = new Parts<Context, Hooks>(context.log);
+    const parts = new Parts<Context, Hooks>(context);
     for (const part of list) await parts.#open(part, context);
     for (const part of parts.hooks) await part.start?.();
     for (const part of parts.hooks) await part.serve?.();
     return parts;
   }
 
-  private constructor(log: Log) {
+  private constructor({ log, clock }: ProcessContext) {
     this.#log = log;
+    this.#clock = clock;
   }
 
   /** Returns the value of a part of the list. */
@@ -97,18 +110,25 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     return this.#opened.get(part)?.value as Value;
   }
 
-  async status(): Promise<readonly ComponentStatus[]> {
+  async status(reason: StatusReason = "request"): Promise<readonly ComponentStatus[]> {
     const rows: ComponentStatus[] = [];
     // The last part first, because its check may change the state of a part that it needs.
     for (const [{ name }, part] of [...this.#opened].toReversed()) {
       try {
-        rows.unshift(...((await part.status?.()) ?? []));
+        const own = part.status?.(reason) ?? [];
+        rows.unshift(...(own instanceof Promise ? await this.#inTime(own) : own));
+        this.#statusFailures.delete(name);
       } catch (error) {
-        this.#log.error({ error, part: name }, "read the status of a part");
+        if (this.#statusFailures.get(name) !== messageOf(error))
+          this.#log.error({ error, part: name }, "read the status of a part");
+        this.#statusFailures.set(name, messageOf(error));
         rows.unshift({ name, state: "failed", summary: `read its status: ${messageOf(error)}; see the log` });
       }
     }
-    return rows;
+    const unmeasured = [...this.#metricFailures].map(([name, message]) => `${name} (${message})`);
+    if (unmeasured.length === 0) return rows;
+    const summary = `the last request lacked the metrics of ${unmeasured.join(", ")}; see the log`;
+    return [...rows, { name: "metrics", state: "degraded", summary }];
   }
 
   async metrics(): Promise<readonly Metric[]> {
@@ -116,11 +136,21 @@ export class Parts<Context extends ProcessContext, Hooks> implements PartsView<H
     for (const [{ name }, part] of this.#opened) {
       try {
         metrics.push(...((await part.metrics?.()) ?? []));
+        this.#metricFailures.delete(name);
       } catch (error) {
+        this.#metricFailures.set(name, messageOf(error));
         this.#log.error({ error, part: name }, "read the metrics of a part");
       }
     }
     return metrics;
+  }
+
+  /** One part that hangs must not hide the rows of the others. */
+  async #inTime(reading: Promise<readonly ComponentStatus[]>): Promise<readonly ComponentStatus[]> {
+    const { partWaitMs } = fabricStatusLimits;
+    const rows = await waitAtMost(this.#clock, partWaitMs, reading);
+    if (rows) return rows;
+    throw new FabricError("CONTROL_TIMEOUT", `no answer within ${formatDuration(partWaitMs)}`);
   }
 
   async #open(part: Part<Context, Hooks>, context: Context): Promise<void> {

@@ -4,8 +4,18 @@
  */
 import type { ComponentStatus } from "../../api/index.ts";
 
-const serverRows = ["configuration", "recovery", "store", "registry", "control", "descriptors"];
-const fabricRows = ["links", "server", "underlay", "ipam", "overlay", "wireguard", "paths", "relay"];
+const serverRows = ["configuration", "recovery", "store", "redundancy", "registry", "control", "descriptors"];
+const fabricRows = [
+  "links",
+  "server",
+  "redundancy",
+  "underlay",
+  "ipam",
+  "overlay",
+  "wireguard",
+  "paths",
+  "relay",
+];
 const workloadRows = ["cni", "service addresses", "private addresses", "policies", "flows", "docker-driver"];
 const catalogRows = ["dns", "names", "catalog-sync", "registrations", "definitions"];
 const hostRows = ["journal", "descriptors", "docker", "bridge filter", "bgp", "releases", "host"];

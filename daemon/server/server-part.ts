@@ -14,6 +14,8 @@ export interface ServerHooks {
   askForEmptyBlocks?(request: EmptyBlocksRequest): Promise<void>;
   /** Asks an agent of this server a question. One part has this hook. */
   askNode?(node: string, json: string): Promise<string>;
+  /** Sends the server's report to its agents. */
+  reportToAgents?(json: string): void;
 }
 
 export type ServerPart<Value = unknown> = Part<ServerContext, ServerHooks, Value>;

@@ -55,7 +55,8 @@ interface Failure extends Error {
 /** Maximum number of operations in a Consul transaction. */
 const operationsMax = 64;
 
-interface ConsulAgent {
+export interface ConsulAgent {
+  readonly address: string;
   readonly client: Consul;
   readonly name: NameCache;
 }
@@ -63,14 +64,14 @@ interface ConsulAgent {
 type Use<Result> = (consul: Consul, common: object) => Promise<Result>;
 
 export class ConsulApi {
-  readonly #agents: readonly ConsulAgent[];
+  readonly agents: readonly ConsulAgent[];
   readonly #limits: ConsulLimits;
   readonly #ending = new AbortController();
   #first = 0;
 
   constructor({ addresses, tls, token }: ConsulAccess, limits: ConsulLimits) {
     this.#limits = limits;
-    this.#agents = addresses.map((address) => {
+    this.agents = addresses.map((address) => {
       const { hostname, port } = new URL(`http://${address}`);
       // The client would resolve an IPv6 address with its brackets; an option of the socket takes precedence over the
       // request's.
@@ -84,7 +85,7 @@ export class ConsulApi {
         agent: tls ? new HttpsAgent({ ...socket, ...tls, ...tlsTrust(tls.ca) }) : new HttpAgent(socket),
         defaults: { ...(token !== undefined && { token }) },
       });
-      return { client, name };
+      return { address, client, name };
     });
   }
 
@@ -221,7 +222,7 @@ export class ConsulApi {
 
   close(): void {
     this.#ending.abort();
-    for (const { client } of this.#agents) (client as Consul & { destroy(): void }).destroy();
+    for (const { client } of this.agents) (client as Consul & { destroy(): void }).destroy();
   }
 
   #put(options: { key: string; value: string; cas?: number }): Promise<unknown> {
@@ -269,10 +270,10 @@ export class ConsulApi {
   async #ask<Result>(action: string, use: Use<Result>, signal?: AbortSignal): Promise<Result> {
     let last: Failure | undefined;
     const first = this.#first;
-    for (let tried = 0; tried < this.#agents.length; tried++) {
-      const at = (first + tried) % this.#agents.length;
+    for (let tried = 0; tried < this.agents.length; tried++) {
+      const at = (first + tried) % this.agents.length;
       try {
-        return await this.#askAgent(this.#agents[at] as ConsulAgent, use);
+        return await this.#askAgent(this.agents[at] as ConsulAgent, use);
       } catch (error) {
         if (isFabricError(error)) throw error;
         last = error as Failure;
@@ -280,7 +281,7 @@ export class ConsulApi {
         if (this.#ending.signal.aborted) throw storeClosed(`${action} of Consul`);
         if (signal?.aborted) break;
         // Concurrent requests fail at the same agent, and must not skip the next one.
-        if (this.#first === at) this.#first = (at + 1) % this.#agents.length;
+        if (this.#first === at) this.#first = (at + 1) % this.agents.length;
       }
     }
     throw new FabricError(

@@ -30,6 +30,7 @@ import type {
   RangeResult,
   Replacement,
   Store,
+  StoreMember,
   Txn,
   TxnResult,
   WatchBatch,
@@ -44,6 +45,7 @@ import { type ConsulLimits, consulLimits } from "./limits.ts";
 import type { Command } from "./log-entry.ts";
 import { LogKeys } from "./log-keys.ts";
 import { followLog } from "./log-tail.ts";
+import { probeMembers } from "./member-probe.ts";
 import type { Repeat } from "./repeat.ts";
 import { loadSnapshot, Replica, type ReplicaState } from "./replica.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -236,6 +238,10 @@ export class ConsulStore implements Store {
     this.#assertOpen(`revoke lease ${lease}`);
     await this.#appender.append(this.#replica, { kind: "end", lease });
     await this.#leases.remove(lease);
+  }
+
+  members(timeoutMs: number): Promise<readonly StoreMember[]> {
+    return probeMembers(this.#parts.api.agents, timeoutMs);
   }
 
   close(): Promise<void> {

@@ -13,6 +13,8 @@ import {
   LeaseKeepAliveResponseSchema,
   LeaseRevokeRequestSchema,
   LeaseRevokeResponseSchema,
+  MemberListRequestSchema,
+  MemberListResponseSchema,
   PutRequestSchema,
   PutResponseSchema,
   RangeRequestSchema,
@@ -38,6 +40,7 @@ export const calls = {
     LeaseKeepAliveResponseSchema,
     true,
   ),
+  memberList: call("Cluster/MemberList", MemberListRequestSchema, MemberListResponseSchema),
   authenticate: call("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
 } as const;
 

@@ -68,8 +68,8 @@ export interface AttemptTime {
 }
 
 export class Cluster {
+  readonly members: readonly Member[];
   readonly #options: ClusterOptions;
-  readonly #members: readonly Member[];
   #first = 0;
   #clusterId: bigint | undefined;
   #progress: Progress = noProgress;
@@ -82,7 +82,7 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options;
-    this.#members = options.addresses.map(
+    this.members = options.addresses.map(
       (address) => new Member(address, options.credentials, options.limits),
     );
   }
@@ -94,7 +94,7 @@ export class Cluster {
   /** Waits until one member is connected or all have failed. A name look-up may take longer than a call. */
   async connected(): Promise<void> {
     const { slowTimeoutMs } = this.#options.limits;
-    await Promise.any(this.#members.map((member) => member.ready(slowTimeoutMs))).catch(() => undefined);
+    await Promise.any(this.members.map((member) => member.ready(slowTimeoutMs))).catch(() => undefined);
   }
 
   /** Starts reporting; before that the caller checks the record itself. */
@@ -174,7 +174,7 @@ export class Cluster {
         const attemptMs = backoffMs(limits.attemptTimeoutMs, remainingMs, round);
         const result = await use(member, { leftMs: remainingMs, attemptMs });
         if (result !== undefined) {
-          this.#first = this.#members.indexOf(member);
+          this.#first = this.members.indexOf(member);
           return result;
         }
         this.failed(member);
@@ -186,7 +186,7 @@ export class Cluster {
   /** The member that worked last comes first, those that failed recently come last. */
   inOrder(): readonly Member[] {
     const nowMs = this.#options.clock.monotonicMs();
-    const ring = [...this.#members.slice(this.#first), ...this.#members.slice(0, this.#first)];
+    const ring = [...this.members.slice(this.#first), ...this.members.slice(0, this.#first)];
     const isPenalised = ({ penaltyUntilMs }: Member) => Number(penaltyUntilMs > nowMs);
     return ring.toSorted((a, b) => isPenalised(a) - isPenalised(b));
   }
@@ -238,7 +238,7 @@ export class Cluster {
   async close(): Promise<void> {
     if (this.#pending > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
     this.#closed = true;
-    for (const member of this.#members) member.close();
+    for (const member of this.members) member.close();
   }
 
   /** Distinguishes a slow path from a broken one by the small read of an admission. */

@@ -36,6 +36,7 @@ import type {
   Replacement,
   Store,
   StoreItem,
+  StoreMember,
   Txn,
   TxnResult,
   WatchBatch,
@@ -46,6 +47,7 @@ import { type Identity, identify, noteTerm, renameStore, storeIdIn } from "./ide
 import { Keyspace } from "./keyspace.ts";
 import { LeaseStream } from "./lease-stream.ts";
 import { type EtcdLimits, etcdLimits } from "./limits.ts";
+import { probeMembers } from "./member-probe.ts";
 import { OwnRevisions } from "./own-revisions.ts";
 import {
   type KeyValue,
@@ -266,6 +268,10 @@ export class EtcdStore implements Store {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
     }
     this.#granted.stop(lease);
+  }
+
+  members(timeoutMs: number): Promise<readonly StoreMember[]> {
+    return probeMembers(this.#parts.cluster, this.#parts.space.storeKey, timeoutMs);
   }
 
   close(): Promise<void> {

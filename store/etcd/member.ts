@@ -22,6 +22,8 @@ export class Member {
   readonly address: string;
   /** True when its cluster and leader were checked since it last connected or failed. */
   admitted = false;
+  /** etcd's id of the member that last responded to a probe at this address. */
+  id: bigint | undefined;
   /** In monotonic time. */
   penaltyUntilMs = 0;
   readonly #open: () => Client;

@@ -144,7 +144,9 @@ const rows = `
 /v1/heddle/relays | GET | operator:read | - | no no yes
 /v1/heddle/relays | PUT DELETE | operator:write | - | no no yes
 /v1/heddle/revocations | POST | operator:write | - | no no yes
+/v1/heddle/servers/* | DELETE | operator:write | - | no no yes
 /v1/heddle/status | GET | agent:read | - | no no yes
+/v1/heddle/status/fabric | GET | operator:read | - | no no yes
 /v1/heddle/tokens | GET POST | operator:write | - | no no yes
 /v1/heddle/tokens/* | DELETE | operator:write | - | no no yes
 /v1/heddle/trace | POST | operator:read | agent:write | no no yes

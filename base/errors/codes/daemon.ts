@@ -75,6 +75,16 @@ export const daemonCodes = [
    */
   "DAEMON_PART_ORDER",
   /**
+   * `heddle server forget` found no server of this name or address, or several.
+   * Fix: Use the address that `heddle status --fabric` shows.
+   */
+  "DAEMON_SERVER_NOT_FOUND",
+  /**
+   * `heddle server forget` refuses a server that runs. One that was killed counts as running for another 10 s.
+   * Fix: Stop the server, and repeat the command at another one.
+   */
+  "DAEMON_SERVER_RUNNING",
+  /**
    * A running process refused its changed configuration, or did not answer. It keeps its previous settings.
    * Fix: Correct the file as the message says, and reload again. A restart with this file would fail.
    */

@@ -25,7 +25,9 @@ export const cniPart = agentPart({
           teardown.add(name, () => server.close());
         }
       },
-      async status() {
+      async status(reason) {
+        // The row `journal` reports failed writes, including this trial.
+        if (reason === "report") return [];
         try {
           await endpoints.assertWritable();
           return [{ name: "cni", state: "ok", summary: join(runDir, cniSocket) }];

@@ -67,7 +67,7 @@ export const hostWatchPart = agentPart({
     const changes = followFirewallChanges({ mark, check: () => watch.pollAgain(), clock });
     teardown.add("firewall changes", () => changes.cancel());
     ranges.onChange(() => void watch.poll());
-    return { serve: () => watch.start(), status: async () => [await watch.status()] };
+    return { serve: () => watch.start(), status: async (reason) => [await watch.status(reason)] };
   },
   // Reverts the fixes of `heddle doctor`.
   purge: ({ dataDir }) => ({ undo: (isDryRun) => (isDryRun ? plannedUndo(dataDir) : undoFixes(dataDir)) }),

@@ -7,6 +7,7 @@ import { type Clock, type Timer, waitAtMost } from "../../../base/clock/index.ts
 import type { HostProblem, HostUses } from "../../../host/index.ts";
 import { type CheckReport, type HostView, inspect } from "../../../host/index.ts";
 import type { Log } from "../../process/log.ts";
+import type { StatusReason } from "../../process/part.ts";
 import { hostWatchLimits } from "./limits.ts";
 
 export interface HostWatchOptions {
@@ -39,13 +40,15 @@ export class HostWatch {
     this.#timer?.cancel();
   }
 
-  /** Returns a recent status. */
-  async status(): Promise<ComponentStatus> {
+  /** Returns a recent status. A report waits for no checks, and starts them only to notice the end of a problem. */
+  async status(reason: StatusReason = "request"): Promise<ComponentStatus> {
     const { clock, uses } = this.#options;
     const { hostPollAgeMs, hostPollWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
+    const [isOld, hasProblem] = [ageMs > hostPollAgeMs, this.#known.size > 0];
+    if (reason === "report" && isOld && hasProblem) void this.poll();
     // A known problem may have just been fixed.
-    if (ageMs > hostPollAgeMs || this.#known.size > 0) await waitAtMost(clock, hostPollWaitMs, this.poll());
+    if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());
     const problems = this.#reports.flatMap((report) => report.problems);
     const [first] = problems;
     const details = {

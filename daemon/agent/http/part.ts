@@ -19,6 +19,7 @@ import { dnsPart } from "../dns/part.ts";
 import { leavePart } from "../leave/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
+import { statusPart } from "../status/part.ts";
 import { tracePart } from "../trace/index.ts";
 
 export const httpPart = agentPart({
@@ -32,12 +33,13 @@ export const httpPart = agentPart({
     containers: containerNamesPart,
     leave: leavePart,
     rights: rightsPart,
+    status: statusPart,
     dns: dnsPart,
     tracer: tracePart,
   },
   async open(
     context,
-    { node, underlay, registrations, connection, dataplane, containers, leave, rights, dns, tracer },
+    { node, underlay, registrations, connection, dataplane, containers, leave, rights, status, dns, tracer },
   ) {
     const { options, server, clock, log, teardown, parts } = context;
     const { datacenter } = options;
@@ -68,6 +70,7 @@ export const httpPart = agentPart({
             forward: forwardTo(client, ownToken),
             indexFloor: () => Number(client.state.welcome?.revision ?? 0),
             ownToken,
+            fabricStatus: status.fabricStatus,
           }),
       local: {
         leases: async () => containers.leases(),

@@ -1,13 +1,14 @@
 /** The part that reports the row `releases`: the features in use, and the nodes whose release lacks one. */
 import type { ComponentStatus } from "../../../api/index.ts";
 import {
+  type ControlState,
   type FabricUse,
   featureOf,
   membersOf,
-  type ServerWelcome,
   withheldBy,
 } from "../../../control/index.ts";
 import { releaseComponent } from "../../process/release-component.ts";
+import { readReport, serverReportShape } from "../../process/status/shares.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -25,9 +26,9 @@ export const releasesPart = agentPart({
     catalog: catalogPart,
   },
   open: ({ server }, { connection, dataplane, policies, services, catalog }) => ({
-    status: () => {
+    status: (reason) => {
       // A server in the same process knows more, and reports this row itself.
-      if (server) return [];
+      if (server || reason === "report") return [];
       const { networks, nodes, peers } = dataplane.view;
       const use = {
         networks: [...networks.values()],
@@ -37,15 +38,20 @@ export const releasesPart = agentPart({
         hasServiceAddresses: services.byName.size > 0,
         hasLinks: catalog.links().length > 0,
       };
-      return [nodeReleaseComponent(use, connection.client.state.welcome)];
+      return [nodeReleaseComponent(use, connection.client.state)];
     },
   }),
 });
 
-/** An agent knows the releases of all nodes, but only that of its own server. */
-function nodeReleaseComponent(use: FabricUse, welcome: ServerWelcome | undefined): ComponentStatus {
-  const members = membersOf(use.nodes ?? []);
-  if (welcome) members.unshift({ ...welcome, role: "server", name: welcome.server });
+/** A server of release 0.3.0 or earlier names no other servers. */
+function nodeReleaseComponent(use: FabricUse, { welcome, serverReport }: ControlState): ComponentStatus {
+  const own = welcome ? [{ ...welcome, name: welcome.server }] : [];
+  const reported = readReport(serverReportShape, serverReport)?.servers ?? [];
+  const servers = (reported.length > 0 ? reported : own).map((server) => ({
+    ...server,
+    role: "server" as const,
+  }));
+  const members = [...servers, ...membersOf(use.nodes ?? [])];
   const component = releaseComponent(use, members);
   const withheld = welcome ? withheldBy(welcome).map((each) => featureOf(each).title) : [];
   if (!welcome || withheld.length === 0) return component;

@@ -61,7 +61,7 @@ export function serveForwardedStreams(api: ApiHandler): HttpStreamHandler {
 }
 
 /** Requests without a token use the agent's own. */
-function fieldsOf(request: ApiRequest, ownToken: string): HttpHeaderField[] {
+export function fieldsOf(request: ApiRequest, ownToken: string): HttpHeaderField[] {
   const { headers, remote } = request;
   const asker = headers[clientAddressHeader] ?? remote;
   const named = asker === undefined ? headers : { ...headers, [clientAddressHeader]: asker };

@@ -18,14 +18,16 @@ import { addressBackend } from "../addresses/address-backend.ts";
 import { questionsPart } from "../addresses/part.ts";
 import { logControl } from "../control-log.ts";
 import { fabricBackend } from "../fabric-backend.ts";
+import { fabricStatusBackend } from "../fabric-status/backend.ts";
 import { fullBackup } from "../full-backup.ts";
 import { mesosBackend } from "../mesos-backend.ts";
 import { policyBackend } from "../policy-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
-import { guardedBgp } from "../releases.ts";
+import { guardedBgp, serverReleaseComponents } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const issuerPart = serverPart({
   name: "certificate authority",
@@ -73,29 +75,44 @@ export const backendsPart = serverPart({
     federation: federationPart,
     reports: nodeReportsPart,
     questions: questionsPart,
+    watch: serverWatchPart,
   },
   async open(
     { options, clock, log },
-    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions },
+    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, watch },
   ) {
     const { registry, writer } = catalog;
     const mesos = mesosOf(options, registry);
     const acl = serverAcl(store, registry, clock, options.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
+    const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);
+    const bgp = guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry);
+    const authorities = authorityBackend(authority.issuer);
+    const releases = () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock });
     return {
       value: {
         registry,
         writer,
-        fabric: fabricBackend(pools, registry, writer, authority.issuer, reports),
         addresses: addressBackend({ pools, registry, issuer: authority.issuer, questions }),
-        bgp: guardedBgp(new PeerStore(store, (node) => fabricNodeName(registry, node)), registry),
+        fabric,
+        bgp,
+        fabricStatus: fabricStatusBackend({
+          registry,
+          watch,
+          reports,
+          fabric,
+          authorities,
+          federation,
+          releases,
+          clock,
+        }),
         autopilot: new AutopilotSettings(store),
         datacenters: federation,
         links: federation.linkStore,
         recovery: recoveryBackend(new Recovery(store, clock), writer),
         policies: policyBackend(new NetworkPolicyWriter({ store, registry, clock }), registry, pools),
-        authorities: authorityBackend(authority.issuer),
+        authorities,
         ...options.limits?.api,
         ...(mesos && { mesos }),
         ...(acl && { acl }),

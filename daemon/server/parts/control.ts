@@ -63,6 +63,7 @@ export const controlPart = serverPart({
       },
       askNode: (node, json) => control.askNode(node, json),
       askForEmptyBlocks: (request) => control.askForEmptyBlocks(request),
+      reportToAgents: (json) => control.report(json),
       status: () => {
         const { sessions, views, gate } = control.status();
         const details = { sessions, views, ...gate, port: grpc?.port ?? null };

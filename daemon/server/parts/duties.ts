@@ -7,6 +7,7 @@ import { serverPart } from "../server-part.ts";
 import { runSingletons, type Singletons } from "../singletons.ts";
 import { controlPart } from "./control.ts";
 import { poolsPart, registryPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const singletonsPart = serverPart({
   name: "singletons",
@@ -40,8 +41,11 @@ export const singletonsPart = serverPart({
 /** Its value lists this server in the service `consul` until it stops. */
 export const presencePart = serverPart({
   name: "presence",
-  needs: { storage: storePart, catalog: registryPart },
-  open({ options: { grpc, datacenter }, clock, log, teardown }, { storage: { store, shared }, catalog }) {
+  needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
+  open(
+    { options: { grpc, datacenter }, clock, log, teardown },
+    { storage: { store, shared }, catalog, watch },
+  ) {
     const presence = new ServerPresence({
       store,
       shared,
@@ -51,15 +55,11 @@ export const presencePart = serverPart({
     });
     teardown.add("presence", () => presence.close());
     const port = grpc?.port ?? consulServerPort;
-    const announce = (identity: ServerIdentity) =>
-      presence.announce({
-        ...identity,
-        port,
-        datacenter,
-        version,
-        capabilities,
-        startedAtMs: clock.wallMs(),
-      });
+    const announce = async (identity: ServerIdentity) => {
+      const self = { ...identity, port, datacenter, version, capabilities, startedAtMs: clock.wallMs() };
+      await presence.announce(self);
+      await watch.join(self);
+    };
     return { value: announce };
   },
 });

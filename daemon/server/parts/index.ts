@@ -3,6 +3,7 @@
  * bottom, and stop from bottom to top.
  */
 import { configurationPart } from "../../process/configuration-part.ts";
+import { httpsCertificatePart } from "../../process/status/https-part.ts";
 import { questionsPart } from "../addresses/part.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
@@ -10,13 +11,16 @@ import { controlPart, recoveryPart } from "./control.ts";
 import { presencePart, singletonsPart } from "./duties.ts";
 import { overviewPart, releasesPart } from "./reports.ts";
 import { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts";
+import { serverWatchPart } from "./watch.ts";
 
 export const serverParts: readonly ServerPart[] = [
   storePart,
   descriptorsPart,
   configurationPart,
+  httpsCertificatePart,
   registryPart,
   nodeReportsPart,
+  serverWatchPart,
   poolsPart,
   issuerPart,
   federationPart,

@@ -1,5 +1,7 @@
 /** The parts that only report, on several other parts. */
 import { ago } from "../../../base/text/index.ts";
+import { allRights } from "../../../registry/index.ts";
+import { fabricMetrics } from "../fabric-status/meter.ts";
 import { serverReleaseComponents } from "../releases.ts";
 import { serverMetrics } from "../server-meter.ts";
 import { serverPart } from "../server-part.ts";
@@ -30,7 +32,13 @@ export const overviewPart = serverPart({
         },
       ];
     },
-    metrics: () => serverMetrics({ ...api, datacenter, clock, control, singletons, store: storage.times }),
+    metrics: async () => {
+      const [own, status] = await Promise.all([
+        serverMetrics({ ...api, datacenter, clock, control, singletons, store: storage.times }),
+        api.fabricStatus.readAs(allRights),
+      ]);
+      return [...own, ...fabricMetrics(status)];
+    },
   }),
 });
 
@@ -38,6 +46,8 @@ export const releasesPart = serverPart({
   name: "releases",
   needs: { plan: poolsPart, federation: federationPart, api: backendsPart },
   open: ({ clock }, { plan: { pools }, federation, api: { registry, writer, bgp } }) => ({
-    status: () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
+    // It reads the store, so the status of the fabric asks for it only on demand.
+    status: (reason) =>
+      reason === "report" ? [] : serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
   }),
 });

@@ -29,7 +29,8 @@ export const storePart = serverPart({
     const times = new StoreTimes();
     const store = times.of(writes.store);
     teardown.add("store", () => store.close());
-    return { value: { store, shared: isShared(options.store), writes, times } };
+    const probeMembers = opened.members?.bind(opened);
+    return { value: { store, shared: isShared(options.store), writes, times, probeMembers } };
   },
 });
 
@@ -64,8 +65,9 @@ export const registryPart = serverPart({
         registry,
         writer: new RegistryWriter({ store, registry, clock, onCheckWritten, ...limits?.registry }),
       },
-      status: () => {
+      status: (reason) => {
         const { nodes, checks, keys, damaged, waiters } = registry.status();
+        if (reason === "report" && damaged === 0) return [];
         // As `service ls` and `check ls` show them: without internal records, with the liveness of nodes.
         const services = registry.serviceNames().size;
         const livenessChecks = registry.nodes().filter(({ fabric }) => fabric).length;
@@ -73,7 +75,10 @@ export const registryPart = serverPart({
           {
             name: "registry",
             state: damaged === 0 ? "ok" : "degraded",
-            summary: `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
+            summary:
+              damaged > 0
+                ? `${count(damaged, "record")} of the store cannot be read; install the same release on all servers, or restore a backup`
+                : `${count(nodes, "node")}, ${count(services, "service")}, ${count(checks + livenessChecks, "check")}, ${count(keys, "key")}`,
             details: { revision: registry.index, waiters, damaged },
           },
         ];

@@ -54,6 +54,7 @@ const sections: readonly Section[] = [
       "hostChangeLimits",
       "resourceLimits",
       "reportLimits",
+      "fabricStatusLimits",
       "releaseLimits",
       "addressLimits",
       "aliasNodesMax",

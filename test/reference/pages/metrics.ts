@@ -11,6 +11,8 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_store_duration/, "request"],
   [/^heddle_agent_checks_by_status/, "status"],
   [/^heddle_(node|pool)_addresses/, "network pool"],
+  [/^heddle_fabric_problems/, "kind"],
+  [/^heddle_fabric_(servers|store|nodes|paths|bgp|links)/, "state"],
   [/^heddle_dns_queries/, "clients transport"],
   [/^heddle_dns_replies/, "clients result"],
   [/^heddle_dns_/, "clients"],

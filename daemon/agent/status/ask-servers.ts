@@ -1,0 +1,116 @@
+/**
+ * The status of the fabric on an agent. Its server answers; without a session, whichever server responds first. If none
+ * does, the agent describes its own node and marks everything else as not observed.
+ */
+import { type ApiRequest, assertDone, type FabricProblem, type FabricStatus } from "../../../api/index.ts";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import {
+  type AgentTrust,
+  type ControlClient,
+  type ForwardedResponse,
+  forwardWithoutSession,
+} from "../../../control/index.ts";
+import { fieldsOf } from "../../process/http/forwarding.ts";
+import { fabricStatusLimits } from "../../process/limits.ts";
+import type { PartsView } from "../../process/part.ts";
+import { rowProblem } from "../../process/status/row-problem.ts";
+import { failingRow } from "../../process/status/row-watch.ts";
+import { withProblems } from "../../process/status/verdict.ts";
+
+export interface AskingNode {
+  readonly client: Pick<ControlClient, "node" | "state" | "http">;
+  readonly servers: readonly string[];
+  readonly trust: AgentTrust | undefined;
+  readonly datacenter: string;
+  readonly ownToken: string;
+  readonly clock: Clock;
+  readonly parts: Pick<PartsView<unknown>, "status">;
+}
+
+/** @throws the server's refusal, such as REGISTRY_PERMISSION_DENIED */
+export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<FabricStatus> {
+  const response = await firstResponse(node, request);
+  if (!response) return ownView(node, [noServer(node)], "no server responds");
+  if (response.status === 404) {
+    const version = node.client.state.welcome?.version;
+    const reason = `the server runs an earlier release${version ? ` (${version})` : ""}; upgrade it`;
+    return ownView(node, [], reason);
+  }
+  const { body } = assertDone({ status: response.status, headers: {}, body: Buffer.from(response.body) });
+  const status = JSON.parse(body.toString()) as FabricStatus;
+  // Without the store no node can join, and the server names that cause.
+  const isRefused = !node.client.state.connected && status.store.state !== "lost";
+  return isRefused ? withProblems(status, [noSession(node)]) : status;
+}
+
+async function firstResponse(node: AskingNode, received: ApiRequest): Promise<ForwardedResponse | undefined> {
+  const { client, servers, trust, clock, ownToken } = node;
+  const timeoutMs = fabricStatusLimits.serverWaitMs;
+  const { target, body } = received;
+  const request = { method: "GET", target, body, headers: fieldsOf(received, ownToken) };
+  const own = await client.http(request, { timeoutMs }).catch(() => undefined);
+  if (own) return own;
+  const asked = servers.map((server) =>
+    forwardWithoutSession(server, trust, { ...request, node: client.node.name }, timeoutMs),
+  );
+  return waitAtMost(clock, timeoutMs, Promise.any(asked)).catch(() => undefined);
+}
+
+function noServer(node: AskingNode): FabricProblem {
+  const { error } = node.client.state;
+  // A server that responds and refuses the node has told the cause.
+  if (error && !isFabricError(error, "CONTROL_UNAVAILABLE") && !isFabricError(error, "CONTROL_TIMEOUT"))
+    return noSession(node);
+  const { name } = node.client.node;
+  return {
+    kind: "server",
+    subject: node.servers.join(", "),
+    node: name,
+    summary: `node ${name} reaches no server (${node.servers.join(", ")}), so its names and routes get no updates`,
+    fix: "start a server, or repair the network to it; `heddle status --fabric` on a server's host shows the other side",
+    ...disconnectedSince(node),
+  };
+}
+
+function noSession(node: AskingNode): FabricProblem {
+  const { name } = node.client.node;
+  const summary = `not connected: ${node.client.state.error?.message ?? "still joining"}`;
+  const problem = rowProblem({ name: "server", summary, ...disconnectedSince(node) }, `node ${name}`, name);
+  return { ...problem, kind: "node", subject: name };
+}
+
+function disconnectedSince({ client: { state }, clock }: AskingNode): { readonly sinceMs?: number } {
+  return state.connected ? {} : { sinceMs: Math.round(clock.wallMs() - clock.monotonicMs() + state.sinceMs) };
+}
+
+async function ownView(
+  { client, datacenter, clock, parts }: AskingNode,
+  causes: readonly FabricProblem[],
+  reason: string,
+): Promise<FabricStatus> {
+  const { name } = client.node;
+  const problems = (await parts.status("report"))
+    .filter((row) => row.state !== "ok" && (row.name !== "server" || causes.length === 0))
+    .map((row) => rowProblem(failingRow(row), `node ${name}`, name));
+  const unknown: FabricStatus = {
+    state: "unknown",
+    observedAtMs: clock.wallMs(),
+    observedBy: name,
+    datacenter,
+    problems: [],
+    problemCounts: {},
+    servers: [],
+    store: { engine: "", state: "unobserved", members: [] },
+    nodes: [],
+    paths: { probed: 0, unprobed: 0, failingCount: 0, failing: [] },
+    pools: [],
+    bgp: { sessions: 0, established: 0, failing: [] },
+    links: [],
+    certificates: [],
+    checks: { total: 0, failingCount: 0, hidden: 0, failing: [] },
+    maintenance: [],
+    unobserved: [{ subject: `everything except node ${name}`, reason }],
+  };
+  return withProblems(unknown, [...causes, ...problems]);
+}

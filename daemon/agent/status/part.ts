@@ -1,0 +1,49 @@
+/**
+ * The part between the node and the status of the fabric. It reports the node's rows that are not `ok`, shows the
+ * redundancy that its server reports, and answers `/v1/heddle/status/fabric` on an agent without a server of its own.
+ */
+import type { FabricStatusSource } from "../../../api/index.ts";
+import { every } from "../../../base/clock/index.ts";
+import { reportLimits } from "../../process/limits.ts";
+import { RowWatch } from "../../process/status/row-watch.ts";
+import { type NodeStatus, readReport, serverReportShape, statusShare } from "../../process/status/shares.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart, rightsPart } from "../connection/part.ts";
+import { nodeStatus } from "./node-status.ts";
+
+/** These rows repeat what servers know themselves. */
+const ofServers = ["server", "redundancy", "links", "releases"];
+
+export const statusPart = agentPart({
+  name: "redundancy",
+  needs: { connection: connectionPart, rights: rightsPart },
+  open({ options, server, clock, teardown, parts }, { connection, rights }) {
+    const { client, trust } = connection;
+    const watch = new RowWatch();
+    let share: NodeStatus | undefined;
+    const read = async () => {
+      const rows = (await parts.status("report")).filter(({ name }) => !ofServers.includes(name));
+      share = nodeStatus(rows, watch.update(rows, clock.wallMs()), trust?.untilMs);
+      connection.reportChanged();
+    };
+    const fabricStatus: FabricStatusSource = async ({ request }) => {
+      const { askForFabricStatus } = await import("./ask-servers.ts");
+      const ownToken = rights.aclToken.current;
+      return askForFabricStatus({ ...options, client, trust, clock, parts, ownToken }, request);
+    };
+    return {
+      value: { fabricStatus },
+      serve() {
+        const timer = every(reportLimits.reportEveryMs, clock, read);
+        teardown.add("status report", () => timer.cancel());
+        void read();
+      },
+      report: () => (share ? { [statusShare]: share } : {}),
+      status() {
+        // A server in the same process reports this row itself.
+        const row = server ? undefined : readReport(serverReportShape, client.state.serverReport)?.redundancy;
+        return row ? [{ name: "redundancy", ...row }] : [];
+      },
+    };
+  },
+});

@@ -1,0 +1,63 @@
+/**
+ * The state that agents and servers report to each other. Later releases may add fields, and readers ignore them.
+ * Nothing in it changes while the state stays the same, because each change is sent and stored.
+ */
+import * as z from "zod";
+import { failingRowShape } from "./row-watch.ts";
+
+/** Name of the share in a node's report. */
+export const statusShare = "status";
+
+export const nodeStatusShape = z.object({
+  rows: z.array(failingRowShape),
+  paths: z
+    .object({
+      probed: z.int(),
+      unprobed: z.int(),
+      failingCount: z.int(),
+      failing: z.array(
+        z.object({
+          node: z.string(),
+          backend: z.string(),
+          family: z.number(),
+          cause: z.enum(["silent", "size"]),
+          sizeBytes: z.number().exactOptional(),
+          sinceMs: z.number(),
+          summary: z.string(),
+          fix: z.string(),
+        }),
+      ),
+    })
+    .exactOptional(),
+  bgp: z
+    .object({
+      sessions: z.int(),
+      established: z.int(),
+      failing: z.array(z.object({ peer: z.string(), address: z.string(), state: z.string() })),
+    })
+    .exactOptional(),
+  /** Networks in which the node needs a block, and none is left. */
+  shortages: z.array(z.object({ network: z.string(), pools: z.array(z.string()) })).exactOptional(),
+  certificateUntilMs: z.number().exactOptional(),
+});
+
+export type NodeStatus = z.infer<typeof nodeStatusShape>;
+
+/** The report of a server to its agents. */
+export const serverReportShape = z.object({
+  /** The running servers. */
+  servers: z.array(z.object({ name: z.string(), version: z.string(), capabilities: z.array(z.string()) })),
+  /** The row of that name; absent with an embedded store. */
+  redundancy: z.object({ state: z.enum(["ok", "degraded"]), summary: z.string() }).exactOptional(),
+});
+
+export type ServerReport = z.infer<typeof serverReportShape>;
+
+/** Returns undefined if there is no report, or it has another format. */
+export function readReport<T>(shape: z.ZodType<T>, json: string | undefined): T | undefined {
+  try {
+    return json === undefined ? undefined : shape.safeParse(JSON.parse(json)).data;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,89 @@
+/** Examines the nodes: those that are down, and the rows that the others report. Pure. */
+import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { fabricStatusLimits } from "../../process/limits.ts";
+import { rowProblem } from "../../process/status/row-problem.ts";
+import type { NodeStatus } from "../../process/status/shares.ts";
+import { earliest, type Findings, nodesNamed } from "./findings.ts";
+
+export interface NodeFacts {
+  readonly name: string;
+  readonly address: string;
+  readonly version: string;
+  readonly isLive: boolean;
+  readonly isInMaintenance: boolean;
+  /** False if its release sends no reports. */
+  readonly canReport: boolean;
+  /** The time at which it went down. */
+  readonly sinceMs?: number;
+  /** Undefined unless its current session has sent one. */
+  readonly status: NodeStatus | undefined;
+}
+
+/** @param isCurrent false while the store is lost */
+export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): Findings<"nodes"> {
+  const down = nodes.filter(({ isLive, isInMaintenance }) => !isLive && !isInMaintenance);
+  const unreported = nodes.filter(({ isLive, status }) => isLive && !status);
+  return {
+    nodes: nodes.map((node) => {
+      const { name, address, version, status } = node;
+      return { name, address, version, state: stateOf(node, isCurrent), ...earliest(status?.rows ?? [node]) };
+    }),
+    problems: [...down.map(downProblem), ...rowProblems(nodes)],
+    unobserved: [
+      ...unobserved(unreported, false, "an earlier release reports nothing; upgrade the agent"),
+      ...unobserved(unreported, true, "no report yet, or its server runs an earlier release"),
+    ],
+  };
+}
+
+function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][number]["state"] {
+  const { isLive, isInMaintenance, status } = node;
+  if (isInMaintenance) return "maintenance";
+  if (!isLive) return "down";
+  if (!status || !isCurrent) return "unobserved";
+  return status.rows.length > 0 || status.paths?.failingCount ? "degraded" : "ok";
+}
+
+function downProblem(node: NodeFacts): FabricProblem {
+  const { name, address } = node;
+  return {
+    kind: "node",
+    subject: name,
+    node: name,
+    summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
+    fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${name}\``,
+    ...earliest([node]),
+  };
+}
+
+/** A row that reads the same on several nodes is one problem. */
+function rowProblems(nodes: readonly NodeFacts[]): FabricProblem[] {
+  const all = nodes.flatMap(({ name: node, status }) =>
+    status
+      ? status.rows.filter(({ name }) => !hasOwnProblems(name, status)).map((row) => ({ ...row, node }))
+      : [],
+  );
+  return [...Map.groupBy(all, ({ name, summary }) => `${name} ${summary}`).values()].flatMap((rows) => {
+    const where = nodesNamed(rows.map(({ node }) => node));
+    return rows.slice(0, 1).map((row) => rowProblem({ ...row, ...earliest(rows) }, where, row.node));
+  });
+}
+
+/** Returns true if another aspect names the causes of this row one by one. */
+function hasOwnProblems(row: string, { paths, bgp, shortages }: NodeStatus): boolean {
+  const causes =
+    row === "paths" ? paths?.failing : row === "bgp" ? bgp?.failing : row === "ipam" ? shortages : [];
+  return causes !== undefined && causes.length > 0;
+}
+
+function unobserved(
+  all: readonly NodeFacts[],
+  canReport: boolean,
+  reason: string,
+): FabricStatus["unobserved"] {
+  const names = all.filter((node) => node.canReport === canReport).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const subject = `components, paths and used addresses of ${count(names.length, "node")}`;
+  return [{ subject, reason, nodes: names.slice(0, fabricStatusLimits.listedMax) }];
+}

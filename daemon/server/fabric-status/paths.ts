@@ -1,0 +1,110 @@
+/**
+ * Examines the paths between nodes and their BGP sessions. Pure.
+ *
+ * One fault has many witnesses, and becomes one problem: both directions, families and backends of a pair are merged, and
+ * so are all pairs of a node that fails with many others. A path to a node that is down is a consequence, and no problem.
+ */
+import type { FabricProblem } from "../../../api/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
+import { fabricStatusLimits } from "../../process/limits.ts";
+import type { NodeStatus } from "../../process/status/shares.ts";
+import { earliest, type Findings } from "./findings.ts";
+import type { NodeFacts } from "./nodes.ts";
+
+type Witness = NonNullable<NodeStatus["paths"]>["failing"][number] & { readonly from: string };
+
+/** From this number of failing peers on, a node is the common cause. */
+const commonCausePeers = 2;
+
+export function examinePaths(nodes: readonly NodeFacts[]): Findings<"paths"> {
+  const live = new Set(nodes.filter(({ isLive }) => isLive).map(({ name }) => name));
+  const failing = nodes.flatMap(({ name: from, status }) =>
+    (status?.paths?.failing ?? []).map((path) => ({ ...path, from })),
+  );
+  const total = (field: "probed" | "unprobed" | "failingCount") =>
+    nodes.reduce((sum, { status }) => sum + (status?.paths?.[field] ?? 0), 0);
+  const byCause = Map.groupBy(
+    failing.filter(({ node }) => live.has(node)),
+    ({ cause }) => cause,
+  );
+  return {
+    paths: {
+      probed: total("probed"),
+      unprobed: total("unprobed"),
+      failingCount: total("failingCount"),
+      failing: failing
+        .slice(0, fabricStatusLimits.listedMax)
+        .map(({ node: to, summary: _, fix: __, ...path }) => ({ ...path, to })),
+    },
+    problems: [...byCause.values()].flatMap(mergedProblems),
+  };
+}
+
+/** Gives each witness to the end that has more failing peers. */
+function mergedProblems(witnesses: readonly Witness[]): FabricProblem[] {
+  const peers = new Map<string, Set<string>>();
+  for (const { from, node } of witnesses) {
+    peers.set(from, (peers.get(from) ?? new Set<string>()).add(node));
+    peers.set(node, (peers.get(node) ?? new Set<string>()).add(from));
+  }
+  const weight = (node: string) => peers.get(node)?.size ?? 0;
+  const groups = Map.groupBy(witnesses, ({ from, node }) => {
+    const [a = "", b = ""] = [from, node].sort((x, y) => weight(y) - weight(x) || x.localeCompare(y));
+    return weight(a) >= commonCausePeers ? a : `${a} ${b}`;
+  });
+  return [...groups]
+    .sort(([, a], [, b]) => b.length - a.length)
+    .map(([key, group]) => problemOf(key.split(" ")[0] ?? "", group as [Witness]));
+}
+
+function problemOf(node: string, witnesses: readonly [Witness, ...Witness[]]): FabricProblem {
+  const [first] = witnesses;
+  const others = [...new Set(witnesses.map(({ from, node: to }) => (from === node ? to : from)))].sort();
+  const ends =
+    others.length === 1
+      ? `${node} and ${others[0]}`
+      : `${node} and ${count(others.length, "node")} (${someOf(others)})`;
+  const isSilent = first.cause === "silent";
+  return {
+    kind: isSilent ? "path" : "mtu",
+    subject: others.length === 1 ? ends : node,
+    node,
+    summary: `${isSilent ? "packets" : "large packets"} are lost between ${ends}; seen from ${first.from}: ${first.summary}`,
+    fix: first.fix.replaceAll("this node", first.from),
+    ...earliest(witnesses),
+  };
+}
+
+export function examineBgp(nodes: readonly NodeFacts[]): Findings<"bgp"> {
+  const down = new Set(nodes.filter(({ isLive }) => !isLive).map(({ address }) => address));
+  const failing = nodes.flatMap(({ name: node, status }) => {
+    const since = earliest(status?.rows.filter(({ name }) => name === "bgp") ?? []);
+    return (status?.bgp?.failing ?? []).map((session) => ({ node, ...session, ...since }));
+  });
+  const total = (field: "sessions" | "established") =>
+    nodes.reduce((sum, { status }) => sum + (status?.bgp?.[field] ?? 0), 0);
+  const byPeer = Map.groupBy(
+    failing.filter(({ address }) => !down.has(address)),
+    ({ peer, address }) => `${peer} (${address})`,
+  );
+  const problems = [...byPeer].flatMap(([peer, sessions]) =>
+    sessions.slice(0, 1).map(
+      (first): FabricProblem => ({
+        kind: "bgp",
+        subject: first.peer,
+        node: first.node,
+        summary: `BGP peer ${peer} has no session with ${someOf(sessions.map(({ node }) => node))}: ${first.state}`,
+        fix: `check the peer's configuration and TCP port 179; \`heddle bgp status\` on ${first.node} has the details`,
+        ...earliest(sessions),
+      }),
+    ),
+  );
+  return {
+    bgp: {
+      sessions: total("sessions"),
+      established: total("established"),
+      failing: failing.slice(0, fabricStatusLimits.listedMax),
+    },
+    problems,
+  };
+}

@@ -1,0 +1,42 @@
+/** The part that watches the servers and the members of their store, for the status of the fabric. */
+import { MemberWatch } from "../reports/member-watch.ts";
+import { ServerRoster } from "../reports/server-roster.ts";
+import { ServerWatch } from "../reports/server-watch.ts";
+import { serverPart } from "../server-part.ts";
+import { registryPart, storePart } from "./state.ts";
+
+export const serverWatchPart = serverPart({
+  name: "redundancy",
+  needs: { storage: storePart, catalog: registryPart },
+  async open(
+    { options, clock, teardown, parts },
+    { storage: { store, shared, probeMembers }, catalog: { registry } },
+  ) {
+    const roster = await ServerRoster.open({ store: shared ? store : undefined, registry, clock });
+    teardown.add("server roster", () => roster.close());
+    const members = probeMembers && new MemberWatch(probeMembers, clock);
+    teardown.add("store members", () => members?.close());
+    const watch = new ServerWatch({
+      engine: options.store.replace(/:.*/s, ""),
+      registry,
+      roster,
+      members,
+      clock,
+      rows: () => parts.status("report"),
+      reportToAgents: (json) => {
+        for (const hooks of parts.hooks) hooks.reportToAgents?.(json);
+      },
+    });
+    return {
+      value: watch,
+      serve() {
+        watch.start();
+        teardown.add("server watch", () => watch.close());
+      },
+      status() {
+        const row = watch.redundancy();
+        return row ? [{ name: "redundancy", ...row }] : [];
+      },
+    };
+  },
+});

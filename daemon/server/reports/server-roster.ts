@@ -1,0 +1,147 @@
+/**
+ * The servers that the fabric expects. Each server of a shared store keeps a record in `reports/servers/<id>`, with its
+ * rows that are not `ok`. The record has no lease: it stays until an operator forgets the server, because a server that
+ * vanished with its record would hide the lost redundancy. Servers of earlier releases get theirs from the others.
+ *
+ * The id covers host name, address and port, so servers with one host name stay apart.
+ */
+import * as z from "zod";
+import type { FabricStatus } from "../../../api/index.ts";
+import type { Clock } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
+import { PrefixMirror, type Store } from "../../../store/index.ts";
+import { printHostPort } from "../../process/host-port.ts";
+import { type FailingRow, failingRowShape } from "../../process/status/row-watch.ts";
+import { readReport } from "../../process/status/shares.ts";
+import { Onsets } from "./onsets.ts";
+
+const prefix = "reports/servers/";
+
+const recordShape = z.object({
+  name: z.string(),
+  address: z.string(),
+  version: z.string(),
+  /** Identifies the process that `rows` describe. */
+  startedAtMs: z.number(),
+  /** Absent if another server wrote the record. */
+  rows: z.array(failingRowShape).exactOptional(),
+});
+
+export type ExpectedServer = FabricStatus["servers"][number] & {
+  readonly isSelf: boolean;
+  /** Undefined if the server is missing, or reports none. */
+  readonly rows: readonly FailingRow[] | undefined;
+};
+
+export interface ServerRosterOptions {
+  /** Undefined for an embedded store, which has one server. */
+  readonly store: Store | undefined;
+  readonly registry: Pick<RegistryReads, "servers" | "contact">;
+  readonly clock: Clock;
+}
+
+export class ServerRoster {
+  readonly #options: ServerRosterOptions;
+  readonly #stored: PrefixMirror | undefined;
+  readonly #missing = new Onsets();
+  #self: ServerRecord | undefined;
+  #rows: FailingRow[] = [];
+
+  /** @throws STORE_UNAVAILABLE */
+  static async open(options: ServerRosterOptions): Promise<ServerRoster> {
+    const { store, clock } = options;
+    return new ServerRoster(options, store && (await PrefixMirror.open(store, prefix, clock)));
+  }
+
+  private constructor(options: ServerRosterOptions, stored: PrefixMirror | undefined) {
+    this.#options = options;
+    this.#stored = stored;
+  }
+
+  /** Adds this server. Never rejects. */
+  join(self: ServerRecord): Promise<void> {
+    this.#self = self;
+    return this.update(this.#rows);
+  }
+
+  /** Stores this server's rows, and the servers without a record. Never rejects: the next call repeats a failed write. */
+  async update(rows: FailingRow[]): Promise<void> {
+    const { registry, clock } = this.#options;
+    this.#rows = rows;
+    if (!this.#stored || !registry.contact().following) return;
+    const missing = this.list().filter(({ state }) => state === "missing");
+    this.#missing.update(
+      missing.map(({ id }) => id),
+      clock.wallMs(),
+    );
+    const { records } = this.#stored;
+    const changes = new Map<string, string>();
+    for (const server of this.#running()) {
+      const isSelf = server.id === this.#self?.id;
+      const text = JSON.stringify({ ...recordOf(server), ...(isSelf && { rows }) });
+      // A server of this release, which has the capability, writes its own.
+      const isOurs = isSelf || !server.capabilities?.includes("reports");
+      if (isOurs && text !== records.get(server.id)) changes.set(server.id, text);
+    }
+    if (changes.size > 0) await this.#stored.write(changes).catch(() => undefined);
+  }
+
+  /** Sorted by name and address. Without the store, only this server's own state is known. */
+  list(): readonly ExpectedServer[] {
+    const isCurrent = this.#options.registry.contact().following;
+    const running = new Map(this.#running().map((server) => [server.id, server]));
+    const ids = new Set([...running.keys(), ...(this.#stored?.records.keys() ?? [])]);
+    const servers = [...ids].flatMap((id): ExpectedServer[] => {
+      const process = running.get(id);
+      const stored = readReport(recordShape, this.#stored?.records.get(id));
+      const isReported = stored !== undefined && stored.startedAtMs === process?.startedAtMs;
+      const record = process && !isReported ? recordOf(process) : stored;
+      if (!record) return [];
+      const known = { id, name: record.name, address: record.address, version: record.version };
+      if (id === this.#self?.id) return [{ ...known, state: "present", isSelf: true, rows: this.#rows }];
+      const other = { ...known, isSelf: false, rows: isCurrent && isReported ? stored.rows : undefined };
+      if (!isCurrent) return [{ ...other, state: "unobserved" }];
+      return [
+        process ? { ...other, state: "present" } : { ...other, state: "missing", ...this.#missing.of(id) },
+      ];
+    });
+    return servers.sort((a, b) => a.name.localeCompare(b.name) || a.address.localeCompare(b.address));
+  }
+
+  /** @throws DAEMON_SERVER_NOT_FOUND, DAEMON_SERVER_RUNNING, errors of the store */
+  async forget(nameOrAddress: string): Promise<void> {
+    const action = `forget server ${JSON.stringify(nameOrAddress.slice(0, 100))}`;
+    const wanted = nameOrAddress.toLowerCase();
+    const found = this.list().filter(({ id, name, address }) =>
+      [id, name.toLowerCase(), address].includes(wanted),
+    );
+    const [server, ...others] = found;
+    if (!server || others.length > 0) {
+      const why = server
+        ? `several servers have this name; use one of ${found.map(({ address }) => address).join(", ")}`
+        : "no such server; `heddle status --fabric` lists them";
+      throw new FabricError("DAEMON_SERVER_NOT_FOUND", `${action}: ${why}`);
+    }
+    if (server.state !== "missing")
+      throw new FabricError(
+        "DAEMON_SERVER_RUNNING",
+        `${action}: the server is running, or ended less than 10 s ago; stop it, then try again`,
+      );
+    await this.#stored?.write(new Map([[server.id, undefined]]));
+  }
+
+  close(): void {
+    this.#stored?.close();
+  }
+
+  /** Includes this server while its own presence is not stored. */
+  #running(): readonly ServerRecord[] {
+    const others = this.#options.registry.servers().filter(({ id }) => id !== this.#self?.id);
+    return this.#self ? [this.#self, ...others] : others;
+  }
+}
+
+function recordOf({ name, address: ip, port, version, startedAtMs }: ServerRecord) {
+  return { name, address: printHostPort({ ip, port }), version, startedAtMs };
+}

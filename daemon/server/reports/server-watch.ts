@@ -1,0 +1,109 @@
+/**
+ * The facts that a server must collect all the time, because they have a beginning: its own rows, the other servers, the
+ * members of the store, and the nodes that are down. It also tells its agents about the redundancy.
+ *
+ * Cost: one pass over the nodes every `reportEveryMs`.
+ */
+import type { ComponentStatus, FabricStatus } from "../../../api/index.ts";
+import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { releaseOfServer } from "../../../control/index.ts";
+import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
+import { reportLimits } from "../../process/limits.ts";
+import { RowWatch } from "../../process/status/row-watch.ts";
+import type { ServerReport } from "../../process/status/shares.ts";
+import { isLost, type MemberWatch } from "./member-watch.ts";
+import { Onsets } from "./onsets.ts";
+import type { ServerRoster } from "./server-roster.ts";
+
+export interface ServerWatchOptions {
+  readonly engine: string;
+  readonly registry: Pick<RegistryReads, "nodes" | "isLive" | "servers" | "contact">;
+  readonly roster: ServerRoster;
+  /** Undefined for an embedded store. */
+  readonly members: MemberWatch | undefined;
+  readonly rows: () => Promise<readonly ComponentStatus[]>;
+  readonly reportToAgents: (json: string) => void;
+  readonly clock: Clock;
+}
+
+export class ServerWatch {
+  readonly roster: ServerRoster;
+  /** By node name. */
+  readonly downNodes = new Onsets();
+  readonly #options: ServerWatchOptions;
+  readonly #rows = new RowWatch();
+  #timer: Timer | undefined;
+  #writing: Promise<void> | undefined;
+
+  constructor(options: ServerWatchOptions) {
+    this.#options = options;
+    this.roster = options.roster;
+  }
+
+  start(): void {
+    this.#noteDownNodes();
+    this.#timer = every(reportLimits.reportEveryMs, this.#options.clock, () => this.#update());
+  }
+
+  /** Adds this server to the expected ones. Never rejects. */
+  async join(self: ServerRecord): Promise<void> {
+    await this.roster.join(self);
+    this.#reportToAgents();
+  }
+
+  store(): FabricStatus["store"] {
+    const { engine, registry, members: watch } = this.#options;
+    const members = watch?.members ?? [];
+    const state = registry.contact().following ? (members.some(isLost) ? "degraded" : "ok") : "lost";
+    return { engine, state, members };
+  }
+
+  /** The row `redundancy`; undefined with an embedded store, which has none to lose. */
+  redundancy(): ServerReport["redundancy"] {
+    if (!this.#options.members) return undefined;
+    const { engine, state, members } = this.store();
+    const servers = this.roster.list();
+    const present = servers.filter((server) => server.state === "present").length;
+    const having = (wanted: string) => members.filter((member) => member.state === wanted).length;
+    const counts = [
+      state === "lost" ? "servers unknown" : `${present} of ${count(servers.length, "server")}`,
+      `${having("answering")} of ${count(members.length, `${engine} member`)}`,
+      ...(having("unobserved") > 0 ? [`${having("unobserved")} not observed`] : []),
+    ].join(", ");
+    return state === "ok" && present === servers.length
+      ? { state: "ok", summary: counts }
+      : { state: "degraded", summary: `${counts}; see \`heddle status --fabric\`` };
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  async #update(): Promise<void> {
+    const { rows, clock } = this.#options;
+    this.#noteDownNodes();
+    const own = (await rows()).filter(({ name }) => name !== "redundancy");
+    const failing = this.#rows.update(own, clock.wallMs());
+    // A write can wait for seconds just when the other facts matter.
+    this.#writing ??= this.roster.update(failing).finally(() => {
+      this.#writing = undefined;
+    });
+    this.#reportToAgents();
+  }
+
+  #noteDownNodes(): void {
+    const { registry, clock } = this.#options;
+    const down = registry.nodes().filter(({ name, fabric }) => fabric && !registry.isLive(name));
+    this.downNodes.update(
+      down.map(({ name }) => name),
+      clock.wallMs(),
+    );
+  }
+
+  #reportToAgents(): void {
+    const { registry, reportToAgents } = this.#options;
+    const servers = registry.servers().map((server) => ({ name: server.name, ...releaseOfServer(server) }));
+    reportToAgents(JSON.stringify({ servers, redundancy: this.redundancy() }));
+  }
+}

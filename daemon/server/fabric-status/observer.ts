@@ -106,7 +106,11 @@ export class FabricObserver {
       ...server,
       rows: server.rows?.filter(({ name }) => name !== "links" || ofLinks.problems.length === 0),
     }));
-    const ofServers = examineServers({ servers, store: watch.store(), storeContactAtMs: nowMs - lastContactMs });
+    const ofServers = examineServers({
+      servers,
+      store: watch.store(),
+      storeContactAtMs: nowMs - lastContactMs,
+    });
     const ofNodes = examineNodes(nodes, following);
     const ofPaths = examinePaths(nodes);
     const ofPools = examinePools(this.#stored.pools, nodes);

@@ -16,7 +16,7 @@ import type {
   RecoveryBackend,
   TrustBackend,
 } from "./heddle/fabric-backend.ts";
-import type { FabricStatusBackend, FabricStatusSource } from "./heddle/fabric-status-routes.ts";
+import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
 import type { ApiHandler, ApiRequest } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
@@ -41,8 +41,8 @@ export interface ApiOptions {
   readonly indexFloor?: () => number;
   /** Returns the token that `forward` adds to requests without one. */
   readonly ownToken?: () => string;
-  /** Set beside `forward`: an agent also answers this route while it reaches no server. */
-  readonly fabricStatus?: FabricStatusSource;
+  /** Set beside `forward`: handles `/v1/heddle/status/fabric`, also while no server is connected. */
+  readonly fabricStatus?: ApiHandler;
   /** Measure the parts of the process, for `/v1/agent/metrics`. */
   readonly meters?: readonly Meter[];
   /** Source of `/v1/agent/monitor`. */

@@ -67,7 +67,7 @@ export {
   type ProblemKind,
   problemKinds,
 } from "./heddle/fabric-status.ts";
-export type { FabricStatusBackend, FabricStatusSource } from "./heddle/fabric-status-routes.ts";
+export type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";

@@ -2,7 +2,14 @@
  * The status of the fabric on an agent. Its server answers; without a session, whichever server responds first. If none
  * does, the agent describes its own node and marks everything else as not observed.
  */
-import { type ApiRequest, assertDone, type FabricProblem, type FabricStatus } from "../../../api/index.ts";
+import {
+  type ApiRequest,
+  type ApiResponse,
+  type FabricProblem,
+  type FabricStatus,
+  type RightsSource,
+  secretOfRequest,
+} from "../../../api/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import {
@@ -11,7 +18,7 @@ import {
   type ForwardedResponse,
   forwardWithoutSession,
 } from "../../../control/index.ts";
-import { fieldsOf } from "../../process/http/forwarding.ts";
+import { fieldsOf, responseOf } from "../../process/http/forwarding.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { PartsView } from "../../process/part.ts";
 import { rowProblem } from "../../process/status/row-problem.ts";
@@ -24,31 +31,36 @@ export interface AskingNode {
   readonly trust: AgentTrust | undefined;
   readonly datacenter: string;
   readonly ownToken: string;
+  readonly rightsOf: RightsSource;
   readonly clock: Clock;
   readonly parts: Pick<PartsView<unknown>, "status">;
 }
 
-/** @throws the server's refusal, such as REGISTRY_PERMISSION_DENIED */
-export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<FabricStatus> {
+/**
+ * A server that responds also checks the token, which the agent may not know.
+ * @throws REGISTRY_PERMISSION_DENIED, API_NO_SERVER for a token that the agent cannot check alone
+ */
+export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<ApiResponse> {
   const response = await firstResponse(node, request);
-  if (!response) return ownView(node, [noServer(node)], "no server responds");
-  if (response.status === 404) {
-    const version = node.client.state.welcome?.version;
-    const reason = `the server runs an earlier release${version ? ` (${version})` : ""}; upgrade it`;
-    return ownView(node, [], reason);
+  if (response && response.status !== 404) {
+    if (response.status !== 200 || node.client.state.connected) return responseOf(response);
+    const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;
+    // Without the store no node can join, and the server names that cause.
+    if (status.store.state === "lost") return responseOf(response);
+    return { ...responseOf(response), body: JSON.stringify(withProblems(status, [noSession(node)])) };
   }
-  const { body } = assertDone({ status: response.status, headers: {}, body: Buffer.from(response.body) });
-  const status = JSON.parse(body.toString()) as FabricStatus;
-  // Without the store no node can join, and the server names that cause.
-  const isRefused = !node.client.state.connected && status.store.state !== "lost";
-  return isRefused ? withProblems(status, [noSession(node)]) : status;
+  (await node.rightsOf(secretOfRequest(request))).assert("operator", "", "read");
+  const status = response
+    ? await ownView(node, [], "the server runs release 0.3.0 or earlier; upgrade it")
+    : await ownView(node, [noServer(node)], "no server responds");
+  return { status: 200, headers: { "Content-Type": "application/json" }, body: JSON.stringify(status) };
 }
 
 async function firstResponse(node: AskingNode, received: ApiRequest): Promise<ForwardedResponse | undefined> {
   const { client, servers, trust, clock, ownToken } = node;
   const timeoutMs = fabricStatusLimits.serverWaitMs;
-  const { target, body } = received;
-  const request = { method: "GET", target, body, headers: fieldsOf(received, ownToken) };
+  const { method, target, body } = received;
+  const request = { method, target, body, headers: fieldsOf(received, ownToken) };
   const own = await client.http(request, { timeoutMs }).catch(() => undefined);
   if (own) return own;
   const asked = servers.map((server) =>

@@ -56,11 +56,14 @@ function bgpOf(details: Details, isFailing: boolean): NodeStatus["bgp"] {
   return {
     sessions: sessions.length,
     established: sessions.length - down.length,
-    failing: first(isFailing ? down : []).map(({ peer, address, state, lastError }) => ({
-      peer,
-      address,
-      state: shortened(lastError ?? state),
-    })),
+    // Without BIRD no session works, and the row names that cause.
+    failing: first(isFailing && !details?.["problem"] ? down : []).map(
+      ({ peer, address, state, lastError }) => ({
+        peer,
+        address,
+        state: shortened(lastError ?? state),
+      }),
+    ),
   };
 }
 

@@ -2,7 +2,7 @@
  * The part between the node and the status of the fabric. It reports the node's rows that are not `ok`, shows the
  * redundancy that its server reports, and answers `/v1/heddle/status/fabric` on an agent without a server of its own.
  */
-import type { FabricStatusSource } from "../../../api/index.ts";
+import type { ApiHandler } from "../../../api/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
@@ -26,10 +26,13 @@ export const statusPart = agentPart({
       share = nodeStatus(rows, watch.update(rows, clock.wallMs()), trust?.untilMs);
       connection.reportChanged();
     };
-    const fabricStatus: FabricStatusSource = async ({ request }) => {
+    const fabricStatus: ApiHandler = async (request) => {
       const { askForFabricStatus } = await import("./ask-servers.ts");
       const ownToken = rights.aclToken.current;
-      return askForFabricStatus({ ...options, client, trust, clock, parts, ownToken }, request);
+      return askForFabricStatus(
+        { ...options, client, trust, clock, parts, ownToken, rightsOf: rights.ofRequest },
+        request,
+      );
     };
     return {
       value: { fabricStatus },

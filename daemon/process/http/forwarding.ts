@@ -72,7 +72,7 @@ export function fieldsOf(request: ApiRequest, ownToken: string): HttpHeaderField
   });
 }
 
-function responseOf({ status, headers, body }: ForwardedResponse | StreamedResponse): ApiResponse {
+export function responseOf({ status, headers, body }: ForwardedResponse | StreamedResponse): ApiResponse {
   return { status, headers: asRecord(headers), body };
 }
 

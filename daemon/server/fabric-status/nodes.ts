@@ -9,6 +9,7 @@ import { earliest, type Findings, nodesNamed } from "./findings.ts";
 export interface NodeFacts {
   readonly name: string;
   readonly address: string;
+  readonly underlay: readonly string[];
   readonly version: string;
   readonly isLive: boolean;
   readonly isInMaintenance: boolean;
@@ -42,7 +43,7 @@ function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][num
   if (isInMaintenance) return "maintenance";
   if (!isLive) return "down";
   if (!status || !isCurrent) return "unobserved";
-  return status.rows.length > 0 || status.paths?.failingCount ? "degraded" : "ok";
+  return status.rows.length > 0 || status.paths?.failing.length ? "degraded" : "ok";
 }
 
 function downProblem(node: NodeFacts): FabricProblem {

@@ -22,7 +22,7 @@ import { type CertificateFacts, examineCertificates } from "./certificates.ts";
 import { type CheckFacts, examineChecks } from "./checks.ts";
 import { examineLinks } from "./links.ts";
 import { examineNodes, type NodeFacts } from "./nodes.ts";
-import { examineBgp, examinePaths } from "./paths.ts";
+import { examineBgp, examinePaths, withoutConsequences } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { examineServers } from "./servers.ts";
 
@@ -89,7 +89,7 @@ export class FabricObserver {
     const isRead = registry.contact().following && (await this.#refreshStored());
     const { following, lastContactMs } = registry.contact();
     const nowMs = clock.wallMs();
-    const nodes = this.#nodes();
+    const nodes = withoutConsequences(this.#nodes());
     const links = federation.linked().map((link) => link.status());
     const certificates = [
       ...this.#stored.authorities,
@@ -157,6 +157,7 @@ export class FabricObserver {
       return {
         name,
         address,
+        underlay: fabric.underlay,
         version: release.version,
         isLive,
         isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
@@ -193,8 +194,7 @@ export class FabricObserver {
   async #readStored(): Promise<void> {
     const { fabric, authorities, releases: readReleases } = this.#options;
     const [pools, releases] = await Promise.all([fabric.poolUse(undefined), readReleases()]);
-    const counted = pools.map((pool) => Object.assign({ used: "0", free: pool.size }, pool));
-    this.#stored = { ...this.#stored, pools: counted, releases };
+    this.#stored = { ...this.#stored, pools, releases };
     const signing = (await authorities.authorities()).authorities.filter(({ signs }) => signs);
     const ends = signing.map(({ certificate: pem }) => Date.parse(new X509Certificate(pem).validTo));
     this.#stored = {

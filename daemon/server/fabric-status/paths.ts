@@ -16,17 +16,39 @@ type Witness = NonNullable<NodeStatus["paths"]>["failing"][number] & { readonly 
 /** From this number of failing peers on, a node is the common cause. */
 const commonCausePeers = 2;
 
+/** Removes the paths and BGP sessions to nodes that are down, and the rows that have no other cause. */
+export function withoutConsequences(nodes: readonly NodeFacts[]): readonly NodeFacts[] {
+  const down = new Set(nodes.flatMap(({ isLive, name, underlay }) => (isLive ? [] : [name, ...underlay])));
+  if (down.size === 0) return nodes;
+  return nodes.map((node) => {
+    if (!node.status) return node;
+    const { rows, paths, bgp } = node.status;
+    const failingPaths = paths?.failing.filter((path) => !down.has(path.node)) ?? [];
+    const failingSessions = bgp?.failing.filter(({ address }) => !down.has(address)) ?? [];
+    const removedPaths = (paths?.failing.length ?? 0) - failingPaths.length;
+    const explained = [
+      removedPaths > 0 && failingPaths.length === 0 && "paths",
+      Boolean(bgp?.failing.length) && failingSessions.length === 0 && "bgp",
+    ];
+    const status = {
+      ...node.status,
+      rows: rows.filter(({ name }) => !explained.includes(name)),
+      ...(paths && {
+        paths: { ...paths, failing: failingPaths, failingCount: paths.failingCount - removedPaths },
+      }),
+      ...(bgp && { bgp: { ...bgp, failing: failingSessions } }),
+    };
+    return { ...node, status };
+  });
+}
+
 export function examinePaths(nodes: readonly NodeFacts[]): Findings<"paths"> {
-  const live = new Set(nodes.filter(({ isLive }) => isLive).map(({ name }) => name));
   const failing = nodes.flatMap(({ name: from, status }) =>
     (status?.paths?.failing ?? []).map((path) => ({ ...path, from })),
   );
   const total = (field: "probed" | "unprobed" | "failingCount") =>
     nodes.reduce((sum, { status }) => sum + (status?.paths?.[field] ?? 0), 0);
-  const byCause = Map.groupBy(
-    failing.filter(({ node }) => live.has(node)),
-    ({ cause }) => cause,
-  );
+  const byCause = Map.groupBy(failing, ({ cause }) => cause);
   return {
     paths: {
       probed: total("probed"),
@@ -76,18 +98,15 @@ function problemOf(node: string, witnesses: readonly [Witness, ...Witness[]]): F
 }
 
 export function examineBgp(nodes: readonly NodeFacts[]): Findings<"bgp"> {
-  const down = new Set(nodes.filter(({ isLive }) => !isLive).map(({ address }) => address));
   const failing = nodes.flatMap(({ name: node, status }) => {
     const since = earliest(status?.rows.filter(({ name }) => name === "bgp") ?? []);
     return (status?.bgp?.failing ?? []).map((session) => ({ node, ...session, ...since }));
   });
   const total = (field: "sessions" | "established") =>
     nodes.reduce((sum, { status }) => sum + (status?.bgp?.[field] ?? 0), 0);
-  const byPeer = Map.groupBy(
-    failing.filter(({ address }) => !down.has(address)),
-    ({ peer, address }) => `${peer} (${address})`,
-  );
-  const problems = [...byPeer].flatMap(([peer, sessions]) =>
+  const byPeer = Map.groupBy(failing, ({ peer, address }) => `${peer} (${address})`);
+  const widestFirst = [...byPeer].sort(([, a], [, b]) => b.length - a.length);
+  const problems = widestFirst.flatMap(([peer, sessions]) =>
     sessions.slice(0, 1).map(
       (first): FabricProblem => ({
         kind: "bgp",

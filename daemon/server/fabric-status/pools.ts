@@ -7,7 +7,7 @@ import { formatNumber } from "../../../base/text/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
-export type PoolFacts = Omit<FabricStatus["pools"][number], "state">;
+export type PoolFacts = Omit<FabricStatus["pools"][number], "state"> & { readonly quarantined: string };
 
 export function examinePools(all: readonly PoolFacts[], nodes: readonly NodeFacts[]): Findings<"pools"> {
   const shortages = nodes.flatMap(({ name: node, status }) => {
@@ -37,13 +37,15 @@ function fullProblem(
   short: readonly { readonly node: string; readonly sinceMs?: number }[],
 ): FabricProblem {
   const network = pools[0]?.network ?? "";
-  const sum = (field: "used" | "size") => pools.reduce((total, pool) => total + BigInt(pool[field]), 0n);
+  const sum = (field: "used" | "quarantined" | "size") =>
+    pools.reduce((total, pool) => total + BigInt(pool[field]), 0n);
   const cidrs = pools.map(({ pool }) => pool).join(", ");
   const full =
     pools.length === 1
       ? `pool ${cidrs} of network ${network} is`
       : `pools ${cidrs} of network ${network} are`;
-  const use = `${formatNumber(sum("used"))} of ${formatNumber(sum("size"))} addresses are in use`;
+  const held = sum("quarantined") > 0n ? `, ${formatNumber(sum("quarantined"))} in quarantine` : "";
+  const use = `${formatNumber(sum("used"))} of ${formatNumber(sum("size"))} addresses are in use${held}`;
   const nodes = short.map(({ node }) => node);
   const effect = nodes.length > 0 ? `, and no block is left for ${nodesNamed(nodes)}` : "";
   return {

@@ -35,7 +35,7 @@ export const overviewPart = serverPart({
     metrics: async () => {
       const [own, status] = await Promise.all([
         serverMetrics({ ...api, datacenter, clock, control, singletons, store: storage.times }),
-        api.fabricStatus.readAs(allRights),
+        api.fabricStatus.read(allRights),
       ]);
       return [...own, ...fabricMetrics(status)];
     },

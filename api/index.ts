@@ -68,6 +68,18 @@ export {
   problemKinds,
 } from "./heddle/fabric-status.ts";
 export type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
+export {
+  type Flow,
+  type FlowEnd,
+  type FlowFilter,
+  type Flows,
+  type FlowsRequest,
+  flowFilterShape,
+  flowShape,
+  flowsShownMax,
+  type RefusalCount,
+  refusalCountShape,
+} from "./heddle/flows.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";

@@ -17,6 +17,7 @@ import { defineDns } from "./definitions/dns.ts";
 import { defineDocker } from "./definitions/docker.ts";
 import { defineDoctor } from "./definitions/doctor.ts";
 import { defineEvent } from "./definitions/event.ts";
+import { defineFlows } from "./definitions/flows.ts";
 import { helpLayout } from "./definitions/help.ts";
 import { defineIpam } from "./definitions/ipam.ts";
 import { defineKv } from "./definitions/kv.ts";
@@ -65,6 +66,7 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineLock,
   defineDns,
   defineTrace,
+  defineFlows,
   defineCni,
   defineNetavark,
   defineDocker,

@@ -13,4 +13,6 @@ export type * from "./operation.ts";
 export { echo, type ProbeOptions, type ProbeResult, tryConnect } from "./packets/index.ts";
 export { refusedErrno } from "./refusal.ts";
 export { spreadMetric } from "./spread-metric.ts";
+export type { Connection, LoggedPacket, NftCounts, TrackedConnection, Traffic } from "./traffic/index.ts";
+export { hasPorts } from "./traffic/index.ts";
 export * from "./wireguard/index.ts";

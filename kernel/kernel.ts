@@ -12,6 +12,7 @@ import type { FabricError } from "../base/errors/index.ts";
 import type { Flow, FlowFilter } from "./conntrack/index.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 import type { KernelOperation } from "./operation.ts";
+import type { Traffic } from "./traffic/index.ts";
 
 export interface RouteQuery {
   readonly protocol?: number;
@@ -149,6 +150,8 @@ export interface Kernel {
    * @throws KERNEL_REFUSED
    */
   deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number>;
+
+  readonly traffic: Traffic;
 
   /**
    * Yields once per burst of changes; ends when the signal aborts. It listens from the call on, so a dump

@@ -18,6 +18,7 @@ import { routeRestartDelayMs } from "./netlink/route-notifications.ts";
 import { queueBytes } from "./netlink/subscription.ts";
 import { nftOutputMaxBytes, nftTimeoutMs } from "./nft/nft.ts";
 import { nftSessionLineMaxBytes, nftSessionMaxBytes } from "./nft/nft-session.ts";
+import { trafficLimits } from "./traffic/index.ts";
 
 export const kernelLimits = {
   batchMax,
@@ -33,6 +34,7 @@ export const kernelLimits = {
   burstMs,
   flowFiltersMax,
   filteredFlowsMin,
+  ...trafficLimits,
   nftTimeoutMs,
   nftOutputMaxBytes,
   nftSessionLineMaxBytes,

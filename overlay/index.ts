@@ -60,8 +60,14 @@ export {
   type PathMonitor,
   type PathObservation,
 } from "./monitor/index.ts";
-export { readSourceDrops, type SourceDrops } from "./nft/index.ts";
-
+export {
+  fixedRefusals,
+  readSourceDrops,
+  refusalCountsSet,
+  refusalLogGroup,
+  type SourceDrops,
+  samplingLimits,
+} from "./nft/index.ts";
 export { kernelHasIpv6 } from "./observed/index.ts";
 export {
   answerLogGroup,
@@ -80,6 +86,7 @@ export {
   type PolicyEndpoint,
   PolicyFilter,
   policyTableName,
+  refusingTables,
 } from "./policy/index.ts";
 export type { Problem } from "./problem.ts";
 export {

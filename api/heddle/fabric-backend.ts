@@ -6,6 +6,7 @@
 import type { ExplainQuestion, Explanation } from "../../dns/index.ts";
 import type { NetworkChanges, NetworkRecord, NetworkSpec, PoolUse } from "../../ipam/index.ts";
 import type { SnapshotRecord } from "../../registry/index.ts";
+import type { Flows, FlowsRequest } from "./flows.ts";
 import type { NamedLease } from "./lease-shapes.ts";
 import type { Leave } from "./leave.ts";
 import type { FabricNode } from "./shapes.ts";
@@ -163,6 +164,8 @@ export interface LocalBackend {
   explain?(question: ExplainQuestion): Promise<Explanation>;
   /** Follows a connection between two ends; absent on a process without a network. @throws DAEMON_TRACE_END */
   trace?(request: TraceRequest, caller: { readonly mayProbeHosts: boolean }): Promise<Trace>;
+  /** Collects the flows of all nodes. @throws CONTROL_LIMIT, IPAM_NODE_NOT_FOUND */
+  flows?(request: FlowsRequest): Promise<Flows>;
 }
 
 export interface ProcessStatus {

@@ -17,6 +17,7 @@ import { fabricOperations, localOperations } from "./fabric.ts";
 import type { LocalBackend } from "./fabric-backend.ts";
 import { fabricStatusOperations } from "./fabric-status-routes.ts";
 import { exportOperations, linkOperations } from "./federation.ts";
+import { flowsOperation } from "./flows.ts";
 import { kvOperations } from "./kv.ts";
 import { leaveOperation } from "./leave.ts";
 import type { Operation } from "./operation.ts";
@@ -41,6 +42,7 @@ export const onEveryProcess: readonly ((local: LocalBackend | undefined) => read
   (local) => [leaveOperation(local?.leave)],
   (local) => [explainOperation(local)],
   (local) => [traceOperation(local)],
+  (local) => [flowsOperation(local)],
 ];
 
 export const onServer: readonly ((parts: OperationParts) => readonly Operation[])[] = [

@@ -52,6 +52,7 @@ const features = {
     isUsed: (use) => use.policies?.some(hasNodePeer),
   },
   reports: { title: "reports for the status of the fabric", since: "0.4.0" },
+  flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 
 export type Capability = keyof typeof features;

@@ -199,6 +199,10 @@ export class ControlServer {
     for (const session of this.#table.values()) session.report(json);
   }
 
+  isConnected(node: string): boolean {
+    return this.#table.get(node) !== undefined;
+  }
+
   /** Ends all current sessions with this error; their nodes reconnect. */
   endSessions(error: FabricError): void {
     for (const session of [...this.#streams]) session.end(error);

@@ -1,6 +1,6 @@
 /** A running server without its HTTP listeners, as the rest of its process sees it. With `heddle up` that is an agent. */
 
-import type { ApiOptions, ComponentStatus, Meter, TrustBackend } from "../../api/index.ts";
+import type { ApiOptions, ComponentStatus, LocalBackend, Meter, TrustBackend } from "../../api/index.ts";
 import type { Cidr } from "../../base/addr/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import type { Registry } from "../../registry/index.ts";
@@ -17,6 +17,7 @@ export interface LocalServer {
   announce(identity: ServerIdentity): Promise<void>;
   status(): Promise<readonly ComponentStatus[]>;
   readonly metrics: Meter;
+  readonly flows: NonNullable<LocalBackend["flows"]>;
   /** Pools of the default network at startup. */
   readonly containerPools: readonly Cidr[];
   /** Address for agents of this host. */

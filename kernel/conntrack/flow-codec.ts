@@ -1,5 +1,5 @@
 /** Flows and filters of conntrack in netlink, from linux/netfilter/nfnetlink_conntrack.h. */
-import { type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
+import { familyOf, type Ip, ipFromBytes, ipToBytes } from "../../base/addr/index.ts";
 import { addressFamily } from "../netlink/constants.ts";
 import { Attributes, readAttributes, readPort, readU8 } from "../netlink/message-reader.ts";
 import type { MessageWriter } from "../netlink/message-writer.ts";
@@ -76,6 +76,23 @@ export function writeFlowDeletion(writer: MessageWriter, listed: Buffer): void {
   if (id) writer.attribute(cta.id, id);
 }
 
+/** Writes the request for the flow whose replies answer this packet. */
+export function writeFlowLookup(writer: MessageWriter, protocol: FlowProtocol, sent: FlowTuple): void {
+  const isIpv4 = familyOf(sent.source) === 4;
+  writer.u8(isIpv4 ? addressFamily.ipv4 : addressFamily.ipv6).zeros(headerBytes - 1);
+  writer.nest(cta.reply | nested, () => {
+    writer.nest(ctaTuple.ip | nested, () => {
+      writer.attribute(isIpv4 ? ctaIp.source4 : ctaIp.source6, ipToBytes(sent.destination));
+      writer.attribute(isIpv4 ? ctaIp.destination4 : ctaIp.destination6, ipToBytes(sent.source));
+    });
+    writer.nest(ctaTuple.protocol | nested, () => {
+      writer.attributeU8(ctaProtocol.number, protocolNumbers[protocol]);
+      writer.attributePort(ctaProtocol.sourcePort, sent.destinationPort);
+      writer.attributePort(ctaProtocol.destinationPort, sent.sourcePort);
+    });
+  });
+}
+
 /** Returns undefined for a flow of another zone, whose addresses are not those of the host. @throws KERNEL_BAD_MESSAGE */
 export function readFlow(listed: Buffer): Flow | undefined {
   const attributes = readAttributes(listed, headerBytes);
@@ -93,7 +110,8 @@ export function readFlow(listed: Buffer): Flow | undefined {
   };
 }
 
-function readTuple(bytes: Buffer | undefined): { protocol: number; tuple: FlowTuple } | undefined {
+/** @throws KERNEL_BAD_MESSAGE */
+export function readTuple(bytes: Buffer | undefined): { protocol: number; tuple: FlowTuple } | undefined {
   const parts = bytes && new Attributes(bytes, 0);
   const ipPart = parts?.get(ctaTuple.ip);
   const protocolPart = parts?.get(ctaTuple.protocol);

@@ -1,3 +1,4 @@
 /** The flows that conntrack tracks. */
-export type { Flow, FlowFilter } from "./flow.ts";
+export type * from "./flow.ts";
+export { readTuple, writeFlowLookup } from "./flow-codec.ts";
 export { deleteFlows, filteredFlowsMin, flowFiltersMax, netfilterProtocol } from "./flows.ts";

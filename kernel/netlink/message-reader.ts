@@ -50,6 +50,13 @@ export class Attributes {
       ? undefined
       : body.subarray(found + attributeHeaderLength, found + body.readUInt16LE(found));
   }
+
+  /** Returns the values of a list. */
+  *values(): Generator<Buffer> {
+    const body = this.#body;
+    for (let at = this.#start; at + attributeHeaderLength <= body.length; at += align(body.readUInt16LE(at)))
+      yield body.subarray(at + attributeHeaderLength, at + body.readUInt16LE(at));
+  }
 }
 
 /** @throws KERNEL_BAD_MESSAGE */
@@ -83,6 +90,15 @@ export function readU32(attributes: Attributes, type: number): number | undefine
 
 export function readU8(attributes: Attributes, type: number): number | undefined {
   return numberOf(attributes, type, 1, (value) => value.readUInt8());
+}
+
+export function readNetworkU32(attributes: Attributes, type: number): number | undefined {
+  return numberOf(attributes, type, 4, (value) => value.readUInt32BE());
+}
+
+/** Exact up to 2^53. */
+export function readNetworkU64(attributes: Attributes, type: number): number | undefined {
+  return numberOf(attributes, type, 8, (value) => Number(value.readBigUInt64BE()));
 }
 
 /** In network byte order. */

@@ -24,6 +24,7 @@ import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from 
 import type { KernelOperation } from "../operation.ts";
 import { openPacketPort, openSynSocket } from "../packets/index.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
+import { NetlinkTraffic } from "../traffic/index.ts";
 import { readAddress, writeAddressQuery } from "./address-codec.ts";
 import { applyOperations } from "./apply.ts";
 import { messageType } from "./constants.ts";
@@ -76,6 +77,13 @@ export class NetlinkKernel implements Kernel {
   }
 
   readonly #within = <T>(action: () => T): T => withinNetns(this.#netns.fd, action);
+
+  readonly traffic = new NetlinkTraffic({
+    within: this.#within,
+    socket: () => this.#netfilterSocket(),
+    openReader: () => this.#openNetfilter(),
+    closing: this.#closing.signal,
+  });
 
   async links(): Promise<readonly Link[]> {
     return this.#socket.dump("list links", messageType.getLink, (writer) => writeLinkQuery(writer), readLink);

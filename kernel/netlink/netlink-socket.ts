@@ -76,12 +76,16 @@ export interface NetlinkChannel {
  */
 export function openChannel(protocol = 0): NetlinkChannel {
   const fd = openNetlinkDescriptor(receiveBufferBytes, { protocol });
-  let isClosed = false;
   const timeout = Buffer.alloc(16);
   timeout.writeBigInt64LE(BigInt(Math.floor(answerTimeoutMs / 1000)), 0);
   setSocketOption(fd, solSocket, socketOption.receiveTimeout, timeout);
   setSocketOption(fd, solSocket, socketOption.sendBufferForce, int32(sendBufferBytes));
   for (const option of Object.values(netlinkOption)) setSocketOption(fd, solNetlink, option, int32(1));
+  return channelOf(fd);
+}
+
+export function channelOf(fd: number): NetlinkChannel {
+  let isClosed = false;
   return {
     send: (bytes) => send(fd, bytes, bytes.length),
     receive: (buffer) => receive(fd, buffer),

@@ -13,7 +13,7 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { closeDescriptor, openSocket, replaceDescriptor } from "../libc/index.ts";
 import { addressFamily } from "./constants.ts";
 import { type NetlinkMessage, readMessages } from "./message-reader.ts";
-import { openNetlinkDescriptor } from "./netlink-socket.ts";
+import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "./netlink-socket.ts";
 
 /** The subscribed groups and the callbacks. */
 export interface NotificationSource {
@@ -23,6 +23,10 @@ export interface NotificationSource {
   readonly groups: number;
   /** Delay before a broken subscription restarts, so that a permanent error does not cause a busy loop. */
   readonly restartDelayMs: number;
+  /** Reading pauses above this rate. Linux queues further messages, and then drops them. */
+  readonly messagesPerSecondMax?: number;
+  /** Sends requests on each new socket, before it is read. */
+  configure?(socket: NetlinkSocket): void;
   onMessage(message: NetlinkMessage): void;
   /** Notifications were lost, and the subscription is active again. */
   lost(): void;
@@ -30,6 +34,8 @@ export interface NotificationSource {
 
 const nonBlocking = 0x800;
 const unixStream = 1;
+/** Short, so that other work never waits for many messages. */
+const paceWindowMs = 20;
 /**
  * Queue of notifications; after an overrun Heddle reads all tables again.
  *
@@ -49,10 +55,14 @@ export function subscribe(
   if (signal.aborted) return;
   const { protocol, groups } = source;
   const options = { protocol, groups, typeFlags: nonBlocking };
-  const socket = openStream(withinNamespace(() => openNetlinkDescriptor(queueBytes, options)));
+  const socket = openStream(
+    withinNamespace(() => openNetlinkDescriptor(queueBytes, options)),
+    source,
+  );
+  const pace = pacer(socket, source.messagesPerSecondMax);
   const stop = () => socket.destroy();
   signal.addEventListener("abort", stop, { once: true });
-  socket.on("data", (bytes: Buffer) => report(bytes, source));
+  socket.on("data", (bytes: Buffer) => pace(report(bytes, source)));
   // `lost` reports it after the close that follows.
   socket.on("error", () => {});
   socket.on("close", () => {
@@ -73,8 +83,24 @@ export function subscribe(
   }
 }
 
-function openStream(netlinkFd: number): Socket {
+/** Returns a function that counts messages, and pauses the socket for the rest of a window that is used up. */
+function pacer(socket: Socket, perSecondMax: number | undefined): (messages: number) => void {
+  if (perSecondMax === undefined) return () => undefined;
+  let endMs = 0;
+  let count = 0;
+  return (messages) => {
+    const nowMs = systemClock.monotonicMs();
+    if (nowMs >= endMs) [endMs, count] = [nowMs + paceWindowMs, 0];
+    count += messages;
+    if (count < (perSecondMax * paceWindowMs) / 1000) return;
+    socket.pause();
+    systemClock.setTimer(endMs - nowMs, () => socket.resume());
+  };
+}
+
+function openStream(netlinkFd: number, source: NotificationSource): Socket {
   try {
+    source.configure?.(new NetlinkSocket(channelOf(netlinkFd)));
     const fd = openSocket(addressFamily.unix, unixStream, 0);
     const socket = new Socket({ fd, readable: true, writable: false });
     replaceDescriptor(netlinkFd, fd);
@@ -84,11 +110,17 @@ function openStream(netlinkFd: number): Socket {
   }
 }
 
-function report(bytes: Buffer, source: NotificationSource): void {
+/** Returns the number of messages. */
+function report(bytes: Buffer, source: NotificationSource): number {
+  let count = 0;
   try {
-    for (const message of readMessages(bytes)) source.onMessage(message);
+    for (const message of readMessages(bytes)) {
+      count++;
+      source.onMessage(message);
+    }
   } catch (error) {
     if (!isFabricError(error)) throw error;
     source.lost();
   }
+  return count;
 }

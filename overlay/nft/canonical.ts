@@ -1,15 +1,19 @@
 /**
  * Canonical text of an nftables table. Ignores handles, counters and the order of keys, sets, elements and
  * chains; keeps the order of rules within a chain. Versions of nft list a single flag differently: as text, or
- * as an array with one item.
+ * as an array with one item. Also ignores the record of refused packets, which the kernel fills.
  */
+import { isRecording } from "./refusals.ts";
 import type { NftObject } from "./syntax.ts";
 
 /** Members that the kernel adds or changes by itself. */
 const volatileKeys: ReadonlySet<string> = new Set(["handle", "packets", "bytes", "metainfo"]);
 
 export function canonicalTable(objects: readonly unknown[]): string {
-  const lines = objects.filter(isObject).map((object) => [sectionOf(object), stable(object)] as const);
+  const lines = objects
+    .filter(isObject)
+    .filter((object) => !isRecording(object))
+    .map((object) => [sectionOf(object), stable(object)] as const);
   const unordered = lines.filter(([section]) => section === "").map(([, text]) => text);
   const chains = Map.groupBy(
     lines.filter(([section]) => section !== ""),

@@ -18,14 +18,13 @@
 import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../base/addr/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gateway4, hostPrefix } from "../entry/index.ts";
+import { refuse } from "./refusals.ts";
 import { switchedFrames } from "./segment.ts";
 import {
   accept,
   addressSet,
   chain,
   cidrElement,
-  counter,
-  drop,
   field,
   match,
   type NftObject,
@@ -85,17 +84,22 @@ function forwardChain(networks: readonly FabricNetwork[], serviceRanges: readonl
     ...switchedFrames(name, networks),
     ...each(
       (protocol, family) => [{ vmap: { key: field(protocol, "saddr"), data: `@within${family}` } }],
-      (protocol, family) => [match("==", field(protocol, "saddr"), `@internal${family}`), counter, drop],
+      (protocol, family) => [
+        match("==", field(protocol, "saddr"), `@internal${family}`),
+        ...refuse("internal"),
+      ],
     ),
     rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
     ...publishedPorts(name, serviceRanges),
     ...each(
-      (protocol, family) => [match("==", field(protocol, "daddr"), `@closed${family}`), counter, drop],
+      (protocol, family) => [
+        match("==", field(protocol, "daddr"), `@closed${family}`),
+        ...refuse("isolated"),
+      ],
       (protocol, family) => [
         match("==", field(protocol, "saddr"), `@closed${family}`),
         match("==", field(protocol, "daddr"), `@pools${family}`),
-        counter,
-        drop,
+        ...refuse("isolated"),
       ],
     ),
   ];
@@ -134,13 +138,12 @@ function inputChain(hasInternal: boolean): NftObject[] {
             name,
             match("==", field("ip6", "saddr"), linkLocal6),
             match("!=", transport, "ipv6-icmp"),
-            counter,
-            drop,
+            ...refuse("internal"),
           ),
         ]
       : []),
     ...protocols.map(([family, protocol]) =>
-      rule(name, match("==", field(protocol, "saddr"), `@internal${family}`), counter, drop),
+      rule(name, match("==", field(protocol, "saddr"), `@internal${family}`), ...refuse("internal")),
     ),
   ];
 }

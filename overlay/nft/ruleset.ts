@@ -7,6 +7,7 @@
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
+ * - `refuse` and `record` count and sample refused packets: see refusals.ts.
  * - Encrypted networks fail closed: see wireguard.ts.
  *
  * No name may be a keyword of nft(8), or a saved ruleset would not load.
@@ -20,6 +21,7 @@ import { invalidPacketObjects } from "./invalid-packets.ts";
 import { policyObjects } from "./isolation.ts";
 import { probeObjects } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";
+import { refusalChains } from "./refusals.ts";
 import { redirectChain, segmentSources } from "./segment.ts";
 import { sourceChains } from "./source-rules.ts";
 import { type SourceInput, sourceSets } from "./source-scope.ts";
@@ -36,6 +38,7 @@ export function nodeTable(input: TableInput): NftObject[] {
   const { networks, published = [], serviceRanges = [] } = input;
   return [
     { table: { family: nftFamily, name: nftTableName } },
+    ...refusalChains(),
     ...sourceSets(input),
     ...sourceChains(input),
     chain("source_nat", "nat", "postrouting", srcnatPriority),

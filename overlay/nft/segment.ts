@@ -6,11 +6,11 @@ import { cidrFamily } from "../../base/addr/index.ts";
 import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gatewayRanges, nftTableName } from "../entry/index.ts";
+import { refusalChains, refuse } from "./refusals.ts";
 import {
   accept,
   chain,
   cidrElement,
-  counter,
   drop,
   field,
   link,
@@ -106,10 +106,11 @@ function encryptedChains(networks: readonly FabricNetwork[]): NftObject[] {
     pools.flatMap((pool) =>
       Object.entries({ saddr: "from-encrypted", daddr: "to-encrypted" }).map(([side, comment]) => {
         const inPool = match("==", field(cidrFamily(pool) === 4 ? "ip" : "ip6", side), cidrElement(pool));
-        return { comment, expr: [onTunnel, inPool, counter, drop] };
+        return { comment, expr: [onTunnel, inPool, ...refuse(`source:${comment}`)] };
       }),
     );
   return [
+    ...refusalChains(framePlace),
     ...frameChain("encrypted_in", "prerouting", rules(fromTunnel)),
     ...frameChain("encrypted_out", "postrouting", rules(toTunnel)),
   ];

@@ -6,10 +6,11 @@
  */
 import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";
+import { refuse } from "./refusals.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
 import { type IngressPath, type SourceRow, sourceTable } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
-import { accept, chain, counter, drop, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
+import { accept, chain, counter, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
 
 /** Priorities by name in nft(8): raw, after dstnat, and mangle. */
 const baseChains: Readonly<Record<Stage, { name: string; hook: string; priority: number }>> = {
@@ -30,11 +31,11 @@ const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKin
   { name: "underlay", paths: ["underlay", "BGP", "published port"], isOfKind: link("iifname", "!=", "lo") },
 ];
 
-const statements: Readonly<Record<SourceRow["verdict"], readonly unknown[]>> = {
-  pass: [accept],
-  "pass untracked": [{ notrack: null }, accept],
-  drop: [counter, drop],
-  refuse: [counter, { reject: null }],
+const statements: Readonly<Record<SourceRow["verdict"], (row: string) => readonly unknown[]>> = {
+  pass: () => [accept],
+  "pass untracked": () => [{ notrack: null }, accept],
+  drop: (row) => refuse(`source:${row}`),
+  refuse: () => [counter, { reject: null }],
 };
 
 export function sourceChains(input: SourceInput): NftObject[] {
@@ -51,7 +52,12 @@ function stageChains(stage: Stage, input: SourceInput): NftObject[] {
     );
     const rules = rows.flatMap((row) =>
       distinct(matchesOf(row, paths, scopes, input)).map((matches) => ({
-        rule: { ...place, chain: target, comment: row.name, expr: [...matches, ...statements[row.verdict]] },
+        rule: {
+          ...place,
+          chain: target,
+          comment: row.name,
+          expr: [...matches, ...statements[row.verdict](row.name)],
+        },
       })),
     );
     return { target, isOfKind, rules };

@@ -10,12 +10,12 @@
 import { encryptedPools } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
+import { refuse } from "./refusals.ts";
 import type { SourceInput } from "./source-scope.ts";
 import {
   accept,
   addressSet,
   chain,
-  counter,
   drop,
   field,
   link,
@@ -70,9 +70,9 @@ function encryptedObjects({ networks, sharedPools = [] }: SourceInput): NftObjec
         ...[
           [from("encrypted"), to("pools")],
           [from("pools"), to("encrypted")],
-        ].map((ends) => rule(forward, ...leavesPlain, ...ends, counter, drop)),
-        rule(output, to("exclusive"), counter, drop),
-        rule(output, from("exclusive"), to("pools"), counter, drop),
+        ].map((ends) => rule(forward, ...leavesPlain, ...ends, ...refuse("unencrypted"))),
+        rule(output, to("exclusive"), ...refuse("unencrypted")),
+        rule(output, from("exclusive"), to("pools"), ...refuse("unencrypted")),
       ];
     }),
   ];

@@ -14,11 +14,13 @@ import {
   peerGroupsOf,
   SelectorIndex,
 } from "../../policy/index.ts";
+import { refusalMark, refuseText } from "../nft/index.ts";
 import {
   type Direction,
   type DirectionTable,
   type FilterTable,
   open,
+  type PolicyRefusal,
   type SegmentTable,
 } from "./filter-table.ts";
 import { type PolicyChain, type PolicyNetwork, policyChain, type Selection } from "./policy-chain.ts";
@@ -61,6 +63,7 @@ interface EndpointChain {
   readonly name: string;
   readonly chains: readonly (readonly [name: string, rules: readonly string[]])[];
   readonly selections: readonly Selection[];
+  readonly refusal?: PolicyRefusal & { readonly mark: number };
 }
 
 interface KnownMembers {
@@ -72,8 +75,11 @@ interface KnownMembers {
 const nameMax = 120;
 const noLabels: Labels = {};
 const openChain: EndpointChain = { name: open, chains: [], selections: [] };
-const drop = "counter drop";
-const closedChain: EndpointChain = { name: "closed", chains: [["closed", [drop]]], selections: [] };
+const closedChain: EndpointChain = {
+  name: "closed",
+  chains: [["closed", [refuseText("unlabelled")]]],
+  selections: [],
+};
 
 export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
@@ -94,15 +100,21 @@ export class FilterDesigner {
     if (policies !== this.#policies || pools !== this.#networks) this.#prepared = prepare(policies);
     this.#policies = policies;
     this.#networks = pools;
+    const needed = new Set<EndpointChain>();
+    const egress = this.#direction("egress", networks, endpoints, needed);
+    const ingress = this.#direction("ingress", networks, endpoints, needed);
     const chains = new Map<string, readonly string[]>();
+    const refusals = new Map<number, PolicyRefusal>();
     const used = new Set<Selection>();
-    const design = (direction: Direction) => this.#direction(direction, networks, endpoints, chains, used);
-    const egress = design("egress");
-    const ingress = design("ingress");
+    for (const chain of needed) {
+      for (const [name, rules] of chain.chains) chains.set(name, rules);
+      for (const selection of chain.selections) used.add(selection);
+      if (chain.refusal) refusals.set(chain.refusal.mark, chain.refusal);
+    }
     for (const [key, selection] of this.#selections) if (!used.has(selection)) this.#selections.delete(key);
     const selections = this.#members(used, endpoints, remoteMembers);
     const segments = this.#segments(networks, endpoints, { egress, ingress });
-    return { egress, ingress, chains, selections, ...(segments.ports.length > 0 && { segments }) };
+    return { egress, ingress, chains, refusals, selections, ...(segments.ports.length > 0 && { segments }) };
   }
 
   #segments(
@@ -134,8 +146,7 @@ export class FilterDesigner {
     direction: Direction,
     networks: readonly PolicyNetwork[],
     endpoints: readonly PolicyEndpoint[],
-    chains: Map<string, readonly string[]>,
-    used: Set<Selection>,
+    needed: Set<EndpointChain>,
   ): DirectionTable {
     const { byNetwork } = this.#prepared;
     const verdicts = new Map<Ip, string>();
@@ -147,8 +158,7 @@ export class FilterDesigner {
       const chain = isUnknown
         ? closedChain
         : this.#endpointChain(policies, labels ?? noLabels, direction, networks);
-      for (const [name, rules] of chain.chains) chains.set(name, rules);
-      for (const selection of chain.selections) used.add(selection);
+      needed.add(chain);
       for (const ip of ips) verdicts.set(ip, chain.name);
     }
     // A bridge also carries the packets of other nodes' containers, which have no verdict here.
@@ -169,7 +179,10 @@ export class FilterDesigner {
     const selecting = policies.index
       .candidates(labels)
       .filter((policy) => matchesLabels(policy.endpoints, labels));
-    const made = endpointChain(selecting.map((policy) => this.#chain(policy, direction, networks)));
+    const made = endpointChain(
+      selecting.map((policy) => this.#chain(policy, direction, networks)),
+      direction,
+    );
     policies.chains.set(labels, made);
     return made;
   }
@@ -262,13 +275,15 @@ function selected(policies: readonly NetworkPolicy[], direction: Direction): Sel
 const soleChains = new WeakMap<PolicyChain, EndpointChain>();
 
 /** With a single policy, as is common, the endpoint's chain has the rules itself. That saves a jump and a chain. */
-function soleChain(policy: PolicyChain): EndpointChain {
+function soleChain(policy: PolicyChain, direction: Direction): EndpointChain {
   const known = soleChains.get(policy);
   if (known) return known;
   const name = `e_${policy.name}`;
+  const { rule, refusal } = refusalBy([policy], direction);
   const made: EndpointChain = {
     name,
-    chains: [[name, [...policy.rules, drop]]],
+    chains: [[name, [...policy.rules, rule]]],
+    refusal,
     selections: policy.selections,
   };
   soleChains.set(policy, made);
@@ -276,18 +291,27 @@ function soleChain(policy: PolicyChain): EndpointChain {
 }
 
 /** The chain of endpoints that these policies select. */
-function endpointChain(policies: readonly PolicyChain[]): EndpointChain {
+function endpointChain(policies: readonly PolicyChain[], direction: Direction): EndpointChain {
   const [only] = policies;
   if (!only) return openChain;
-  if (policies.length === 1) return soleChain(only);
+  if (policies.length === 1) return soleChain(only, direction);
   const names = policies.map(({ name }) => name).sort();
   const joined = `e_${names.join("_")}`;
   const name = joined.length <= nameMax ? joined : `e${hash("sha256", joined)}`;
   const selections = policies.flatMap((policy) => policy.selections);
-  const jumps = [...names.map((target) => `jump ${target}`), drop];
+  const { rule, refusal } = refusalBy(policies, direction);
+  const jumps = [...names.map((target) => `jump ${target}`), rule];
   return {
     name,
     chains: [...policies.map((policy) => [policy.name, policy.rules] as const), [name, jumps]],
     selections,
+    refusal,
   };
+}
+
+/** The mark depends on names only, so a policy keeps its count when its rules change. */
+function refusalBy(chains: readonly PolicyChain[], direction: Direction) {
+  const policies = chains.map(({ key }) => key).sort();
+  const cause = `${direction} ${policies.join()}`;
+  return { rule: refuseText(cause), refusal: { mark: refusalMark(cause), direction, policies } };
 }

@@ -7,6 +7,7 @@
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import { hostPrefix } from "../entry/index.ts";
+import { isRecordSet, recordChain, refusalChainsText, refuseChain, refuseText } from "../nft/index.ts";
 import { type Direction, type DirectionTable, directions, type FilterTable, open } from "./filter-table.ts";
 import {
   baseChain,
@@ -22,7 +23,13 @@ import { portChanges, segmentFrame } from "./segment-changes.ts";
 /** The side of the endpoint that a direction decides about, its link, and the priority of its base chain. */
 const sides = { egress: ["saddr", "iifname", 0], ingress: ["daddr", "oifname", 1] } as const;
 const none: DirectionTable = { verdicts: new Map(), guarded: new Set() };
-const emptyTable: FilterTable = { egress: none, ingress: none, chains: new Map(), selections: new Map() };
+const emptyTable: FilterTable = {
+  egress: none,
+  ingress: none,
+  chains: new Map(),
+  refusals: new Map(),
+  selections: new Map(),
+};
 
 /** Replaces whatever the table contains. */
 export function replaceFilter(after: FilterTable): Script {
@@ -44,12 +51,16 @@ export function refillFilter(listed: readonly unknown[], after: FilterTable): Sc
   const names = (kind: keyof ListedObject) =>
     (listed as readonly ListedObject[]).flatMap((object) => object[kind]?.name ?? []);
   const chains = [...directions, ...after.chains.keys()];
-  if (after.segments || chains.sort().join() !== names("chain").sort().join()) return undefined;
+  // The table of release 0.3.0 lacks these two.
+  const kept = names("chain").filter((name) => name !== recordChain && name !== refuseChain);
+  if (after.segments || chains.sort().join() !== kept.sort().join()) return undefined;
   if (![...names("set"), ...names("map")].every((name) => /^\w+$/.test(name))) return undefined;
   return [
     `flush table ${table}`,
     ...(["set", "map"] as const).flatMap((kind) =>
-      names(kind).map((name) => `flush ${kind} ${table} ${name}`),
+      names(kind)
+        .filter((name) => !isRecordSet(name))
+        .map((name) => `flush ${kind} ${table} ${name}`),
     ),
     ...frame(),
     ...changeFilter(emptyTable, after).flat(),
@@ -92,6 +103,7 @@ export function changeFilter(before: FilterTable, after: FilterTable): readonly 
 function frame(): Script {
   return [
     `add table ${table}`,
+    ...refusalChainsText(table),
     ...families.flatMap(({ family, type }) => [
       `add set ${table} peers${family} { type ${type} . mark; }`,
       `add set ${table} self${family} { type ${type} . ${type}; }`,
@@ -111,7 +123,8 @@ function directionChain(name: Direction): Script {
     ...families.map(({ family, ip }) => `${ip} saddr . ${ip} daddr @self${family} accept`),
     ...families.map(({ family, ip }) => `${ip} ${side} vmap @${name}${family}`),
     ...families.map(
-      ({ family, ip }) => `${link} "${hostPrefix}*" ${ip} ${side} @${name}_closed${family} counter drop`,
+      ({ family, ip }) =>
+        `${link} "${hostPrefix}*" ${ip} ${side} @${name}_closed${family} ${refuseText("unlabelled")}`,
     ),
   ]);
 }

@@ -5,7 +5,7 @@
  *   first does not skip the second.
  * - Two sets let endpoints reach themselves.
  * - Four verdict maps lead from the address of an endpoint of this node to its chain.
- * - One chain for all endpoints that the same policies select. It tries the rules of each policy, then drops.
+ * - One chain for all endpoints that the same policies select. It tries the rules of each policy, then refuses.
  * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
  *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
  *
@@ -39,8 +39,17 @@ export interface SegmentTable {
   readonly ports: readonly SegmentPort[];
 }
 
+/** The policies that select an endpoint. None of them allows a packet that reaches the end of its chain. */
+export interface PolicyRefusal {
+  readonly direction: Direction;
+  /** `NETWORK/NAME`, sorted. */
+  readonly policies: readonly string[];
+}
+
 export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
   readonly chains: ReadonlyMap<string, readonly string[]>;
+  /** By the mark of the refused packets (nft/refusals.ts). */
+  readonly refusals: ReadonlyMap<number, PolicyRefusal>;
   /** Members by the number of their selection. */
   readonly selections: ReadonlyMap<number, ReadonlySet<Ip>>;
   readonly segments?: SegmentTable;

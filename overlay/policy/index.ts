@@ -2,4 +2,4 @@
 export { type FilterInput, groupsOf, indexGroups, type PolicyEndpoint } from "./design-filter.ts";
 export { policyTableName } from "./filter-table.ts";
 export { filterRetryMs, PolicyFilter } from "./policy-filter.ts";
-export { segmentFamily } from "./script.ts";
+export { refusingTables, segmentFamily } from "./script.ts";

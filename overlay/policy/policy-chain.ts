@@ -31,6 +31,8 @@ export interface Selection {
 
 export interface PolicyChain {
   readonly name: string;
+  /** `NETWORK/NAME` of the policy. */
+  readonly key: string;
   readonly rules: readonly string[];
   readonly selections: readonly Selection[];
 }
@@ -66,7 +68,7 @@ export function policyChain(
       for (const place of places) rules.push(`${place} ${port} ${accept}`);
   }
   const digest = hash("sha256", `${key} ${direction} ${rules.join("\n")}`).slice(0, 12);
-  return { name: `p${digest}`, rules, selections };
+  return { name: `p${digest}`, key, rules, selections };
 }
 
 function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly string[] {

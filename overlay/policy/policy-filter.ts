@@ -10,10 +10,17 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import { isFabricError } from "../../base/errors/index.ts";
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
+import { startRecording } from "../nft/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { FilterDesigner, type FilterInput } from "./design-filter.ts";
 import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
-import { type Direction, type FilterTable, open, policyTableName } from "./filter-table.ts";
+import {
+  type Direction,
+  type FilterTable,
+  open,
+  type PolicyRefusal,
+  policyTableName,
+} from "./filter-table.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
 const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
@@ -35,6 +42,8 @@ export interface PolicyFilterStatus {
   /** A policy applies to a layer-2 network with containers on this node. */
   readonly hasSegments: boolean;
   readonly problem?: Problem;
+  /** Why refused packets are not recorded. They are refused anyway. */
+  readonly recordingProblem?: Problem;
 }
 
 interface Applied {
@@ -53,6 +62,7 @@ export class PolicyFilter {
   #next: Promise<void> | undefined;
   #retry: Timer | undefined;
   #problem: Problem | undefined;
+  #recordingProblem: Problem | undefined;
 
   constructor(options: PolicyFilterOptions) {
     this.#options = options;
@@ -63,7 +73,13 @@ export class PolicyFilter {
     return {
       hasSegments: table?.segments !== undefined,
       ...(this.#problem && { problem: this.#problem }),
+      ...(table && this.#recordingProblem && { recordingProblem: this.#recordingProblem }),
     };
+  }
+
+  /** The policies that refuse packets, by the mark of those packets. */
+  get refusals(): ReadonlyMap<number, PolicyRefusal> {
+    return this.#applied?.table?.refusals ?? new Map();
   }
 
   /** Whether the kernel's table restricts an address of this node. */
@@ -170,7 +186,15 @@ export class PolicyFilter {
       for (const script of changeFilter(before.table, table)) await this.#apply(script, true);
       return;
     }
-    if (table && !this.#applied && (await this.#refill(table))) return;
+    if (!table || this.#applied || !(await this.#refill(table))) await this.#replace(before, table);
+    if (!table) return;
+    const { kernel } = this.#options;
+    this.#recordingProblem =
+      (await startRecording(kernel, packetTable)) ??
+      (table.segments && (await startRecording(kernel, frameTable)));
+  }
+
+  async #replace(before: Applied | undefined, table: FilterTable | undefined): Promise<void> {
     const commands = table ? replaceFilter(table) : removeTable(packetTable);
     const hasLeftover = !table?.segments && (!before || before.table?.segments !== undefined);
     try {

@@ -1,5 +1,5 @@
 /** Commands of nft(8) as text, one per line. nft reads a large table a sixth faster than its JSON form. */
-import { nftFamily } from "../entry/index.ts";
+import { nftFamily, nftTableName } from "../entry/index.ts";
 import { policyTableName } from "./filter-table.ts";
 
 export type Script = readonly string[];
@@ -7,6 +7,11 @@ export type Script = readonly string[];
 export const segmentFamily = "bridge";
 export const packetTable = `${nftFamily} ${policyTableName}`;
 export const frameTable = `${segmentFamily} ${policyTableName}`;
+
+/** The tables that count and sample refused packets (nft/refusals.ts). */
+export const refusingTables = [nftFamily, segmentFamily].flatMap((family) =>
+  [nftTableName, policyTableName].map((name) => [family, name] as const),
+);
 
 export const families = [
   { family: 4, ip: "ip", type: "ipv4_addr" },

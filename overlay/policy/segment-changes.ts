@@ -14,7 +14,7 @@
  */
 import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
-import { tunnelLinks } from "../nft/index.ts";
+import { refusalChainsText, refuseText, tunnelLinks } from "../nft/index.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
 import {
   baseChain,
@@ -33,6 +33,7 @@ const priorities = { beforeIp: -200, afterIp: 200, untag: 2, keepSource: 98 } as
 
 const tagOf = (number: number) => `7272:${number.toString(16)}`;
 const isTagged = `meta priority & ffff:0 == ${tagOf(0)}`;
+const unchecked = refuseText("unchecked");
 const unknownPort = 0xffff;
 const isVlan = "ether type { 0x8100, 0x88a8 }";
 const isLinkLocal = "ip6 saddr { ::, fe80::/10 }";
@@ -107,6 +108,7 @@ export function segmentFrame({ pools }: SegmentTable): Script {
   return [
     ...removeTable(frameTable),
     `add table ${frameTable}`,
+    ...refusalChainsText(frameTable),
     ...sets,
     ...frameChains(),
     ...packetChains(pools),
@@ -126,24 +128,24 @@ function frameChains(): Script {
     ...baseChain(frameTable, { name: "antispoof", hook: "prerouting", priority: priorities.beforeIp }, [
       ...returned(`${segmentLinks.tunnel}*`),
       "iifname != @ports accept",
-      `${isVlan} counter drop`,
+      `${isVlan} ${refuseText("source:forged")}`,
       "iifname . ip saddr @sources4 accept",
       "iifname . ip6 saddr @sources6 accept",
       "iifname . arp saddr ip @sources4 accept",
       `${isLinkLocal} accept`,
-      "ether type { ip, ip6, arp } counter drop",
+      `ether type { ip, ip6, arp } ${refuseText("source:forged")}`,
     ]),
     ...baseChain(frameTable, { name: "add_tag", hook: "forward", priority: priorities.beforeIp }, [
       "ether type arp accept",
       `${isDiscovery} accept`,
       // The chain `egress` finds an endpoint by its source address.
-      `iifname @senders ${isLinkLocal} counter drop`,
+      `iifname @senders ${isLinkLocal} ${unchecked}`,
       `iifname @senders meta priority set ${tagOf(0)}`,
       `oifname @restricted_receivers meta priority set ${tagOf(unknownPort)}`,
       "meta priority set oifname map @receivers",
     ]),
     ...baseChain(frameTable, { name: "unchecked", hook: "forward", priority: priorities.afterIp }, [
-      `${isTagged} counter drop`,
+      `${isTagged} ${unchecked}`,
     ]),
   ];
 }
@@ -152,10 +154,10 @@ function packetChains(pools: readonly Cidr[]): Script {
   return [
     ...directions.map((name) => `insert rule ${packetTable} ${name} ${isDiscovery} accept`),
     `add rule ${packetTable} ingress meta priority vmap @receivers`,
-    `add rule ${packetTable} ingress ${isTagged} meta priority != ${tagOf(0)} counter drop`,
+    `add rule ${packetTable} ingress ${isTagged} meta priority != ${tagOf(0)} ${unchecked}`,
     ...families.flatMap(({ family, ip }) => [
-      `add rule ${packetTable} egress ${ip} saddr @egress_restricted${family} counter drop`,
-      `add rule ${packetTable} ingress ${ip} daddr @ingress_restricted${family} counter drop`,
+      `add rule ${packetTable} egress ${ip} saddr @egress_restricted${family} ${unchecked}`,
+      `add rule ${packetTable} ingress ${ip} daddr @ingress_restricted${family} ${unchecked}`,
     ]),
     ...baseChain(
       packetTable,
@@ -177,7 +179,7 @@ function packetChains(pools: readonly Cidr[]): Script {
 function returned(tunnels: string): Script {
   return families.map(
     ({ family, ip }) =>
-      `iifname "${tunnels}" ${ip} saddr @addresses${family} counter drop comment "returned"`,
+      `iifname "${tunnels}" ${ip} saddr @addresses${family} ${refuseText("source:returned")} comment "returned"`,
   );
 }
 

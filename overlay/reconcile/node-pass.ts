@@ -114,6 +114,10 @@ export class NodePass {
     this.#userChain = new UserChain(options.kernel);
   }
 
+  get recordingProblem(): Problem | undefined {
+    return this.#packetTable.recordingProblem ?? this.#frameTable.recordingProblem;
+  }
+
   /** True if the next pass for this desired state needs no dump. */
   isLight(desired: NodeDesired | undefined): boolean {
     return this.#tables !== undefined && this.#tables.desired === desired && this.#hasSameEndpoints;
@@ -311,7 +315,7 @@ export class NodePass {
 
   /** Loads the table `inet heddle` and Docker's chain. */
   async #load(ruleset: readonly unknown[] | undefined, makes: readonly NftObject[]): Promise<Problem[]> {
-    if (!ruleset) return [];
+    if (!ruleset) return this.#packetTable.load([], makes);
     this.#userChain.settled();
     const problems = await this.#packetTable.load(ruleset, makes);
     if (problems.length > 0) this.#isUserChainStale = true;

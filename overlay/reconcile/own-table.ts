@@ -4,7 +4,13 @@
  */
 import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftTableName } from "../entry/index.ts";
-import { canonicalTable, type NftObject, replaceTable } from "../nft/index.ts";
+import {
+  canonicalTable,
+  lacksRecording,
+  type NftObject,
+  replaceTable,
+  startRecording,
+} from "../nft/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
 
 export function tableTopic(family: string): NftTopic {
@@ -22,6 +28,10 @@ export class OwnTable {
   #replaced: string | undefined;
   /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
   #spelling: { readonly listed: string; readonly written: string } | undefined;
+
+  #lacksRecording = false;
+  /** Why refused packets are not recorded. They are refused anyway. */
+  recordingProblem: Problem | undefined;
 
   constructor(kernel: Kernel, family: string) {
     this.#kernel = kernel;
@@ -45,7 +55,15 @@ export class OwnTable {
 
   /** Runs commands after which the table has these objects. After a refusal it is unknown until it is listed again. */
   async load(commands: readonly unknown[], desired: readonly NftObject[]): Promise<Problem[]> {
-    if (commands.length === 0) return [];
+    const problems = commands.length === 0 ? [] : await this.#replace(commands, desired);
+    if (this.#lacksRecording) {
+      this.#lacksRecording = false;
+      this.recordingProblem = await startRecording(this.#kernel, `${this.family} ${nftTableName}`);
+    }
+    return problems;
+  }
+
+  async #replace(commands: readonly unknown[], desired: readonly NftObject[]): Promise<Problem[]> {
     const before = this.#contents;
     const problems = await this.#settle(async () => {
       await this.#kernel.nftApply(commands);
@@ -74,7 +92,9 @@ export class OwnTable {
   async #settle(work: () => Promise<readonly unknown[]>): Promise<Problem[]> {
     this.#contents = undefined;
     try {
-      const text = canonicalTable(await work());
+      const objects = await work();
+      const text = canonicalTable(objects);
+      this.#lacksRecording = lacksRecording(objects);
       this.#contents = text === this.#spelling?.listed ? this.#spelling.written : text;
       return [];
     } catch (error) {

@@ -170,6 +170,11 @@ export class Reconciler {
     return this.#prober.proven;
   }
 
+  /** Why refused packets are not recorded. They are refused anyway. */
+  get recordingProblem(): Problem | undefined {
+    return this.#pass.recordingProblem;
+  }
+
   /** Starts to follow the kernel's notifications. */
   start(): void {
     if (this.#running) return;

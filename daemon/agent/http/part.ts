@@ -16,6 +16,7 @@ import { seenByServer } from "../connection/server-connection.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
+import { flowLogPart } from "../flow-log/part.ts";
 import { leavePart } from "../leave/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -36,10 +37,24 @@ export const httpPart = agentPart({
     status: statusPart,
     dns: dnsPart,
     tracer: tracePart,
+    flows: flowLogPart,
   },
   async open(
     context,
-    { node, underlay, registrations, connection, dataplane, containers, leave, rights, status, dns, tracer },
+    {
+      node,
+      underlay,
+      registrations,
+      connection,
+      dataplane,
+      containers,
+      leave,
+      rights,
+      status,
+      dns,
+      tracer,
+      flows,
+    },
   ) {
     const { options, server, clock, log, teardown, parts } = context;
     const { datacenter } = options;
@@ -76,6 +91,7 @@ export const httpPart = agentPart({
         leases: async () => containers.leases(),
         explain: (question) => dns.explain(question),
         trace: (request, caller) => tracer.trace(request, caller),
+        flows,
         purgePlan: async () => (await dataplane.reconciler.dryPurge()).words,
         status: async () => {
           const rows = [...((await server?.status()) ?? []), ...(await parts.status())];

@@ -22,6 +22,7 @@ import {
   indexGroups,
   type PolicyEndpoint,
   PolicyFilter,
+  type Problem,
 } from "../../../overlay/index.ts";
 import type { Endpoint } from "../../../plugins/index.ts";
 import {
@@ -139,6 +140,15 @@ export class NodePolicies {
 
   get all(): readonly NetworkPolicy[] {
     return this.#policies;
+  }
+
+  /** The policies that refuse packets, by the mark of those packets. */
+  get refusals(): PolicyFilter["refusals"] {
+    return this.#filter.refusals;
+  }
+
+  get recordingProblem(): Problem | undefined {
+    return this.#filter.status.recordingProblem;
   }
 
   /** Calls the listener when `all` has changed. Returns a function that unsubscribes. */

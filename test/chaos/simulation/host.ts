@@ -162,6 +162,7 @@ export class Host {
       return read();
     };
     return {
+      traffic: kernel.traffic,
       netnsId: kernel.netnsId,
       links: () => dump(() => kernel.links()),
       link: (name) => kernel.link(name),

@@ -218,6 +218,14 @@ export class MemoryKernel implements Kernel {
     return this.#ns.nft.list(family, name);
   }
 
+  readonly traffic: Kernel["traffic"] = {
+    async *connections() {},
+    findConnection: () => undefined,
+    followConnections: () => undefined,
+    followPacketLog: () => undefined,
+    nftCounts: () => undefined,
+  };
+
   /** There are no packets, so there are no flows. */
   async deleteFlows(): Promise<number> {
     return 0;

@@ -1,0 +1,159 @@
+/** `/v1/heddle/flows`: the recent and the new connections of all nodes. The schemas also check what nodes report. */
+import * as z from "zod";
+import { isIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { json } from "../http/route.ts";
+import { type Operation, operation } from "./operation.ts";
+import { flag, wholeNumber } from "./parameters.ts";
+import { models } from "./shapes.ts";
+
+/** Maximum number of flows in one response. */
+export const flowsShownMax = 1000;
+const flowsShownDefault = 100;
+
+const address = z.string().refine(isIp, "expected an IP address");
+const port = z.int().min(0).max(65_535);
+const name = z.string().exactOptional();
+const filterText = z.string().min(1).max(320).exactOptional();
+
+const endShape = z
+  .object({
+    kind: z.enum(["container", "node", "outside"]),
+    address,
+    node: name,
+    network: name,
+    container: name.describe("Absent if its node did not answer, or no longer knows the name."),
+    service: name.describe(
+      "A service that is registered at the address; for a destination, that of the port.",
+    ),
+    services: z.array(z.string()).exactOptional().describe("All services, if there are several."),
+  })
+  .register(models, { id: "FlowEnd" });
+
+export const flowShape = z
+  .object({
+    atMs: z.number().describe("Unix time of the latest packet that is known."),
+    node: z.string().describe("The node that refused the flow, or the last one that allowed it."),
+    verdict: z.enum(["allowed", "refused"]),
+    protocol: z.string().describe("`tcp`, `udp`, `sctp`, `icmp`, or the number of another protocol."),
+    port: port.exactOptional().describe("Port of the destination."),
+    from: endShape,
+    to: endShape,
+    via: z
+      .object({ address, port, service: name })
+      .exactOptional()
+      .describe("The service address or published port that the client dialled."),
+    policy: name.describe("The first of `policies`."),
+    policies: z
+      .array(z.string())
+      .exactOptional()
+      .describe(
+        "`NETWORK/NAME` of the policies that allow the flow, or that select an end and do not allow it.",
+      ),
+    rule: name.describe(
+      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `unencrypted`, `unlabelled`, `unchecked` or `source:ROW`.",
+    ),
+    reason: name.describe("The cause in words."),
+    count: z.int().describe("Connections that differ only in the client's port. Floods are sampled."),
+    open: z.int().exactOptional().describe("How many of them are open; absent for none, and with a cursor."),
+  })
+  .register(models, { id: "Flow" });
+
+export const refusalCountShape = z.object({
+  policy: name.describe("`NETWORK/NAME`. A packet counts for each policy that selects the end."),
+  rule: z.string().describe("As in a flow."),
+  packets: z.number(),
+});
+
+const nodeNote = z.object({ node: z.string(), reason: z.string() });
+
+const flowsShape = z
+  .object({
+    flows: z.array(flowShape).describe("The oldest first."),
+    omitted: z.int().describe("Flows beyond the limit. Each source keeps a share, and its newest flows."),
+    refusals: z
+      .array(refusalCountShape)
+      .describe("Exact counts of the observed nodes; filters do not apply."),
+    unobserved: z.array(nodeNote).describe("Nodes whose flows are missing."),
+    incomplete: z.array(nodeNote).describe("Nodes that report only a part of their flows."),
+    unaskedNodes: z
+      .int()
+      .describe("Nodes beyond the limit of one request. Nodes that the filters name are asked first."),
+    cursor: name.describe("With `follow` or `cursor`: the value for the next request."),
+  })
+  .register(models, { id: "Flows" });
+
+export const flowFilterShape = z.object({
+  verdict: z.enum(["allowed", "refused"]).exactOptional(),
+  from: filterText.describe("Container, service, node, address or address block of the client."),
+  to: filterText.describe("The same for the destination, or for what the client dialled."),
+  node: filterText.describe("Node of either end."),
+  network: filterText.describe("Network of either end."),
+  policy: filterText.describe("`NETWORK/NAME` or `NAME`."),
+  port: port.exactOptional(),
+});
+
+const flowsQuery = z.strictObject({
+  ...flowFilterShape.shape,
+  port: wholeNumber
+    .pipe(port)
+    .exactOptional()
+    .describe("Port of the destination, or the one that the client dialled."),
+  dropped: flag.describe("The same as `verdict=refused`."),
+  limit: wholeNumber
+    .pipe(z.number().max(flowsShownMax))
+    .exactOptional()
+    .describe(
+      `Default: ${flowsShownDefault}; maximum: ${flowsShownMax}. With 0, only \`refusals\` are read.`,
+    ),
+  follow: flag.describe(
+    "Also return a cursor. The nodes then collect new flows until no request has come for 15 s.",
+  ),
+  cursor: z
+    .string()
+    .regex(/^[\da-f]{16}\.\d{1,9}$/, "expected the cursor of the previous response")
+    .exactOptional()
+    .describe("Return the flows since the response with this cursor, at once. Keep the filters the same."),
+});
+
+export type FlowEnd = z.infer<typeof endShape>;
+export type Flow = z.infer<typeof flowShape>;
+export type Flows = z.infer<typeof flowsShape>;
+export type FlowFilter = z.infer<typeof flowFilterShape>;
+export type RefusalCount = z.infer<typeof refusalCountShape>;
+
+export interface FlowsRequest {
+  readonly filter: FlowFilter;
+  readonly limit: number;
+  /** `start`, or the cursor of the previous response. */
+  readonly follow?: string | undefined;
+  readonly mayReadService: (name: string) => boolean;
+}
+
+interface FlowSource {
+  flows?(request: FlowsRequest): Promise<Flows>;
+}
+
+export function flowsOperation(local: FlowSource | undefined): Operation {
+  return operation({
+    id: "flows",
+    needs: "operator:read",
+    method: "GET",
+    path: "/v1/heddle/flows",
+    summary: "Lists allowed and refused connections of all nodes. Names of services need `service:read`.",
+    query: flowsQuery,
+    answers: { 200: { description: "The flows, and the nodes that were not observed.", schema: flowsShape } },
+    handle: async (call, { query: { dropped, limit = flowsShownDefault, follow, cursor, ...filter } }) => {
+      if (!local?.flows)
+        throw new FabricError("API_NO_AGENT", "list flows: this process knows no nodes; use an agent");
+      const rights = call.rights();
+      const request: FlowsRequest = {
+        filter: { ...filter, ...(dropped && { verdict: "refused" }) },
+        limit,
+        follow: cursor ?? (follow ? "start" : undefined),
+        mayReadService: (service) => rights.allows("service", service, "read"),
+      };
+      return json(call, await local.flows(request));
+    },
+  });
+}

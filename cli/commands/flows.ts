@@ -1,0 +1,170 @@
+/** `heddle flows`: one line per flow on standard output, and on standard error everything that was not observed. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Flow, type FlowEnd, type Flows, flowsShownMax } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { printable, printableJson } from "../../base/files/index.ts";
+import { count, formatNumber } from "../../base/text/index.ts";
+import { connect } from "../connection.ts";
+import { reportError } from "../exit.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+
+const filters = ["from", "to", "port", "node", "network", "policy"] as const;
+
+export interface FlowsOptions extends RemoteOptions, Partial<Record<(typeof filters)[number], string>> {
+  readonly dropped?: boolean;
+  readonly allowed?: boolean;
+  readonly follow?: boolean;
+  readonly limit: string;
+}
+
+const followIntervalMs = 1000;
+/** Nodes that one note names. */
+const namedNodesMax = 5;
+
+export async function flows(options: FlowsOptions): Promise<void> {
+  const client = connect(options);
+  const filter = filterOf(options);
+  const read = (more: Record<string, string>) =>
+    client.json<Flows>("GET", `/v1/heddle/flows?${new URLSearchParams({ ...filter, ...more })}`);
+  const limit = wholeNumber("--limit", options.limit, flowsShownMax);
+  const recent = await read({ limit, ...(options.follow && { follow: "true" }) });
+  if (options.follow) return follow(recent, (cursor) => read({ limit: `${flowsShownMax}`, cursor }), options);
+  const nothing = `no ${filter["verdict"] ? `${filter["verdict"]} ` : ""}flows`;
+  print(options, recent, () => new FlowLines().of(recent.flows).join("\n") || nothing);
+  if (!options.json) for (const note of notesOf(recent)) warn(note);
+}
+
+/** Ends when standard output closes. A failed request is repeated with the same cursor, so it loses nothing. */
+async function follow(
+  first: Flows,
+  next: (cursor: string) => Promise<Flows>,
+  { json = false }: FlowsOptions,
+) {
+  const lines = new FlowLines();
+  let noted: readonly string[] = [];
+  let isFailing = false;
+  let cursor = "";
+  const show = (found: Flows) => {
+    for (const line of json ? found.flows.map(printableJson) : lines.of(found.flows))
+      process.stdout.write(`${line}\n`);
+    const notes = notesOf(found);
+    for (const note of notes) if (!noted.includes(note)) warn(note);
+    noted = notes;
+    cursor = found.cursor ?? "";
+    isFailing = false;
+  };
+  let isRead = true;
+  process.stdout.once("error", () => {
+    isRead = false;
+  });
+  show(first);
+  while (isRead) {
+    await sleep(followIntervalMs);
+    await next(cursor).then(show, (error: unknown) => {
+      if (!isFailing) reportError(error, json);
+      isFailing = true;
+    });
+  }
+}
+
+/** @throws CLI_USAGE */
+function filterOf(options: FlowsOptions): Record<string, string> {
+  const given = filters.flatMap((name) =>
+    options[name] === undefined ? [] : [[name, options[name]] as const],
+  );
+  const [empty] = given.find(([, value]) => value === "") ?? [];
+  if (empty)
+    throw new FabricError("CLI_USAGE", `read --${empty}: the value is empty; give one, or omit the option`);
+  return {
+    ...Object.fromEntries(given),
+    ...(options.port !== undefined && { port: wholeNumber("--port", options.port, 65_535) }),
+    ...(options.dropped && { verdict: "refused" }),
+    ...(options.allowed && { verdict: "allowed" }),
+  };
+}
+
+/** @throws CLI_USAGE */
+function wholeNumber(option: string, text: string, max: number): string {
+  if (/^\d{1,5}$/.test(text) && Number(text) <= max) return text;
+  throw new FabricError(
+    "CLI_USAGE",
+    `read ${option} ${JSON.stringify(text)}: expected a number from 0 to ${max}`,
+  );
+}
+
+const heading = ["TIME", "VERDICT", "FROM", "TO", "PORT", "NETWORK", "NODE", "COUNT", "DECIDED BY"];
+
+/** A table that continues: the heading comes once, and a column never gets narrower. */
+export class FlowLines {
+  #widths: readonly number[] | undefined;
+
+  of(found: readonly Flow[]): readonly string[] {
+    if (found.length === 0) return [];
+    const rows = [...(this.#widths ? [] : [heading]), ...found.map((flow) => cellsOf(flow).map(printable))];
+    const widths = heading.map((_, i) =>
+      Math.max(this.#widths?.[i] ?? 0, ...rows.map((row) => row[i]?.length ?? 0)),
+    );
+    this.#widths = widths;
+    return rows.map((row) =>
+      row
+        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
+        .join("  ")
+        .trimEnd(),
+    );
+  }
+}
+
+function cellsOf({
+  atMs,
+  verdict,
+  from,
+  to,
+  via,
+  protocol,
+  port,
+  policies = [],
+  reason,
+  ...flow
+}: Flow): string[] {
+  const both = (a?: string, b?: string) => (a === b ? (a ?? "-") : `${a ?? "-"} → ${b ?? "-"}`);
+  const dialled = via && `${via.address.includes(":") ? `[${via.address}]` : via.address}:${via.port}`;
+  const viaService = via?.service === undefined || via.service === to.service ? "" : `${via.service} `;
+  return [
+    new Date(atMs).toTimeString().slice(0, 8),
+    verdict,
+    endText(from),
+    dialled ? `${endText(to)} via ${viaService}${dialled}` : endText(to),
+    port === undefined ? protocol : `${port}/${protocol}`,
+    both(from.network, to.network),
+    both(from.node, to.node),
+    flow.open ? `${formatNumber(flow.count)} (${formatNumber(flow.open)} open)` : formatNumber(flow.count),
+    [policies.join(", "), reason].filter(Boolean).join(": ") || "-",
+  ];
+}
+
+function endText({ kind, address, node, container, service }: FlowEnd): string {
+  const name = kind === "node" ? `node ${node}` : container;
+  const names = [name, service === undefined || service === name ? undefined : `[${service}]`];
+  return [...names, address].filter(Boolean).join(" ");
+}
+
+export function notesOf({ omitted, unobserved, incomplete, unaskedNodes }: Flows): readonly string[] {
+  const byReason = (what: string, notes: Flows["unobserved"]) =>
+    [...Map.groupBy(notes, ({ reason }) => reason)].map(([reason, same]) => {
+      const named = same.slice(0, namedNodesMax).map(({ node }) => node);
+      const more =
+        same.length > named.length ? ` and ${count(same.length - named.length, "other node")}` : "";
+      return `${what}: ${named.join(", ")}${more}: ${reason}`;
+    });
+  return [
+    ...byReason("not observed", unobserved),
+    ...byReason("partly observed", incomplete),
+    ...(unaskedNodes > 0 ? [`not asked: ${count(unaskedNodes, "node")}; choose one with --node`] : []),
+    ...(omitted > 0 ? ["more flows exist than are shown; add a filter, or raise --limit"] : []),
+  ];
+}
+
+function warn(note: string): void {
+  process.stderr.write(`heddle: ${printable(note)}\n`);
+}

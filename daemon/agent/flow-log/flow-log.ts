@@ -1,0 +1,251 @@
+/**
+ * The flows of this node (process/flows/questions.ts). Refused ones arrive as samples from the packet filter, and are
+ * always kept. Allowed ones are read from conntrack: its table for a request, and its events for followers.
+ *
+ * Records hold addresses only. Names are added to an answer, because Docker names a container after its first packets.
+ */
+import type { FlowFilter, RefusalCount } from "../../../api/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { isFabricError } from "../../../base/errors/index.ts";
+import type { LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
+import { fixedRefusals } from "../../../overlay/index.ts";
+import { fairShare } from "../../process/flows/fair-share.ts";
+import { flowMatcher } from "../../process/flows/flow-filter.ts";
+import { flowLogLimits } from "../../process/flows/limits.ts";
+import {
+  endsQuestion,
+  type FlowsAnswer,
+  flowsQuestion,
+  type ReportedFlow,
+} from "../../process/flows/questions.ts";
+import { readMessage } from "../connection/questions.ts";
+import type { FabricView } from "../dataplane/fabric-view.ts";
+import { LocalDecisions } from "../policy/local-decisions.ts";
+import type { NodePolicies } from "../policy/node-policies.ts";
+import { AddressIndex } from "./address-index.ts";
+import { FlowNamer, type NodeKnowledge } from "./flow-namer.ts";
+import { type FlowRecord, FlowTable, type Refusal } from "./flow-table.ts";
+import { FlowBatch, type Follower, Followers, isNewTo } from "./followers.ts";
+import { RefusalCounts } from "./refusal-counts.ts";
+
+export interface FlowLogOptions {
+  readonly node: string;
+  readonly clock: Clock;
+  readonly traffic: Traffic;
+  readonly policies: Pick<NodePolicies, "all" | "facts" | "refusals">;
+  readonly view: () => FabricView;
+  /** Returns who has an address of this node. */
+  readonly holderOf: (ip: Ip) => "container" | "node" | undefined;
+  readonly knowledge: () => Pick<
+    NodeKnowledge,
+    "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published"
+  >;
+  /** Returns why refused packets are not recorded. */
+  readonly problem: () => string | undefined;
+}
+
+/** A sample can arrive just before or after its policy's time in the table. */
+const changingPolicy: Refusal = { rule: "policy", reason: "a policy that was being changed" };
+
+export class FlowLog {
+  readonly #options: FlowLogOptions;
+  readonly #fixedRefusals = fixedRefusals();
+  readonly #refused = new FlowTable();
+  /** Time of the last sample per refused connection, the oldest first. */
+  readonly #attempts = new Map<string, number>();
+  readonly #followers: Followers;
+  readonly #counts: RefusalCounts;
+  #countTimer: Timer | undefined;
+  #index: AddressIndex | undefined;
+
+  constructor(options: FlowLogOptions) {
+    const { clock, traffic } = options;
+    this.#options = options;
+    this.#followers = new Followers({ clock, traffic, recordOf: (connection) => this.#allowed(connection) });
+    this.#counts = new RefusalCounts(traffic, (mark) => this.#refusalOf(mark));
+  }
+
+  get followers(): number {
+    return this.#followers.size;
+  }
+
+  refused({ connection, mark, linkIndex }: LoggedPacket): void {
+    const { clock } = this.#options;
+    const refusal = this.#refusalOf(mark) ?? changingPolicy;
+    const { protocol, source, sourcePort, destination, destinationPort } = connection;
+    const isNew = this.#isNewAttempt(
+      `${mark} ${protocol} ${source} ${sourcePort} ${destination} ${destinationPort}`,
+    );
+    const share = refusal.rule.startsWith("source:")
+      ? `${this.#options.node} link ${linkIndex}`
+      : this.#shareOf(source);
+    const record = { connection, refusal, share, atMs: clock.wallMs(), count: isNew ? 1 : 0, open: 0 };
+    this.#refused.add(record);
+    if (isNew) this.#followers.refused(record);
+    this.#countTimer ??= clock.setTimer(flowLogLimits.countDelayMs, () => {
+      this.#countTimer = undefined;
+      this.#readCounts();
+    });
+  }
+
+  /** Each policy that restricts an endpoint here has a count from the start, so that its first increase shows. */
+  counts(): readonly RefusalCount[] {
+    const { policies } = this.#options;
+    this.#readCounts();
+    for (const refusal of policies.refusals.values())
+      this.#counts.add({ ...refusal, rule: refusal.direction }, 0);
+    return this.#counts.totals(new Set(policies.all.map(({ network, name }) => `${network}/${name}`)));
+  }
+
+  /** @throws CONTROL_PROTOCOL, CONTROL_LIMIT */
+  async answerFlows(json: string): Promise<string> {
+    const { filter, limit, follower: asking } = readMessage(flowsQuestion, json);
+    const wantsAllowed = filter.verdict !== "refused" && limit > 0;
+    const follower = asking && this.#followers.advance(asking.id, asking.round, wantsAllowed);
+    const batch = follower?.answered ?? new FlowBatch();
+    const isRecent = limit > 0 && (asking?.round ?? 0) === 0;
+    this.#refused.forgetBefore(this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs);
+    const refused = isRecent ? this.#refused.records() : [];
+    if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);
+    const flows = this.#matching([...refused, ...batch.table.records()], filter);
+    const refusals = this.counts().filter(({ packets }) => packets > 0);
+    const gaps = [...batch.gaps, ...[this.#options.problem() ?? []].flat()];
+    for (let max = limit; ; max = Math.floor(max * 0.7)) {
+      const shown = fairShare(flows, max);
+      const omitted = flows.length - shown.length + batch.table.evicted;
+      const answer = JSON.stringify({ flows: shown, omitted, refusals, gaps } satisfies FlowsAnswer);
+      if (max === 0 || Buffer.byteLength(answer) <= flowLogLimits.flowReportMaxBytes) return answer;
+    }
+  }
+
+  /** @throws CONTROL_PROTOCOL, KERNEL_REFUSED */
+  answerEnds(json: string): string {
+    const { ends } = readMessage(endsQuestion, json);
+    const namer = this.#namer();
+    return JSON.stringify(ends.map((end) => namer.endFacts(end)));
+  }
+
+  close(): void {
+    this.#countTimer?.cancel();
+    this.#followers.close();
+  }
+
+  async #readConnections({ table, gaps }: FlowBatch, follower: Follower | undefined): Promise<void> {
+    let left = flowLogLimits.connectionsReadMax;
+    try {
+      for await (const page of this.#options.traffic.connections()) {
+        for (const connection of page) {
+          const record = this.#allowed(connection);
+          if (record && (!follower || isNewTo(follower, connection))) table.add(record);
+        }
+        left -= page.length;
+        if (left > 0) continue;
+        gaps.add("it tracks more connections than connectionsReadMax; allowed flows are sampled");
+        break;
+      }
+    } catch (error) {
+      if (!isFabricError(error)) throw error;
+      gaps.add(`allowed flows are missing: ${error.message}`);
+    }
+  }
+
+  /** Returns the record of a connection of a container, unless the destination's node has the last word on it. */
+  #allowed(connection: TrackedConnection): FlowRecord | undefined {
+    const { node, clock, holderOf } = this.#options;
+    const { source, destination, idleMs, isOpen, isReplied } = connection;
+    const isElsewhere = (ip: Ip) => {
+      const end = this.#addresses().endAt(ip);
+      return end.kind === "container" && end.node !== node;
+    };
+    const receiver = holderOf(destination);
+    const isReported =
+      receiver === "container" ||
+      (holderOf(source) === "container"
+        ? !isElsewhere(destination)
+        : receiver === "node" && isElsewhere(source));
+    if (!isReported) return undefined;
+    const atMs = clock.wallMs() - idleMs;
+    return {
+      connection,
+      share: this.#shareOf(source),
+      atMs,
+      count: 1,
+      open: isOpen ? 1 : 0,
+      isUnreplied: !isReplied,
+    };
+  }
+
+  /** Keeps the flows that match, or may match once the node of the other end has added its facts. */
+  #matching(records: readonly FlowRecord[], filter: FlowFilter): readonly ReportedFlow[] {
+    if (records.length === 0) return [];
+    const namer = this.#namer();
+    const matches = flowMatcher(filter);
+    const mayBeDialled = namer.isDialled(filter.to, filter.port);
+    return records.flatMap((record) => {
+      const flow = namer.flow(record);
+      if (!flow) return [];
+      const isRemote = ({ node = flow.node }: ReportedFlow["from"]) => node !== flow.node;
+      const from = isRemote(flow.from);
+      const pending = {
+        from,
+        to: isRemote(flow.to),
+        via: from && mayBeDialled,
+        policy: from && !record.refusal,
+      };
+      return matches(flow, pending) ? flow : [];
+    });
+  }
+
+  #namer(): FlowNamer {
+    const { node, clock, traffic, policies, knowledge } = this.#options;
+    const decisions = new LocalDecisions(policies.facts());
+    return new FlowNamer({
+      ...knowledge(),
+      node,
+      nowMs: clock.wallMs(),
+      addresses: this.#addresses(),
+      decisions,
+      traffic,
+    });
+  }
+
+  #addresses(): AddressIndex {
+    const view = this.#options.view();
+    if (this.#index?.view !== view) this.#index = new AddressIndex(view);
+    return this.#index;
+  }
+
+  #shareOf(source: Ip): string {
+    return this.#addresses().endAt(source).kind === "outside" ? `${this.#options.node} outside` : source;
+  }
+
+  #refusalOf(mark: number): Refusal | undefined {
+    const found = this.#options.policies.refusals.get(mark);
+    if (!found) return this.#fixedRefusals.get(mark);
+    return {
+      rule: found.direction,
+      reason: `no ${found.direction} rule allows it`,
+      policies: found.policies,
+    };
+  }
+
+  #isNewAttempt(key: string): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    const lastMs = this.#attempts.get(key);
+    this.#attempts.delete(key);
+    this.#attempts.set(key, nowMs);
+    const [oldest = key] = this.#attempts.keys();
+    if (this.#attempts.size > flowLogLimits.flowsKeptMax) this.#attempts.delete(oldest);
+    return lastMs === undefined || nowMs - lastMs > flowLogLimits.retransmissionMs;
+  }
+
+  /** The counts stay in the kernel, so the next reading makes up for one that fails. */
+  #readCounts(): void {
+    try {
+      this.#counts.read();
+    } catch (error) {
+      if (!isFabricError(error)) throw error;
+    }
+  }
+}

@@ -1,0 +1,156 @@
+/** Adds what this node knows to a flow: names, the dialled service and the allowing policies. An instance serves one answer. */
+import type { Flow, FlowEnd } from "../../../api/index.ts";
+import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import { type Connection, hasPorts, type Traffic } from "../../../kernel/index.ts";
+import { isGateway, type PublishedPort, type ServiceAddress } from "../../../overlay/index.ts";
+import { isInternal, type ServiceRecord } from "../../../registry/index.ts";
+import { flowLogLimits } from "../../process/flows/limits.ts";
+import type { AskedEnd, EndFacts, ReportedFlow } from "../../process/flows/questions.ts";
+import type { LocalDecisions } from "../policy/local-decisions.ts";
+import type { AddressIndex } from "./address-index.ts";
+import type { ContainerHistory } from "./container-history.ts";
+import type { FlowRecord } from "./flow-table.ts";
+
+export interface NodeKnowledge {
+  readonly node: string;
+  readonly nowMs: number;
+  readonly addresses: AddressIndex;
+  /** The node's own addresses in the fabric. */
+  readonly ownAddresses: readonly Ip[];
+  readonly containers: Pick<ContainerHistory, "at">;
+  readonly services: readonly ServiceRecord[];
+  /** By the service's name, as encoded in a URL. */
+  readonly serviceAddresses: ReadonlyMap<string, ServiceAddress>;
+  readonly published: readonly PublishedPort[];
+  readonly decisions: LocalDecisions;
+  readonly traffic: Pick<Traffic, "findConnection">;
+}
+
+export class FlowNamer {
+  readonly #known: NodeKnowledge;
+  /** By address; "" is the node's. */
+  readonly #services = new Map<string, ServiceRecord[]>();
+  readonly #balanced = new Map<string, string>();
+
+  constructor(known: NodeKnowledge) {
+    this.#known = known;
+    for (const service of known.services.filter((each) => !isInternal(each))) {
+      const here = this.#services.get(service.address) ?? [];
+      this.#services.set(service.address, here);
+      here.push(service);
+    }
+    for (const [name, { addresses }] of known.serviceAddresses)
+      for (const ip of addresses) this.#balanced.set(ip, decodeURIComponent(name));
+  }
+
+  /** True if a client can dial this address or port and reach another one. */
+  isDialled(address: string | undefined, port: number | undefined): boolean {
+    const isMapped = ({ targets }: ServiceAddress) =>
+      targets.some(({ ports }) => ports.some(([dialled, reached]) => dialled === port && reached !== port));
+    return this.#balanced.has(address ?? "") || this.#known.serviceAddresses.values().some(isMapped);
+  }
+
+  /** Undefined for a tracked connection whose packets a new policy refuses. */
+  flow({ connection, refusal, share, atMs, count, open, isUnreplied }: FlowRecord): ReportedFlow | undefined {
+    const { node, nowMs } = this.#known;
+    const { protocol, source, sourcePort, destination, destinationPort: port } = connection;
+    const from = this.#end(source, atMs);
+    const to = this.#end(destination, atMs, port);
+    const decisions = refusal
+      ? []
+      : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each));
+    const isOutdated = decisions.some(({ kind }) => kind === "refused");
+    if (isOutdated && isUnreplied) return undefined;
+    const policies = [...new Set(refusal?.policies ?? decisions.flatMap(allowingPolicy))];
+    const via = this.#via(connection);
+    return {
+      atMs,
+      node,
+      verdict: refusal ? "refused" : "allowed",
+      protocol,
+      ...(hasPorts(protocol) && { port }),
+      from,
+      to,
+      ...(via && { via }),
+      ...(policies[0] !== undefined && { policy: policies[0], policies }),
+      ...(refusal && { rule: refusal.rule, reason: refusal.reason }),
+      ...(isOutdated && { reason: "opened before the current policies" }),
+      count: Math.max(count, 1),
+      ...(open > 0 && { open }),
+      share,
+      sourcePort,
+      ageMs: nowMs - atMs,
+    };
+  }
+
+  /** Describes this node's end of a flow that another node has reported. */
+  endFacts({ side, protocol, from, sourcePort, to, port, ageMs }: AskedEnd): EndFacts {
+    const { nowMs, published, traffic } = this.#known;
+    if (side === "to") {
+      const end = this.#end(to, nowMs - ageMs, port);
+      const takes = (each: PublishedPort) =>
+        each.protocol === protocol && each.hostPort === port && (each.hostIp ?? to) === to;
+      return { end, ...(end.kind === "node" && published.some(takes) && { isPublished: true }) };
+    }
+    const sent = { protocol, source: from, sourcePort, destination: to, destinationPort: port };
+    const via = this.#via((hasPorts(protocol) && traffic.findConnection(protocol, sent)) || sent);
+    const [policy] = allowingPolicy(this.#decide(sent, "egress"));
+    return {
+      end: this.#end(from, nowMs - ageMs),
+      ...(via && { via }),
+      ...(policy !== undefined && { policy }),
+    };
+  }
+
+  #place(address: Ip): FlowEnd {
+    const { node, addresses, ownAddresses } = this.#known;
+    const isOwn = ownAddresses.includes(address) || isGateway(address);
+    return isOwn ? { kind: "node", address, node } : addresses.endAt(address);
+  }
+
+  #end(address: Ip, atMs: number, port?: number): FlowEnd {
+    const { node, containers, decisions } = this.#known;
+    const end = this.#place(address);
+    if (end.node !== node) return end;
+    const at = (ips: readonly string[]) => ips.flatMap((ip) => this.#services.get(ip) ?? []);
+    const hasPort = (service: ServiceRecord) => service.port === port;
+    if (end.kind === "node") return withServices(end, at([address, ""]).filter(hasPort));
+    const { name, hasEnded } = containers.at(address, atMs);
+    const services = hasEnded ? [] : at(decisions.endpoint(address)?.ips ?? [address]);
+    const named = { ...end, ...(name !== undefined && { container: name }) };
+    return withServices(named, [...services.filter(hasPort), ...services]);
+  }
+
+  #via({ dialled }: Connection): Flow["via"] {
+    const service = dialled && this.#balanced.get(dialled.address);
+    return dialled && { ...dialled, ...(service !== undefined && { service }) };
+  }
+
+  #decide(
+    { protocol, source, destination, destinationPort: port }: Connection,
+    direction: "ingress" | "egress",
+  ): Decision {
+    const { node, addresses, decisions } = this.#known;
+    const [from, to] = [this.#place(source), this.#place(destination)];
+    // A container and its own node always reach each other.
+    if ([from, to].some((end) => end.kind === "node" && end.node === node)) return { kind: "open" };
+    const endOf = ({ address, network }: FlowEnd) => ({
+      ip: parseIp(address),
+      ...(network !== undefined && { network, networkLabels: addresses.view.networks.get(network)?.labels }),
+    });
+    const kind = hasPorts(protocol) ? protocol : "other";
+    return decisions.decide({ from: endOf(from), to: endOf(to), protocol: kind, port }, direction);
+  }
+}
+
+type Decision = ReturnType<LocalDecisions["decide"]>;
+
+function allowingPolicy(decision: Decision): string[] {
+  return decision.kind === "allowed" ? [`${decision.policy.network}/${decision.policy.name}`] : [];
+}
+
+function withServices(end: FlowEnd, records: readonly ServiceRecord[]): FlowEnd {
+  const services = [...new Set(records.map(({ name }) => name))].slice(0, flowLogLimits.endServicesMax);
+  const [service] = services;
+  return { ...end, ...(service !== undefined && { service }), ...(services.length > 1 && { services }) };
+}

@@ -1,0 +1,64 @@
+/** Flows in bounded memory. Connections that differ only in the client's port are one flow. */
+import type { Connection } from "../../../kernel/index.ts";
+import { fairShare } from "../../process/flows/fair-share.ts";
+import { flowLogLimits } from "../../process/flows/limits.ts";
+
+export interface Refusal {
+  readonly rule: string;
+  readonly reason: string;
+  readonly policies?: readonly string[];
+}
+
+export interface FlowRecord {
+  /** The latest connection. */
+  readonly connection: Connection;
+  /** Absent for a flow that the packet filter accepted. */
+  readonly refusal?: Refusal;
+  /** Its source; sources that a sender can invent have one share together. */
+  readonly share: string;
+  readonly atMs: number;
+  readonly count: number;
+  readonly open: number;
+  /** No connection of the flow got a reply, so the packet filter checks each of its packets again. */
+  readonly isUnreplied?: boolean;
+}
+
+export class FlowTable {
+  #records = new Map<string, FlowRecord>();
+  /** Number of flows that were dropped for lack of room. */
+  evicted = 0;
+
+  add(record: FlowRecord): void {
+    const key = keyOf(record);
+    const known = this.#records.get(key);
+    this.#records.set(key, known ? merged(known, record) : record);
+    if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
+    // A quarter at a time, so that a flood does not sort the table for each flow.
+    const kept = fairShare(this.records(), (flowLogLimits.flowsKeptMax * 3) / 4);
+    this.evicted += this.#records.size - kept.length;
+    this.#records = new Map(kept.map((each) => [keyOf(each), each]));
+  }
+
+  records(): FlowRecord[] {
+    return [...this.#records.values()];
+  }
+
+  forgetBefore(atMs: number): void {
+    for (const [key, record] of this.#records) if (record.atMs < atMs) this.#records.delete(key);
+  }
+}
+
+function keyOf({ connection, refusal }: FlowRecord): string {
+  const { protocol, source, destination, destinationPort, dialled } = connection;
+  const target = `${destination} ${destinationPort} ${dialled?.address} ${dialled?.port}`;
+  return `${protocol} ${source} ${target} ${refusal?.rule} ${refusal?.policies}`;
+}
+
+function merged(a: FlowRecord, b: FlowRecord): FlowRecord {
+  return {
+    ...(a.atMs > b.atMs ? a : b),
+    count: a.count + b.count,
+    open: a.open + b.open,
+    isUnreplied: a.isUnreplied === true && b.isUnreplied === true,
+  };
+}

@@ -1,0 +1,138 @@
+/** The part for `heddle flows`. It only listens until the first refused packet, question or reading of metrics. */
+import { counter, gauge, type Metric, type RefusalCount } from "../../../api/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
+import { messageOf } from "../../../base/errors/index.ts";
+import { type PublishedPort, refusalLogGroup } from "../../../overlay/index.ts";
+import { lazyCollector } from "../../process/flows/lazy-collector.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { answerByKind, readMessage } from "../connection/questions.ts";
+import { containerNamesPart } from "../containers/part.ts";
+import { isNodeAddress } from "../dataplane/node-address.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { nodePart } from "../node/part.ts";
+import { policyPart } from "../policy/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
+import { serviceAddressesPart } from "../service-addresses/part.ts";
+import { ContainerHistory } from "./container-history.ts";
+import type { FlowLog, FlowLogOptions } from "./flow-log.ts";
+
+export const flowLogPart = agentPart({
+  name: "flow log",
+  needs: {
+    self: nodePart,
+    registrations: registrationsPart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    names: containerNamesPart,
+    policies: policyPart,
+    services: serviceAddressesPart,
+  },
+  open(
+    { kernel: { traffic }, clock, teardown },
+    { self, registrations, connection, dataplane, names, policies, services },
+  ) {
+    const containers = new ContainerHistory(clock, (ip) => {
+      const lease = dataplane.ipam.leaseAt(ip);
+      return lease && { name: names.at(ip)?.name, sinceMs: lease.allocatedAtMs };
+    });
+    const stopping = new AbortController();
+    let published: readonly PublishedPort[] = [];
+    let listenProblem: string | undefined;
+    const listen = () => {
+      try {
+        traffic.followPacketLog(
+          refusalLogGroup,
+          (packet) => void open().then((log) => log.refused(packet)),
+          stopping.signal,
+        );
+        listenProblem = undefined;
+      } catch (error) {
+        listenProblem = messageOf(error);
+      }
+    };
+    const problem = () => {
+      if (listenProblem !== undefined) listen();
+      const cause =
+        listenProblem ?? (dataplane.reconciler.recordingProblem ?? policies.recordingProblem)?.message;
+      const fix = `run \`modprobe -a nfnetlink_log nft_log nft_limit\`, and keep other programs off nflog group ${refusalLogGroup}`;
+      return cause && `refused packets are not recorded: ${cause.split("\n")[0]}; ${fix}`;
+    };
+    const options: FlowLogOptions = {
+      node: self.name,
+      clock,
+      traffic,
+      policies,
+      problem,
+      view: () => dataplane.view,
+      holderOf: (ip: Ip) => {
+        const lease = dataplane.ipam.leaseAt(ip);
+        return lease && (isNodeAddress(lease) ? "node" : "container");
+      },
+      knowledge: () => ({
+        ownAddresses: dataplane.nodeAddress.addresses,
+        containers,
+        services: registrations.backend.services(),
+        serviceAddresses: services.byName,
+        published,
+      }),
+    };
+    let opened: Promise<FlowLog> | undefined;
+    const open = () => (opened ??= import("./flow-log.ts").then((module) => new module.FlowLog(options)));
+    teardown.add("flow log", async () => {
+      stopping.abort();
+      (await opened)?.close();
+    });
+    const answers = {
+      flows: async (json: string) => (await open()).answerFlows(json),
+      "flow-ends": async (json: string) => (await open()).answerEnds(json),
+      "flows-relay": async (json: string) => {
+        const { relayQuestion } = await import("../../process/flows/questions.ts");
+        const { target, question } = readMessage(relayQuestion, json);
+        return connection.ask(target, JSON.stringify(question));
+      },
+    };
+    const agents = () => dataplane.view.nodes.values().flatMap(({ name, fabric }) => (fabric ? [name] : []));
+    return {
+      value: lazyCollector({
+        clock,
+        nodes: () => [...new Set([self.name, ...agents()])],
+        // The node's own flows need no server.
+        ask: (node, json) =>
+          node === self.name ? answerByKind([{ answers }], json) : connection.ask(node, json),
+      }),
+      start: listen,
+      answers,
+      applied: (state) => {
+        published = state.published ?? [];
+      },
+      flows: { end: (addresses) => containers.end(addresses), clear: async () => undefined },
+      status: () => {
+        const summary = problem();
+        return summary ? [{ name: "flow log", state: "degraded", summary }] : [];
+      },
+      metrics: async () => {
+        const log = await open();
+        return flowMetrics(log.counts(), log.followers);
+      },
+    };
+  },
+});
+
+function flowMetrics(counts: readonly RefusalCount[], followers: number): readonly Metric[] {
+  return [
+    counter(
+      "heddle.policy.refused.packets.total",
+      "Packets that no rule allowed, for each policy that selects the endpoint",
+      counts.flatMap(({ policy, rule, packets }) =>
+        policy ? { value: packets, labels: { policy, direction: rule } } : [],
+      ),
+    ),
+    counter(
+      "heddle.filter.refused.packets.total",
+      "Packets refused by the isolation of networks, a source rule or another fixed rule",
+      counts.flatMap(({ policy, rule, packets }) => (policy ? [] : { value: packets, labels: { rule } })),
+    ),
+    gauge("heddle.flows.followers", "Clients that follow the flows of this node", followers),
+  ];
+}

@@ -1,0 +1,57 @@
+/**
+ * The exact number of refused packets per policy and rule. The kernel counts them by mark (overlay/nft/refusals.ts). This
+ * class adds up the increases, so the totals survive a table that is replaced.
+ */
+import type { RefusalCount } from "../../../api/index.ts";
+import type { NftCounts, Traffic } from "../../../kernel/index.ts";
+import { refusalCountsSet, refusingTables } from "../../../overlay/index.ts";
+import type { Refusal } from "./flow-table.ts";
+
+export class RefusalCounts {
+  readonly #traffic: Pick<Traffic, "nftCounts">;
+  readonly #refusalOf: (mark: number) => Refusal | undefined;
+  /** By table: the kernel's counts that the totals contain. */
+  readonly #counted = new Map<string, NftCounts>();
+  readonly #totals = new Map<string, RefusalCount>();
+
+  constructor(traffic: Pick<Traffic, "nftCounts">, refusalOf: (mark: number) => Refusal | undefined) {
+    this.#traffic = traffic;
+    this.#refusalOf = refusalOf;
+  }
+
+  /** @throws KERNEL_REFUSED */
+  read(): void {
+    for (const [family, name] of refusingTables) {
+      const table = `${family} ${name}`;
+      const current = this.#traffic.nftCounts(family, name, refusalCountsSet);
+      if (!current) continue;
+      const previous = this.#counted.get(table);
+      const counted = new Map(previous?.tableHandle === current.tableHandle ? previous.packets : []);
+      for (const mark of counted.keys()) if (!current.packets.has(mark)) counted.delete(mark);
+      for (const [mark, packets] of current.packets) {
+        // The count of a policy that is not applied yet waits for a later reading.
+        const refusal = this.#refusalOf(mark);
+        if (!refusal) continue;
+        const before = counted.get(mark) ?? 0;
+        this.add(refusal, packets < before ? packets : packets - before);
+        counted.set(mark, packets);
+      }
+      this.#counted.set(table, { tableHandle: current.tableHandle, packets: counted });
+    }
+  }
+
+  add({ rule, policies }: Pick<Refusal, "rule" | "policies">, packets: number): void {
+    for (const policy of policies ?? [undefined]) {
+      const key = `${policy} ${rule}`;
+      const total = packets + (this.#totals.get(key)?.packets ?? 0);
+      this.#totals.set(key, { ...(policy !== undefined && { policy }), rule, packets: total });
+    }
+  }
+
+  /** Returns the totals, after dropping those of deleted policies. */
+  totals(policies: ReadonlySet<string>): RefusalCount[] {
+    for (const [key, { policy }] of this.#totals)
+      if (policy !== undefined && !policies.has(policy)) this.#totals.delete(key);
+    return [...this.#totals.values()];
+  }
+}

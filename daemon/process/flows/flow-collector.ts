@@ -1,0 +1,250 @@
+/**
+ * Answers `GET /v1/heddle/flows` by asking the nodes (questions.ts). It keeps no state between requests: a cursor names
+ * a follower that the nodes keep, so the next request may go to any agent or server.
+ *
+ * Cost: one question per node, and one more per `endsPerQuestionMax` flows between two nodes.
+ */
+import { randomBytes } from "node:crypto";
+import type * as z from "zod";
+import {
+  type Flow,
+  type FlowEnd,
+  type FlowFilter,
+  type Flows,
+  type FlowsRequest,
+  flowsShownMax,
+  type RefusalCount,
+} from "../../../api/index.ts";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import { fairShare } from "./fair-share.ts";
+import { flowMatcher } from "./flow-filter.ts";
+import { flowLogLimits } from "./limits.ts";
+import {
+  type EndFacts,
+  endsAnswer,
+  type FlowsQuestion,
+  flowsAnswer,
+  type ReportedFlow,
+} from "./questions.ts";
+
+export interface FlowCollectorOptions {
+  readonly clock: Clock;
+  /** Names of the nodes that run an agent. */
+  readonly nodes: () => readonly string[];
+  readonly ask: (node: string, json: string) => Promise<string>;
+}
+
+/** Delay before a node that answers too many questions is asked again. */
+const busyRetryMs = 100;
+
+export class FlowCollector {
+  readonly #options: FlowCollectorOptions;
+  #requests = 0;
+
+  constructor(options: FlowCollectorOptions) {
+    this.#options = options;
+  }
+
+  /** @throws CONTROL_LIMIT, IPAM_NODE_NOT_FOUND, ADDR_INVALID_CIDR */
+  async collect(request: FlowsRequest): Promise<Flows> {
+    const { flowRequestsMax: max } = flowLogLimits;
+    if (this.#requests >= max)
+      throw new FabricError(
+        "CONTROL_LIMIT",
+        "list flows: the limit flowRequestsMax is reached; ask again later",
+        {
+          details: { limit: "flowRequestsMax", max },
+        },
+      );
+    this.#requests++;
+    try {
+      return await this.#collect(request);
+    } finally {
+      this.#requests--;
+    }
+  }
+
+  async #collect({ filter, limit, follow, mayReadService }: FlowsRequest): Promise<Flows> {
+    const { askedNodesMax, examinedFlowsMax, reportedFlowsMax } = flowLogLimits;
+    const matches = flowMatcher(filter);
+    const all = inOrderOfInterest(this.#options.nodes(), filter);
+    const nodes = all.slice(0, askedNodesMax);
+    const { from, to, policy, port } = filter;
+    const mayMiss = limit > 0 && [from, to, policy, port].some((each) => each !== undefined);
+    const examinedMax = mayMiss ? examinedFlowsMax : limit;
+    const follower = follow === undefined ? undefined : followerOf(follow);
+    const question: FlowsQuestion = {
+      kind: "flows",
+      filter,
+      limit: Math.min(examinedMax, flowsShownMax, Math.ceil(reportedFlowsMax / nodes.length)),
+      ...(follower && { follower }),
+    };
+    const reports = await this.#askAll(nodes, (node, ask) => ask(node, question, flowsAnswer));
+    const answers = [...reports.results.values()];
+    const reported = [...reports.results].flatMap(([node, { flows }]) =>
+      flows.map((flow) => ({ ...flow, node })),
+    );
+    const examined = fairShare(reported, examinedMax);
+    const others = await this.#otherEnds(
+      examined,
+      new Set(all.filter((node) => !reports.failures.has(node))),
+    );
+    const matching = examined
+      .flatMap((flow) => completed(flow, others.facts.get(flow)) ?? [])
+      .map((flow) => withReadableServices(flow, mayReadService))
+      .filter((flow) => matches(flow));
+    const shown = fairShare(matching, limit);
+    const leftOut = reported.length - examined.length + matching.length - shown.length;
+    return {
+      flows: shown.map(({ share: _share, sourcePort: _port, ageMs: _age, ...flow }) => flow),
+      omitted: answers.reduce((sum, { omitted }) => sum + omitted, leftOut),
+      refusals: summed(answers.flatMap(({ refusals }) => refusals)),
+      unobserved: notes(reports.failures),
+      incomplete: notes([
+        ...[...reports.results].flatMap(([node, { gaps }]) => gaps.map((gap) => [node, gap] as const)),
+        ...[...others.failures].map(([node, reason]) => [node, `names are missing: ${reason}`] as const),
+      ]),
+      unaskedNodes: all.length - nodes.length,
+      ...(follower && { cursor: `${follower.id}.${follower.round + 1}` }),
+    };
+  }
+
+  /** Asks the node at the other end of each flow, if it is one of `nodes`. */
+  async #otherEnds(flows: readonly ReportedFlow[], nodes: ReadonlySet<string>) {
+    const { endsPerQuestionMax, askedNodesMax } = flowLogLimits;
+    const wanted = flows.flatMap((flow) =>
+      (["from", "to"] as const).flatMap((side) => {
+        const { node = flow.node } = flow[side];
+        return node !== flow.node && nodes.has(node) ? [{ node, flow, side }] : [];
+      }),
+    );
+    const byNode = Map.groupBy(wanted, ({ node }) => node);
+    const facts = new Map<ReportedFlow, Partial<Record<"from" | "to", EndFacts | undefined>>>();
+    const { failures } = await this.#askAll([...byNode.keys()].slice(0, askedNodesMax), async (node, ask) => {
+      const queue = byNode.get(node) ?? [];
+      while (queue.length > 0) {
+        const batch = queue.splice(0, endsPerQuestionMax);
+        const ends = batch.map(({ side, flow: { protocol, from, sourcePort, to, port = 0, ageMs } }) => {
+          return { side, protocol, from: from.address, sourcePort, to: to.address, port, ageMs };
+        });
+        const answer = await ask(node, { kind: "flow-ends", ends }, endsAnswer);
+        for (const [i, { flow, side }] of batch.entries())
+          facts.set(flow, { ...facts.get(flow), [side]: answer[i] });
+      }
+    });
+    return { facts, failures };
+  }
+
+  /** Runs the work for a bounded number of nodes at a time. All questions share one deadline. */
+  async #askAll<T>(nodes: readonly string[], work: (node: string, ask: Ask) => Promise<T>) {
+    const deadlineMs = this.#options.clock.monotonicMs() + flowLogLimits.flowAnswerMs;
+    const ask: Ask = async (node, question, shape) =>
+      shape.parse(JSON.parse(await this.#askUntil(deadlineMs, node, JSON.stringify(question))));
+    const results = new Map<string, T>();
+    const failures = new Map<string, string>();
+    const queue = nodes.values();
+    const worker = async () => {
+      for (const node of queue)
+        await work(node, ask).then(
+          (result) => results.set(node, result),
+          (error: unknown) => failures.set(node, reasonOf(error)),
+        );
+    };
+    await Promise.all(Array.from({ length: flowLogLimits.askedAtOnceMax }, worker));
+    return { results, failures };
+  }
+
+  async #askUntil(deadlineMs: number, node: string, json: string): Promise<string> {
+    const { clock, ask } = this.#options;
+    for (
+      let leftMs = deadlineMs - clock.monotonicMs();
+      leftMs > 0;
+      leftMs = deadlineMs - clock.monotonicMs()
+    ) {
+      try {
+        const answer = await waitAtMost(clock, leftMs, ask(node, json));
+        if (answer === undefined) break;
+        return answer;
+      } catch (error) {
+        if (!isFabricError(error, "CONTROL_LIMIT") || error.details["limit"] !== "questionsMax") throw error;
+        await clock.sleep(busyRetryMs);
+      }
+    }
+    throw new FabricError("CONTROL_TIMEOUT", `ask node "${node}": no answer in time; check its agent`);
+  }
+}
+
+type Ask = <T>(node: string, question: object, shape: z.ZodType<T>) => Promise<T>;
+
+function followerOf(cursor: string): NonNullable<FlowsQuestion["follower"]> {
+  const [id = "", round] = cursor.split(".");
+  return round === undefined
+    ? { id: randomBytes(8).toString("hex"), round: 0 }
+    : { id, round: Number(round) };
+}
+
+/** @throws IPAM_NODE_NOT_FOUND */
+function inOrderOfInterest(nodes: readonly string[], { node, from, to }: FlowFilter): readonly string[] {
+  if (node !== undefined && !nodes.includes(node))
+    throw new FabricError(
+      "IPAM_NODE_NOT_FOUND",
+      `list flows: the fabric has no node ${JSON.stringify(node)}; see \`heddle node ls\``,
+    );
+  const named = [node, from, to].flatMap((each) => (each !== undefined && nodes.includes(each) ? each : []));
+  return [...new Set([...named, ...nodes.toSorted()])];
+}
+
+/** Adds what the nodes of the ends know. Undefined if that shows a duplicate, or traffic between two nodes. */
+function completed(
+  flow: ReportedFlow,
+  { from, to }: Partial<Record<"from" | "to", EndFacts | undefined>> = {},
+): ReportedFlow | undefined {
+  const via = flow.via ?? from?.via;
+  const whole = { ...flow, from: from?.end ?? flow.from, to: to?.end ?? flow.to, ...(via && { via }) };
+  if (flow.verdict === "refused") return whole;
+  if (to?.isPublished || (whole.from.kind !== "container" && whole.to.kind !== "container")) return undefined;
+  const policies = [...new Set([...(flow.policies ?? []), ...(from?.policy ? [from.policy] : [])])];
+  return { ...whole, ...(policies[0] !== undefined && { policy: policies[0], policies }) };
+}
+
+function withReadableServices<T extends Flow>(flow: T, mayRead: (service: string) => boolean): T {
+  const readable = <End extends Pick<FlowEnd, "service" | "services">>({
+    service,
+    services,
+    ...end
+  }: End) => {
+    const names = (services ?? (service === undefined ? [] : [service])).filter(mayRead);
+    return {
+      ...end,
+      ...(names.length > 0 && { service: names[0] }),
+      ...(names.length > 1 && { services: names }),
+    };
+  };
+  return {
+    ...flow,
+    from: readable(flow.from),
+    to: readable(flow.to),
+    ...(flow.via && { via: readable(flow.via) }),
+  };
+}
+
+function summed(counts: readonly RefusalCount[]): RefusalCount[] {
+  const sums = new Map<string, RefusalCount>();
+  for (const count of counts) {
+    const key = `${count.policy ?? ""} ${count.rule}`;
+    sums.set(key, { ...count, packets: count.packets + (sums.get(key)?.packets ?? 0) });
+  }
+  return [...sums].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, count]) => count);
+}
+
+function notes(reasons: Iterable<readonly [string, string]>): Flows["unobserved"] {
+  return [...reasons].sort(([a], [b]) => (a < b ? -1 : 1)).map(([node, reason]) => ({ node, reason }));
+}
+
+/** Release 0.3.0 takes every question for one of `heddle trace`, and refuses its format. */
+function reasonOf(error: unknown): string {
+  if (!isFabricError(error) || error.code === "CONTROL_PROTOCOL")
+    return "its agent runs a release without flows; upgrade the agent";
+  return messageOf(error).replace(/^ask node "[^"]*": /, "");
+}

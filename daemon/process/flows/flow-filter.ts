@@ -1,0 +1,46 @@
+/** The filters of `heddle flows`. Pure. */
+import type { Flow, FlowEnd, FlowFilter } from "../../../api/index.ts";
+import { cidrContains, isIp, parseCidr, parseIp } from "../../../base/addr/index.ts";
+
+/** The facts of a flow that another node may still add. A filter for one of them passes. */
+export interface Pending {
+  readonly from?: boolean;
+  readonly to?: boolean;
+  readonly via?: boolean;
+  readonly policy?: boolean;
+}
+
+/** @throws ADDR_INVALID_CIDR for a block with a mistake */
+export function flowMatcher(filter: FlowFilter): (flow: Flow, pending?: Pending) => boolean {
+  const { verdict, node, network, policy, port } = filter;
+  const isFrom = endMatcher(filter.from);
+  const isTo = endMatcher(filter.to);
+  const isPolicy = (key: string) => key === policy || key.endsWith(`/${policy}`);
+  return ({ from, to, via, policies = [], ...flow }, pending = {}) =>
+    (verdict === undefined || flow.verdict === verdict) &&
+    (node === undefined || [flow.node, from.node, to.node].includes(node)) &&
+    (network === undefined || from.network === network || to.network === network) &&
+    (policy === undefined || policies.some(isPolicy) || pending.policy === true) &&
+    (port === undefined || flow.port === port || via?.port === port || pending.via === true) &&
+    isFrom(from, pending.from) &&
+    (isTo(to, pending.to) || (via !== undefined && isTo(via)) || pending.via === true);
+}
+
+type Named = Pick<FlowEnd, "address"> & Partial<FlowEnd>;
+
+function endMatcher(text: string | undefined): (end: Named, isPending?: boolean) => boolean {
+  if (text === undefined) return () => true;
+  if (isIp(text)) {
+    const ip = parseIp(text);
+    return ({ address }) => address === ip;
+  }
+  if (isIp(text.replace(/\/\d+$/, ""))) {
+    const cidr = parseCidr(text);
+    return ({ address }) => cidrContains(cidr, parseIp(address));
+  }
+  // A pod is `NAMESPACE/NAME`.
+  return ({ kind, node, container, service, services = [] }, isPending = false) =>
+    isPending ||
+    [container, container?.split("/").at(-1), service, ...services].includes(text) ||
+    (kind === "node" && node === text);
+}

@@ -1,0 +1,37 @@
+/** Limits of `heddle flows`. Those of the kernel's sampling are in overlay/nft/refusals.ts. */
+export const flowLogLimits = {
+  /** Refused flows that a node keeps; also the flows that it keeps for one follower between two requests. */
+  flowsKeptMax: 2048,
+  /** How long a node keeps a refused flow. */
+  refusalKeepMs: 3_600_000,
+  /** A refused packet with the same addresses and ports within this time belongs to the same connection. */
+  retransmissionMs: 70_000,
+  /** Delay between a refused packet and the reading of the counters. A table that is replaced meanwhile loses its last counts. */
+  countDelayMs: 200,
+  /** Ended containers whose names a node keeps for their flows. */
+  endedContainersMax: 512,
+  /** Services that are named for one address. */
+  endServicesMax: 8,
+  /** Entries of conntrack that a node reads for one request. */
+  connectionsReadMax: 100_000,
+  /** Followers per node. */
+  followersMax: 32,
+  /** A follower ends after this time without a request. */
+  followerIdleMs: 15_000,
+  /** Requests for flows that a process serves at the same time. */
+  flowRequestsMax: 16,
+  /** Nodes that one request asks. */
+  askedNodesMax: 256,
+  /** Nodes that one request asks at the same time. */
+  askedAtOnceMax: 32,
+  /** Time for the nodes to report their flows, and again for the names of the other ends. */
+  flowAnswerMs: 5000,
+  /** Flows that all nodes together report for one request. */
+  reportedFlowsMax: 8192,
+  /** Flows whose other ends are looked up for a request with a filter by name. */
+  examinedFlowsMax: 2000,
+  /** Size of a node's report; below `answerMaxBytes` of the servers. */
+  flowReportMaxBytes: 200 * 1024,
+  /** Flows in one question about ends; the question stays below `questionMaxBytes`. */
+  endsPerQuestionMax: 40,
+} as const;

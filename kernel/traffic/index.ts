@@ -1,0 +1,4 @@
+/** The traffic of a namespace: tracked connections, logged packets and their counters. */
+export { NetlinkTraffic, trafficLimits } from "./netlink-traffic.ts";
+export type * from "./traffic.ts";
+export { hasPorts } from "./traffic.ts";

@@ -214,6 +214,9 @@ describe("Reconciler", () => {
     await reconciler.stop();
   });
 
+  /** Each is followed by one text that fills the chain `record`. */
+  const isTableLoad = ([commands]: readonly unknown[]) => typeof commands !== "string";
+
   test("lists the table when another program changed it, not after its own changes or those to other tables", async () => {
     const { clock, kernel, reconciler } = await bench();
     reconciler.start();
@@ -223,7 +226,7 @@ describe("Reconciler", () => {
     const loads = vi.spyOn(kernel, "nftApply");
     const counts = () => [
       read.mock.calls.filter(([family]) => family === "inet").length,
-      loads.mock.calls.length,
+      loads.mock.calls.filter(isTableLoad).length,
     ];
     reconciler.setDesired({ ...desired, networks: [] });
     await clock.advance(1000);
@@ -248,7 +251,7 @@ describe("Reconciler", () => {
       await somebody.nftApply([{ add: { table: heddleTable } }, { delete: { table: heddleTable } }]);
       await clock.advance(50);
     }
-    expect(loads.mock.calls.length).toBeLessThan(400);
+    expect(loads.mock.calls.filter(isTableLoad).length).toBeLessThan(400);
     await reconciler.stop();
   });
 

@@ -80,11 +80,18 @@ export {
   type RefusalCount,
   refusalCountShape,
 } from "./heddle/flows.ts";
+export type { KvVersionShape } from "./heddle/kv.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
-export { type CheckShape, type FabricNode, nodeOf } from "./heddle/shapes.ts";
+export {
+  type CheckShape,
+  type FabricNode,
+  type InstanceShape,
+  type KvShape,
+  nodeOf,
+} from "./heddle/shapes.ts";
 export {
   type Trace,
   type TraceHop,
@@ -94,7 +101,7 @@ export {
 } from "./heddle/trace.ts";
 export { BodyFields, bodyDepthMax } from "./http/body-fields.ts";
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
-export { guardHost } from "./http/host-guard.ts";
+export { guardHost, guardPosts } from "./http/host-guard.ts";
 export {
   defaultHttpLimits,
   type HttpAddress,
@@ -121,3 +128,6 @@ export {
   type Metric,
 } from "./metrics/metric.ts";
 export { ResponseTimes } from "./metrics/response-times.ts";
+export { pageLimits } from "./ui/limits.ts";
+export type { SourceFailure, SourceValue } from "./ui/page-sources.ts";
+export { withPage } from "./ui/with-page.ts";

@@ -17,6 +17,7 @@ import {
 import { dirname, join } from "node:path";
 import { bundle } from "../cli/bundle/build.ts";
 import { inputsFile } from "../cli/bundle/inputs.ts";
+import { pageSourcesFile } from "../cli/bundle/page.ts";
 import { createProgram } from "../cli/program.ts";
 import manifest from "../package.json" with { type: "json" };
 import { bashCompletion, fishCompletion, zshCompletion } from "./completion.ts";
@@ -53,7 +54,9 @@ function generatedFiles(
   bundled: string,
   nodeVersion: string,
 ): Readonly<Record<string, string>> {
-  const sources: readonly string[] = JSON.parse(readFileSync(join(bundled, "sources.json"), "utf8"));
+  const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
+    JSON.parse(readFileSync(join(bundled, name), "utf8")),
+  );
   const packages = bundledPackages(root, sources);
   const program = describeCommand(createProgram());
   return {

@@ -107,7 +107,8 @@ describe("configurationFile()", () => {
 describe("the staged tree", () => {
   test("has the licences of the packages in the bundle", () => {
     const notices = readFileSync(join(import.meta.dirname, "../dist/release/NOTICES"), "utf8");
-    for (const name of ["koffi", "commander", "@grpc/grpc-js"]) expect(notices).toContain(`${name} `);
+    for (const name of ["koffi", "commander", "@grpc/grpc-js", "preact", "@preact/signals-core"])
+      expect(notices).toContain(`${name} `);
   });
 
   test("lists the bundled packages, Node and koffi's module as CycloneDX, without the tools of tests", () => {
@@ -121,11 +122,12 @@ describe("the staged tree", () => {
         `pkg:npm/%40koromix/koffi-linux-arm64@${versions.koffi}`,
         `pkg:npm/%40grpc/grpc-js@${versions["@grpc/grpc-js"]}`,
         `pkg:npm/dns2@${versions.dns2}`,
+        `pkg:npm/preact@${versions.preact}`,
       ]),
     );
     for (const each of components)
       expect(each).toMatchObject({ licenses: [{ expression: expect.any(String) }] });
-    expect(text).not.toContain("vitest");
+    expect(text).not.toMatch(/vitest|playwright/);
     expect(text).not.toContain(join(import.meta.dirname, ".."));
   });
 });

@@ -4,6 +4,7 @@ import { projectRoot } from "./rules/source-files.ts";
 
 const steps: readonly (readonly [string, readonly string[]])[] = [
   ["types", ["tsc"]],
+  ["types of the web page", ["tsc", "--build", "web"]],
   ["format and lint", ["biome", "ci", "--colors=off", "--diagnostic-level=warn", "."]],
   ["promises", ["oxlint", "--type-aware", "--quiet"]],
   ["rules", ["vitest", "run", "test/rules/"]],

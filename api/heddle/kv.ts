@@ -192,7 +192,9 @@ export function kvOperations(context: ReadContext): readonly Operation[] {
   ];
 }
 
-function versionOf(version: KvVersion): z.infer<typeof versionShape> {
+export type KvVersionShape = z.infer<typeof versionShape>;
+
+function versionOf(version: KvVersion): KvVersionShape {
   const { revision, action, atMs } = version;
   const at = new Date(atMs).toISOString();
   if (version.action !== "put") return { revision, action, at };

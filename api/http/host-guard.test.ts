@@ -1,7 +1,7 @@
 /** Requests to a port on loopback: programs may use any configured name, browsers only pages of this host. */
 import { expect, test } from "vitest";
 import { guardedApi } from "../../test/fixtures/guarded-api.ts";
-import { guardHost } from "./host-guard.ts";
+import { guardHost, guardPosts } from "./host-guard.ts";
 import { plainText } from "./request.ts";
 
 const guarded = guardHost(async () => plainText(200, "served"), ["N1", "n1.example.org"]);
@@ -70,4 +70,35 @@ test.each([
     const target = `/v1/agent/${path}/web?token=${root}`;
     expect(await handle({ method, target, headers, body: new Uint8Array(0) })).toMatchObject({ status });
   }
+});
+
+test.each([
+  [200, "/ui/", "document"],
+  [200, "/", "document"],
+  [403, "/ui/", "iframe"],
+  [403, "/ui/events", "document"],
+  [403, "/v1/kv/a", "document"],
+])("a link on another site gets %d for %s as a %s", async (status, target, destination) => {
+  const headers = { host: "127.0.0.1:8500", "sec-fetch-site": "cross-site", "sec-fetch-dest": destination };
+  expect(await guarded({ method: "GET", target, headers, body: new Uint8Array(0) })).toMatchObject({
+    status,
+  });
+});
+
+test.each([
+  [200, {}],
+  [200, { origin: "https://n1.example.org" }],
+  [200, { origin: "https://proxy.example.org", "sec-fetch-site": "same-origin" }],
+  [200, { origin: "http://proxy.example.org", "x-forwarded-host": "proxy.example.org" }],
+  [403, { origin: "https://other.example.org", "sec-fetch-site": "same-site" }],
+  [403, { origin: "null" }],
+])("a port with unknown names returns %d for a POST with %j", async (status, own) => {
+  const open = guardPosts(async () => plainText(200, "served"));
+  const request = {
+    target: "/v1/heddle/networks",
+    headers: { host: "n1.example.org", ...own },
+    body: new Uint8Array(0),
+  };
+  expect(await open({ ...request, method: "POST" })).toMatchObject({ status });
+  expect(await open({ ...request, method: "GET" })).toMatchObject({ status: 200 });
 });

@@ -6,7 +6,7 @@
  *
  * `Host` must therefore be an address (which cannot be rebound), localhost, or a configured name of this process. A
  * request with a browser's origin headers must come from a page of this host. Other programs send neither `Origin`
- * nor `Sec-Fetch-Site`, and use configured names.
+ * nor `Sec-Fetch-Site`, and use configured names. Any site may link to the web page, which changes nothing when it opens.
  *
  * Browsers send `Sec-Fetch-Site` over plain HTTP only to loopback addresses and localhost, and no `Origin` for an image.
  * The unspecified address, which also reaches loopback, is therefore refused, and so are browsers on a GET that writes.
@@ -17,7 +17,7 @@ import { isIP } from "node:net";
 import { isLoopback, parseIp } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { httpStatusOf } from "./error-status.ts";
-import { type ApiHandler, type ApiRequest, plainText } from "./request.ts";
+import { type ApiHandler, type ApiRequest, pathOf, plainText } from "./request.ts";
 
 /** Matches the addresses 0.0.0.0, `::` and `::ffff:0:0`. */
 const unspecified = /^(?:[0:]+:ffff:0+[:.])?[0:.]+$/i;
@@ -25,8 +25,29 @@ const unspecified = /^(?:[0:]+:ffff:0+[:.])?[0:.]+$/i;
 /** `names`: allowed host names besides addresses and localhost, case-insensitive. */
 export function guardHost(handle: ApiHandler, names: readonly string[]): ApiHandler {
   const known = new Set(names.map((name) => name.toLowerCase()));
+  return guarded(handle, (request) => refusalOf(request, known));
+}
+
+/**
+ * For a port whose names are unknown. POST is the only writing method that a page may send to another origin without
+ * asking first (CORS), so it must come from a page of this port. A proxy may have replaced `Host`.
+ */
+export function guardPosts(handle: ApiHandler): ApiHandler {
+  return guarded(handle, ({ method, headers }) => {
+    if (method !== "POST") return undefined;
+    const { origin, host, "x-forwarded-host": proxy, "sec-fetch-site": site } = headers;
+    if (origin === undefined || site === "same-origin") return undefined;
+    const authority = authorityOf(String(origin));
+    return authority !== "" && (authority === host || authority === proxy) ? undefined : foreignPage(origin);
+  });
+}
+
+function guarded(
+  handle: ApiHandler,
+  findRefusal: (request: ApiRequest) => FabricError | undefined,
+): ApiHandler {
   return (request) => {
-    const refusal = refusalOf(request, known);
+    const refusal = findRefusal(request);
     if (!refusal) return handle(request);
     return Promise.resolve(plainText(httpStatusOf(refusal), refusal.message));
   };
@@ -41,8 +62,8 @@ export function assertNoBrowser({ headers }: Pick<ApiRequest, "headers">): void 
   if (isBrowser) throw new FabricError("API_HOST_REFUSED", "A browser may not write with GET; use PUT");
 }
 
-function refusalOf({ headers }: ApiRequest, names: ReadonlySet<string>): FabricError | undefined {
-  const { host, origin, "sec-fetch-site": site } = headers;
+function refusalOf(request: ApiRequest, names: ReadonlySet<string>): FabricError | undefined {
+  const { host, origin, "sec-fetch-site": site } = request.headers;
   if (typeof host === "string" && host !== "" && !isOurs(hostname(host), names)) {
     return new FabricError(
       "API_HOST_REFUSED",
@@ -51,7 +72,15 @@ function refusalOf({ headers }: ApiRequest, names: ReadonlySet<string>): FabricE
     );
   }
   const isForeign = origin === undefined ? site === "cross-site" : !isHere(String(origin), host, names);
-  if (!isForeign) return undefined;
+  return isForeign && !opensPage(request) ? foreignPage(origin) : undefined;
+}
+
+function opensPage({ method, target, headers }: ApiRequest): boolean {
+  const isLink = method === "GET" && headers["sec-fetch-dest"] === "document";
+  return isLink && ["/", "/ui", "/ui/"].includes(pathOf(target));
+}
+
+function foreignPage(origin: unknown): FabricError {
   return new FabricError(
     "API_HOST_REFUSED",
     `A web page of ${origin === undefined ? "another site" : JSON.stringify(origin)} sent the request, which is not allowed; allow its host with --http-host`,
@@ -61,10 +90,14 @@ function refusalOf({ headers }: ApiRequest, names: ReadonlySet<string>): FabricE
 
 /** Whether the origin is a page of this host or of the port itself. Other addresses are as foreign as other names. */
 function isHere(origin: string, host: unknown, names: ReadonlySet<string>): boolean {
-  const [, authority = ""] = /^https?:\/\/([^/]+)$/.exec(origin) ?? [];
+  const authority = authorityOf(origin);
   if (authority !== "" && authority === host) return true;
   const name = hostname(authority);
   return isIP(name) === 0 ? isOurs(name, names) : isLoopback(parseIp(name));
+}
+
+function authorityOf(origin: string): string {
+  return /^https?:\/\/([^/]+)$/.exec(origin)?.[1] ?? "";
 }
 
 function isOurs(name: string, names: ReadonlySet<string>): boolean {

@@ -1,5 +1,5 @@
 /**
- * Builds one bundle of the command line, the processes, their threads and their packages:
+ * Builds one bundle of the command line, the processes, their threads, their packages and the web page:
  *
  *   node cli/bundle/build.ts         `dist/<id>/` and the link `dist/current`; does nothing if that is up to date
  *
@@ -20,6 +20,7 @@ import { isBuiltin, SourceMap, type SourceMapPayload } from "node:module";
 import { basename, join, relative } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
+import { buildPage, pageSourcesFile } from "./page.ts";
 import { type SourceLine, writeSourceLines } from "./source-lines.ts";
 
 /** Entry points of processes and threads, and a module that is loaded on demand, by the name that other code expects. */
@@ -30,8 +31,8 @@ const entries = {
   "module-thread": "render/evaluate/module-thread.ts",
   re2: "registry/regex/re2.ts",
 };
-/** Other inputs of a bundle: this file, and the lock file that npm writes when it changes the installed packages. */
-const besides = ["cli/bundle/build.ts", "node_modules/.package-lock.json"];
+/** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
+const besides = ["cli/bundle/build.ts", "cli/bundle/page.ts", "node_modules/.package-lock.json"];
 
 /** Builds the bundle of the project at `root` unless it is up to date. Returns its directory. */
 export async function bundle(root: string): Promise<string> {
@@ -106,6 +107,10 @@ async function write(root: string, directory: string): Promise<void> {
     origins.set(name, originsOf(text, JSON.parse(map), relative(root, directory)));
   }
   writeSourceLines(directory, origins);
+  const page = await buildPage(root, read);
+  mkdirSync(join(directory, "ui"));
+  for (const [name, text] of Object.entries(page.files)) writeFileSync(join(directory, "ui", name), text);
+  writeFileSync(join(directory, pageSourcesFile), JSON.stringify(page.sources));
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));
 }
 

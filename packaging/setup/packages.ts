@@ -74,6 +74,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("openssl", "openssl", "creates certificates"),
     need("qemu-user-static", "qemu-aarch64-static", "runs the CNI plugin of the other architecture"),
     need("nginx-light", "nginx", "is a web server to compare with"),
+    need("chromium", "chromium", "opens the web page"),
     need("prometheus", "prometheus", "discovers services and reads metrics"),
     need("gcc", "gcc", "builds small programs that tests start"),
     need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),

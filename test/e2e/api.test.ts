@@ -1,6 +1,7 @@
 /** The HTTP API through agents of two hosts that both forward to the server: one store, seen from anywhere. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { launchBrowser, visit } from "../lab/browser.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Seen } from "../lab/consul-client.ts";
 import type { Host } from "../lab/host.ts";
@@ -163,4 +164,17 @@ describe("Consul's client from npm", () => {
       members: ["h1", "h2"],
     });
   });
+});
+
+test("the web page of one host shows a service of the other as it appears, with its check's output as text", async () => {
+  await using browser = await launchBrowser(h2);
+  const { page, errors } = await visit(browser, "http://127.0.0.1:8500/#/services/shown");
+  await page.getByText("This service has no instances.").waitFor();
+  await cluster.registered(h1, { Name: "shown", Check: { CheckID: "shown", TTL: "1h" } });
+  await cluster.http(h1, "PUT", "/v1/agent/check/update/shown", {
+    Status: "critical",
+    Output: "<b>disk full</b>",
+  });
+  await page.getByText("<b>disk full</b>").waitFor();
+  expect(errors).toEqual([]);
 });

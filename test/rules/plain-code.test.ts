@@ -13,7 +13,7 @@ function isRefused(node: ESTree.Node): boolean {
   );
 }
 
-function refusedIn(text: string): string[] {
+function refusedIn(text: string, lang: "ts" | "tsx" = "ts"): string[] {
   const found: string[] = [];
   const visit = (value: unknown): void => {
     if (typeof value !== "object" || value === null) return;
@@ -22,7 +22,7 @@ function refusedIn(text: string): string[] {
     Object.values(value).forEach(visit);
   };
   // Parsing all files would take seconds.
-  if (/\.\.\.[[{]|(const|let) \[[^=]*= \[/.test(text)) visit(parseAst(text, { lang: "ts" }));
+  if (/\.\.\.[[{]|(const|let) \[[^=]*= \[/.test(text)) visit(parseAst(text, { lang }));
   return found;
 }
 
@@ -33,6 +33,8 @@ test("the rule finds both forms, and no other spread or destructuring", () => {
 
 test("members and variables are written one by one", () => {
   expect(
-    sourceFiles().flatMap(({ path, text }) => refusedIn(text).map((form) => `${path}: ${form}`)),
+    sourceFiles().flatMap(({ path, text }) =>
+      refusedIn(text, path.endsWith(".tsx") ? "tsx" : "ts").map((form) => `${path}: ${form}`),
+    ),
   ).toEqual([]);
 });

@@ -13,7 +13,7 @@ export interface SourceFile {
 
 /** TypeScript sources without generated code. */
 export function sourceFiles(): readonly SourceFile[] {
-  return listFiles().filter(({ path }) => path.endsWith(".ts") && !path.includes("/proto/gen/"));
+  return listFiles().filter(({ path }) => /\.tsx?$/.test(path) && !path.includes("/proto/gen/"));
 }
 
 /** Folders of tests, packaging and examples. They use the product but are not part of it. */

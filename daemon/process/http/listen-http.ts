@@ -7,10 +7,12 @@ import {
   createApi,
   everybody,
   guardHost,
+  guardPosts,
   HttpServer,
   type Leave,
   ResponseTimes,
   type TrustBackend,
+  withPage,
 } from "../../../api/index.ts";
 import { isLoopback } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
@@ -43,7 +45,7 @@ export function apiHandlers(
   const owned = { ...measured, rightsOf: everybody, ...(local && leave && { local: { ...local, leave } }) };
   return {
     times,
-    tcp: createApi(measured),
+    tcp: withPage(createApi(measured), options.clock),
     socket: createApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
   };
 }
@@ -86,8 +88,8 @@ export async function listenHttp(
   }
   const guarded = guardHost(handle, [hostname(), ...names, ...(httpHosts ?? [])]);
   const handlerAt = ({ ip }: HostPort) => {
-    const isOpen = httpHosts === undefined ? !isLoopback(ip) : httpHosts.includes("any");
-    return isOpen ? handle : guarded;
+    if (httpHosts?.includes("any")) return handle;
+    return httpHosts === undefined && !isLoopback(ip) ? guardPosts(handle) : guarded;
   };
   const ports = new SharedPorts({ runDir, clock: systemClock, log });
   teardown.add("HTTP and HTTPS", () => ports.close());

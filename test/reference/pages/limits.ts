@@ -20,6 +20,7 @@ const sections: readonly Section[] = [
       "defaultHttpLimits",
       "bodyDepthMax",
       "fanoutLimits",
+      "pageLimits",
       "loginLimits",
       "waitDefaultMs",
       "waitMaxMs",

@@ -1,0 +1,77 @@
+/** The dialog that takes an ACL token. A token is checked before it replaces the current one. */
+import { signal, useSignal } from "@preact/signals";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { request } from "../live/request.ts";
+import { setToken, token, tokenHeaders } from "../live/token.ts";
+import { Notice } from "../widgets/layout.tsx";
+
+const isOpen = signal(false);
+
+export function askForToken(): void {
+  isOpen.value = true;
+}
+
+export function TokenDialog() {
+  return isOpen.value ? <OpenDialog /> : null;
+}
+
+function OpenDialog() {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const mistake = useSignal("");
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const close = () => dialog.current?.close();
+  const submit = async (form: FormData) => {
+    const secret = String(form.get("secret")).trim();
+    mistake.value = await mistakeOf(secret);
+    if (mistake.value !== "") return;
+    setToken(secret, form.has("remember"));
+    close();
+  };
+  const forget = () => {
+    setToken("", false);
+    close();
+  };
+  return (
+    <dialog ref={dialog} aria-label="Token" onClose={() => (isOpen.value = false)}>
+      <form
+        class="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit(new FormData(event.currentTarget));
+        }}
+      >
+        <h2>ACL token</h2>
+        <label class="field">
+          Secret ID
+          <input name="secret" type="password" autocomplete="off" required />
+        </label>
+        <label>
+          <input name="remember" type="checkbox" /> Remember it in this browser, not only in this tab
+        </label>
+        {mistake.value && <Notice tone="bad">{mistake.value}</Notice>}
+        <div class="actions">
+          <button type="submit" class="primary">
+            Use token
+          </button>
+          {token.value !== "" && (
+            <button type="button" onClick={forget}>
+              Forget current token
+            </button>
+          )}
+          <button type="button" onClick={close}>
+            Cancel
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+/** Without a server nothing can be checked, and the agent may still know the token. */
+async function mistakeOf(secret: string): Promise<string> {
+  if (!/^[!-~]+$/.test(secret)) return "A token has no spaces and only ASCII characters.";
+  const { failure } = await request("GET", "/v1/heddle/acl/rights?stale", { headers: tokenHeaders(secret) });
+  return failure?.status === 403
+    ? "This token is unknown or has expired. Enter its SecretID, not its AccessorID."
+    : "";
+}

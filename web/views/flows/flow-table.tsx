@@ -1,0 +1,129 @@
+/** Conversations as a table, and the notes about nodes whose flows are missing from it. */
+import type { Flow, FlowEnd, Flows } from "../../../api/index.ts";
+import { count, formatNumber } from "../../../base/text/index.ts";
+import { href } from "../../frame/route.ts";
+import { Notice } from "../../widgets/layout.tsx";
+import { type Column, Table } from "../../widgets/table.tsx";
+import { Address, LinkTo, Message, Nothing, State, Time } from "../../widgets/text.tsx";
+import { type Conversation, nameOf } from "./conversations.ts";
+
+/** `ends`: the same end of every flow of a conversation. */
+function End({ ends }: { ends: readonly FlowEnd[] }) {
+  const distinct = [...new Map(ends.map((end) => [end.container ?? end.address, end])).values()];
+  const [end] = distinct;
+  if (!end) return null;
+  const { kind, service, container, address, node } = end;
+  const place =
+    kind === "outside"
+      ? "outside the fabric"
+      : [service && container, node && `on ${node}`].filter(Boolean).join(" ");
+  return (
+    <>
+      {service ? (
+        <LinkTo view="services" name={service} />
+      ) : nameOf(end) === address ? (
+        <Address ip={address} />
+      ) : (
+        <a href={href("search", "", { q: address })}>
+          <bdi>{nameOf(end)}</bdi>
+        </a>
+      )}{" "}
+      <span class="muted">
+        {distinct.length > 1
+          ? count(distinct.length, "instance")
+          : kind === "node"
+            ? "the host itself"
+            : place}
+      </span>
+    </>
+  );
+}
+
+function Decision({ verdict, policies = [], reason, from, to, protocol, port }: Flow) {
+  if (verdict === "allowed")
+    return policies.length > 0 ? <span class="muted">policy {policies.join(", ")}</span> : <Nothing />;
+  const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
+  return (
+    <>
+      {policies.length > 0 && <strong>policy {policies.join(", ")}: </strong>}
+      <Message text={reason ?? ""} /> <a href={href("trace", "", trace)}>Trace</a>
+    </>
+  );
+}
+
+const columns: readonly Column<Conversation>[] = [
+  {
+    title: "Verdict",
+    cell: ({ latest }) => <State is={latest.verdict} />,
+    order: ({ latest }) => latest.verdict,
+  },
+  {
+    title: "From",
+    cell: ({ flows }) => <End ends={flows.map(({ from }) => from)} />,
+    order: ({ latest }) => nameOf(latest.from),
+    class: "labelled",
+  },
+  {
+    title: "To",
+    cell: ({ flows }) => <End ends={flows.map(({ to }) => to)} />,
+    order: ({ latest }) => nameOf(latest.to),
+    class: "labelled",
+  },
+  {
+    title: "Port",
+    cell: ({ latest: { port, protocol } }) => (port === undefined ? protocol : `${port}/${protocol}`),
+    order: ({ latest }) => latest.port ?? 0,
+  },
+  { title: "Count", cell: (each) => formatNumber(each.count), order: (each) => each.count, class: "number" },
+  {
+    title: "Last seen",
+    cell: ({ latest }) => <Time atMs={latest.atMs} />,
+    order: ({ latest }) => -latest.atMs,
+    class: "age",
+  },
+  { title: "Decided by", cell: ({ latest }) => <Decision {...latest} />, class: "wide" },
+];
+
+interface FlowTableProps {
+  readonly label: string;
+  readonly conversations: readonly Conversation[];
+  readonly empty: string;
+  readonly pageRows: number;
+}
+
+export function FlowTable({ conversations, ...rest }: FlowTableProps) {
+  return <Table {...rest} rows={conversations} columns={columns} keyOf={({ key }) => key} />;
+}
+
+export function FlowGaps({ unobserved, incomplete, unaskedNodes, omitted }: Flows) {
+  const gaps = [
+    ...nodeNotes("Not observed", unobserved),
+    ...nodeNotes("Incomplete", incomplete),
+    ...(unaskedNodes > 0
+      ? [`${count(unaskedNodes, "node was", "nodes were")} not asked; filter the flows by node`]
+      : []),
+    ...(omitted > 0
+      ? [`${count(omitted, "older flow is", "older flows are")} left out; use the filters of the flows`]
+      : []),
+  ];
+  if (gaps.length === 0) return null;
+  return (
+    <Notice tone="idle">
+      {gaps.map((gap) => (
+        <div key={gap}>
+          <Message text={gap} />
+        </div>
+      ))}
+    </Notice>
+  );
+}
+
+const namedNodesMax = 5;
+
+export function nodeNotes(title: string, notes: readonly { node: string; reason: string }[]): string[] {
+  return [...Map.groupBy(notes, ({ reason }) => reason)].slice(0, namedNodesMax).map(([reason, own]) => {
+    const names = own.slice(0, namedNodesMax).map(({ node }) => node);
+    const more = own.length > names.length ? ` and ${formatNumber(own.length - names.length)} more` : "";
+    return `${title} on ${names.join(", ")}${more}: ${reason}`;
+  });
+}

@@ -1,0 +1,78 @@
+/** Allowed and refused connections of all nodes. The nodes read allowed ones only while this view is visible. */
+import { href, route, setQuery } from "../../frame/route.ts";
+import { sources } from "../../live/sources.ts";
+import { Choices, Heading } from "../../widgets/layout.tsx";
+import { Loaded } from "../../widgets/loaded.tsx";
+import { conversationsOf } from "./conversations.ts";
+import { FlowMap } from "./flow-map.tsx";
+import { FlowGaps, FlowTable } from "./flow-table.tsx";
+
+const end = "Service, container or address";
+const fields = [
+  { name: "from", title: "From", hint: end },
+  { name: "to", title: "To", hint: end },
+  { name: "port", title: "Port", hint: "any" },
+  { name: "node", title: "Node", hint: "any" },
+  { name: "network", title: "Network", hint: "any" },
+  { name: "policy", title: "Policy", hint: "any" },
+];
+
+const verdicts = [
+  { value: "", title: "All" },
+  { value: "refused", title: "Refused" },
+  { value: "allowed", title: "Allowed" },
+];
+
+export function Flows() {
+  const { query } = route.value;
+  const names = ["verdict", ...fields.map(({ name }) => name)].filter((name) => query[name]);
+  const filter = Object.fromEntries(names.map((name) => [name, query[name] ?? ""]));
+  const apply = (form: HTMLFormElement) => {
+    const data = new FormData(form);
+    setQuery(Object.fromEntries(fields.map(({ name }) => [name, String(data.get(name)).trim()])));
+  };
+  return (
+    <>
+      <Heading title="Flows" note="Recent connections of all nodes">
+        {names.length > 0 && <a href={href("flows")}>Clear filters</a>}
+        <Choices name="verdict" choices={verdicts} />
+      </Heading>
+      <form
+        class="fields"
+        onSubmit={(event) => {
+          event.preventDefault();
+          apply(event.currentTarget);
+        }}
+      >
+        {fields.map(({ name, title, hint }) => (
+          <label key={name} class={hint === end ? "field" : "field short"}>
+            {title}
+            <input
+              key={query[name]}
+              name={name}
+              defaultValue={query[name] ?? ""}
+              placeholder={hint}
+              spellcheck={false}
+              autocapitalize="none"
+            />
+          </label>
+        ))}
+        <button type="submit">Filter</button>
+      </form>
+      <Loaded feed={sources.flows(filter)} what="flows">
+        {(found) => {
+          const conversations = conversationsOf(found.flows);
+          const empty =
+            names.length > 0 ? "No recent flow matches." : "No container has opened a connection recently.";
+          return (
+            <>
+              <FlowGaps {...found} />
+              {conversations.length > 0 && <FlowMap conversations={conversations} />}
+              <FlowTable label="Flows" conversations={conversations} empty={empty} pageRows={50} />
+            </>
+          );
+        }}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,92 @@
+/** A list of problems, each with its kind, cause, age and fix, and a link to the view that shows more. */
+import { useSignal } from "@preact/signals";
+import type { FabricProblem, ProblemKind } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
+import { href } from "../../frame/route.ts";
+import { sources } from "../../live/sources.ts";
+import { Message, Output, State, Time } from "../../widgets/text.tsx";
+
+/** `view` shows the subject if `isNamed`, and otherwise a list that contains it. */
+const kinds: Readonly<Record<ProblemKind, { title: string; view?: string; isNamed?: true }>> = {
+  store: { title: "Store", view: "nodes" },
+  server: { title: "Server", view: "nodes" },
+  certificate: { title: "Certificate", view: "nodes" },
+  node: { title: "Node", view: "nodes", isNamed: true },
+  bgp: { title: "BGP session", view: "nodes" },
+  path: { title: "Cut path", view: "nodes" },
+  mtu: { title: "Small MTU", view: "nodes" },
+  link: { title: "Link", view: "datacenters" },
+  pool: { title: "Full pool", view: "networks" },
+  names: { title: "DNS" },
+  component: { title: "Component" },
+  check: { title: "Failing check", view: "services", isNamed: true },
+};
+
+/** Number of problems of one kind that are shown at first, so that one outage does not hide another. */
+const shownPerKind = 5;
+
+export function Problems({ problems }: { problems: readonly FabricProblem[] }) {
+  const groups = [...Map.groupBy(problems, ({ kind }) => kind)];
+  if (groups.length === 0) return null;
+  return (
+    <ul class="problems" aria-label="Problems">
+      {groups.map(([kind, group]) => (
+        <Group key={kind} problems={group} />
+      ))}
+    </ul>
+  );
+}
+
+function Group({ problems }: { problems: readonly FabricProblem[] }) {
+  const isOpen = useSignal(false);
+  const shown = isOpen.value ? problems : problems.slice(0, shownPerKind);
+  return (
+    <>
+      {shown.map((problem) => (
+        <Problem key={`${problem.node} ${problem.subject} ${problem.summary}`} {...problem} />
+      ))}
+      {shown.length < problems.length && (
+        <li>
+          <button type="button" class="link" onClick={() => (isOpen.value = true)}>
+            Show {count(problems.length - shown.length, "more problem")} of this kind
+          </button>
+        </li>
+      )}
+    </>
+  );
+}
+
+function Problem({ kind, subject, node, summary, fix, sinceMs, output }: FabricProblem) {
+  // A newer server may know more kinds.
+  const { title, view, isNamed } = kinds[kind] ?? { title: kind };
+  const checks = sources.fabric.value.value?.checks.failing;
+  // The subject of a node's own check is no service.
+  const hasView =
+    view !== undefined && (kind !== "check" || checks?.some(({ service }) => service === subject));
+  const link = hasView ? href(view, isNamed ? subject : "") : node && href("nodes", node);
+  return (
+    <li>
+      <div class="kind">
+        <State is="failed">{title}</State>
+        {sinceMs !== undefined && (
+          <span class="muted">
+            <Time atMs={sinceMs} as="for" />
+          </span>
+        )}
+      </div>
+      <div class="cause">
+        <strong>
+          <Message text={summary} />
+        </strong>
+        <Output text={output} />
+        {fix && (
+          <p>
+            <span class="muted">Fix: </span>
+            <Message text={fix} />
+          </p>
+        )}
+      </div>
+      {link && <a href={link}>Details</a>}
+    </li>
+  );
+}

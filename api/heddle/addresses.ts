@@ -91,6 +91,7 @@ export type NodeDetails = z.infer<typeof nodeDetails>;
 export interface ContainerFilter {
   readonly node?: string;
   readonly network?: string;
+  readonly policy?: string;
 }
 
 /** Present on servers. */
@@ -132,6 +133,12 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
       query: z.strictObject({
         node: z.string().min(1).exactOptional(),
         network: z.string().min(1).exactOptional(),
+        policy: z
+          .string()
+          .min(1)
+          .max(253)
+          .exactOptional()
+          .describe("Only containers that a policy of this name selects."),
       }),
       answers: { 200: { description: "The containers.", schema: containerList } },
       handle: async (call, { query }) => {

@@ -23,6 +23,12 @@ export const containersQuestion = z.object({
   network: z.string().exactOptional(),
 });
 
+/** Has the answer of `containersQuestion`. */
+export const selectedQuestion = containersQuestion.extend({
+  kind: z.literal("selected"),
+  policy: z.string(),
+});
+
 export const containersAnswer = z.object({
   containers: z.array(
     z.object({

@@ -97,6 +97,14 @@ test("a policy admits the containers that it names, on every host, and nobody el
   await arrives("near");
 });
 
+test("policy show names its container and counts its refusals, and policy apply takes the output", () => {
+  const shown = h2.run(h2.heddle("policy", "show", "demo/db"));
+  console.log(shown);
+  expect(shown).toMatch(new RegExp(`^# +now 1 container\\n# +\\S+ on h1 \\(${database.ip}\\b`, "m"));
+  expect(shown).toMatch(/^# refused +[1-9][\d,]* packets? in, 0 packets out/m);
+  expect(h2.run(h2.heddle("policy", "apply", "-"), { input: shown })).toBe("applied policy demo/db\n");
+});
+
 /** Lets the agents do something meanwhile, and fails if a packet of an admitted container is lost or another one gets through. */
 async function nothingChanges(meanwhile: () => Promise<void>): Promise<void> {
   const refused = () => [arrived("outsider").length, arrived("guest").length];

@@ -27,6 +27,7 @@ import {
 import type { Endpoint } from "../../../plugins/index.ts";
 import {
   type KubernetesPolicy,
+  matchesLabels,
   type NetworkPolicy,
   nodeLabels,
   nodesNetwork,
@@ -160,6 +161,16 @@ export class NodePolicies {
   async applied(): Promise<void> {
     await this.#started.promise;
     await this.#filter.update().catch(() => undefined);
+  }
+
+  /** Returns the addresses of this node's endpoints that a policy of this name selects. */
+  selectedBy(name: string): readonly Ip[] {
+    const named = this.#policies.filter((policy) => policy.name === name);
+    return this.#endpoints().flatMap(({ network, labels, ips }) =>
+      labels && named.some((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
+        ? ips
+        : [],
+    );
   }
 
   /** Nothing while there are no policies. */

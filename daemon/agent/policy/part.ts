@@ -1,6 +1,8 @@
 /** The part that applies network policies, and publishes the peer groups of this node's endpoints. */
+
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
+import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { containersPart } from "../docker/part.ts";
 import { nodePart } from "../node/part.ts";
@@ -9,8 +11,14 @@ import { PeerRegistrations } from "./peer-registrations.ts";
 
 export const policyPart = agentPart({
   name: "policies",
-  needs: { node: nodePart, connection: connectionPart, dataplane: dataplanePart, labels: containersPart },
-  open({ kernel, clock, log, teardown }, { node: { name: node }, connection, dataplane, labels }) {
+  needs: {
+    node: nodePart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+    labels: containersPart,
+    names: containerNamesPart,
+  },
+  open({ kernel, clock, log, teardown }, { node: { name: node }, connection, dataplane, labels, names }) {
     const { client, fabric, recordsChanged } = connection;
     const peers = new PeerRegistrations(node, recordsChanged);
     const policies = new NodePolicies({ node, kernel, clock, client, fabric, dataplane, labels, peers, log });
@@ -19,6 +27,10 @@ export const policyPart = agentPart({
       value: policies,
       start: () => policies.start(teardown),
       admit: (endpoint) => policies.admit(endpoint),
+      answers: {
+        selected: async (json) =>
+          (await import("./selected-containers.ts")).answerSelected(json, policies, names),
+      },
       records: () => peers.records(),
       status: async () => [...policies.components(), ...(await policies.segmentComponents())],
     };

@@ -91,11 +91,11 @@ function outsidePools(registry: RegistryReads, ip: Ip): Holder {
   return host ? { kind: "node", node: host.name } : { kind: "outside" };
 }
 
-async function listContainers(sources: AddressSources, { node, network }: ContainerFilter) {
+async function listContainers(sources: AddressSources, { node, network, policy }: ContainerFilter) {
   const only = node === undefined ? undefined : knownNode(sources.registry, node).name;
   const holders = new Set((await claimsIn(sources.pools, network)).map((claim) => claim.node));
   const nodes = [...holders].filter((name) => only === undefined || name === only).sort();
-  const question = { kind: "containers", ...(network !== undefined && { network }) };
+  const question = { kind: policy === undefined ? "containers" : "selected", network, policy };
   const outcomes = await askNodes(sources, nodes, question, containersAnswer);
   return {
     containers: outcomes.flatMap((outcome) =>

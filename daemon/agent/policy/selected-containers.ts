@@ -1,0 +1,18 @@
+/** Answers a server's question for the containers that a policy selects. Only their node knows their labels. */
+import { selectedQuestion } from "../../process/address-messages.ts";
+import { readMessage } from "../connection/questions.ts";
+import { answerContainers } from "../containers/address-answers.ts";
+import type { ContainerNames } from "../containers/container-names.ts";
+import type { NodePolicies } from "./node-policies.ts";
+
+/** @throws CONTROL_PROTOCOL */
+export function answerSelected(
+  json: string,
+  policies: Pick<NodePolicies, "selectedBy">,
+  names: Pick<ContainerNames, "leases">,
+): string {
+  const { network, policy } = readMessage(selectedQuestion, json);
+  const selected = new Set(policies.selectedBy(policy));
+  const leases = () => names.leases().filter(({ ip }) => selected.has(ip));
+  return JSON.stringify(answerContainers(JSON.stringify({ kind: "containers", network }), { leases }));
+}

@@ -99,10 +99,16 @@ test("a policy admits the containers that it names, on every host, and nobody el
 
 test("policy show names its container and counts its refusals, and policy apply takes the output", () => {
   const shown = h2.run(h2.heddle("policy", "show", "demo/db"));
-  console.log(shown);
   expect(shown).toMatch(new RegExp(`^# +now 1 container\\n# +\\S+ on h1 \\(${database.ip}\\b`, "m"));
   expect(shown).toMatch(/^# refused +[1-9][\d,]* packets? in, 0 packets out/m);
   expect(h2.run(h2.heddle("policy", "apply", "-"), { input: shown })).toBe("applied policy demo/db\n");
+});
+
+test("service show names the container at the address of an instance", async () => {
+  h2.run(h2.heddle("service", "register", "--name", "db", "--address", database.ip));
+  await expect
+    .poll(() => h2.tryRun(h2.heddle("service", "show", "db")).stdout)
+    .toMatch(/^ +container +\S+-h1-c0$/m);
 });
 
 /** Lets the agents do something meanwhile, and fails if a packet of an admitted container is lost or another one gets through. */

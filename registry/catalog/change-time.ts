@@ -18,7 +18,8 @@ export function withChangeTime(
 }
 
 /** Returns the record as its agent knows it. */
-export function withoutChangeTime({ changedAtMs: _, ...check }: CheckRecord): CheckRecord {
+export function withoutChangeTime(stored: CheckRecord): CheckRecord {
+  const { changedAtMs: _, ...check } = stored;
   return check;
 }
 

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import { Slots } from "../base/queue/index.ts";
 import { assertRunnable } from "./assert-runnable.ts";
 import { type AliasSource, type Check, isManual, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, healthLimits } from "./limits.ts";
@@ -12,7 +13,6 @@ import { clipText } from "./probes/output.ts";
 import type { CheckStatus, ContainerExec } from "./probes/probe.ts";
 import { probeTypeOf } from "./probes/probe-types.ts";
 import { type CheckEnvironment, type Resumed, RunningCheck } from "./running-check.ts";
-import { Slots } from "./slots.ts";
 
 export interface HealthRunnerOptions {
   readonly clock: Clock;

@@ -7,11 +7,11 @@
  * agent's downtime. Each check has at most one run in progress.
  */
 import type { Clock, Timer } from "../base/clock/index.ts";
+import type { Slots } from "../base/queue/index.ts";
 import { type AliasSource, type Check, isTimed, type StatusSink } from "./check.ts";
 import { type HealthLimits, probeTimeoutMs, scriptTimeoutMs, timerMaxMs } from "./limits.ts";
 import type { CheckStatus, ContainerExec } from "./probes/probe.ts";
 import { probeTypeOf, runProbe, type TimedProbe } from "./probes/probe-types.ts";
-import type { Slots } from "./slots.ts";
 import {
   initialStatus,
   type StatusInput,

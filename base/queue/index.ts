@@ -1,3 +1,4 @@
 /** Queues of asynchronous tasks. */
 export { KeyedQueue } from "./keyed-queue.ts";
 export { Quota } from "./quota.ts";
+export { Slots } from "./slots.ts";

@@ -14,9 +14,17 @@ import { ago } from "../../base/text/index.ts";
 import { openFilesLimit } from "../../host/index.ts";
 import { resourceLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
+import type { OpenPart, ProcessContext } from "./part.ts";
 import { runningProcesses } from "./pid-file.ts";
 
-export class DescriptorWatch {
+/** Opens the part "descriptors" of an agent or a server. */
+export function openDescriptorWatch({ clock, log, teardown }: ProcessContext): OpenPart<undefined> {
+  const watch = new DescriptorWatch(clock, log);
+  teardown.add("descriptors", () => watch.close());
+  return { status: () => watch.components() };
+}
+
+class DescriptorWatch {
   readonly #clock: Clock;
   readonly #log: Log;
   #timer: Timer | undefined;

@@ -12,8 +12,9 @@ import {
   type Ip,
   ipToBigInt,
 } from "../../base/addr/index.ts";
-import { isFabricError } from "../../base/errors/index.ts";
+import { partitionPoint } from "../../base/search/index.ts";
 import type { Kernel, RoutePath } from "../../kernel/index.ts";
+import { chosenRoute } from "../../kernel/index.ts";
 
 type PathSource = Pick<Kernel, "routeTo" | "routes" | "rules">;
 
@@ -27,9 +28,9 @@ export async function lookUpPaths(
 ): Promise<void> {
   for (const group of ips.length > sampleSize ? await groupByRoute(kernel, ips) : [ips]) {
     const sample = group.slice(0, sampleSize);
-    for (const ip of sample) paths.set(ip, await pathTo(kernel, ip));
+    for (const ip of sample) paths.set(ip, await chosenRoute(kernel, ip));
     const shared = sharedPath(sample.map((ip) => paths.get(ip)));
-    for (const ip of group.slice(sampleSize)) paths.set(ip, shared ?? (await pathTo(kernel, ip)));
+    for (const ip of group.slice(sampleSize)) paths.set(ip, shared ?? (await chosenRoute(kernel, ip)));
   }
 }
 
@@ -60,21 +61,5 @@ function edgesOf(prefix: Cidr): readonly bigint[] {
 }
 
 function countUpTo(sorted: readonly bigint[], value: bigint): number {
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((sorted[middle] ?? 0n) <= value) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
-async function pathTo(kernel: PathSource, ip: Ip): Promise<RoutePath | undefined> {
-  try {
-    return await kernel.routeTo(ip);
-  } catch (error) {
-    if (isFabricError(error, "KERNEL_REFUSED")) return undefined;
-    throw error;
-  }
+  return partitionPoint(sorted, (each) => each <= value);
 }

@@ -1,5 +1,6 @@
 /** Probes of the mesh: JSON, padded with spaces where the size of the packet matters. Other packets are ignored. */
 import { isIp, parseIp } from "../../base/addr/index.ts";
+import { parseJson } from "../../base/text/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import { probeBytesMin } from "./mtu-search.ts";
 
@@ -31,7 +32,7 @@ export function encodeMessage(message: MeshMessage): Uint8Array {
 }
 
 export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
-  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt } = fieldsOf(parse(payload));
+  const { kind, from, to, nonce, sentAtMs, relay, bytes, seenAt } = fieldsOf(parseJson(payload));
   if ((kind !== "ping" && kind !== "pong") || typeof sentAtMs !== "number") return undefined;
   if (!isText(from) || !isText(to) || !isText(nonce)) return undefined;
   const { ip, port } = fieldsOf(seenAt);
@@ -45,14 +46,6 @@ export function decodeMessage(payload: Uint8Array): MeshMessage | undefined {
     ...(isWithin(bytes, probeBytesMin, kind === "ping" ? payload.length + headerBytes : 65_535) && { bytes }),
     ...(isText(ip) && isIp(ip) && isWithin(port, 1, 65_535) && { seenAt: { ip: parseIp(ip), port } }),
   };
-}
-
-function parse(payload: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(payload).toString());
-  } catch {
-    return undefined;
-  }
 }
 
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {

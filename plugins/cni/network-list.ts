@@ -4,6 +4,7 @@
  * plugin and additions was edited by an operator.
  */
 import * as z from "zod";
+import { parseJson } from "../../base/text/index.ts";
 import { pluginType } from "./config.ts";
 import type { CniVersion } from "./version.ts";
 
@@ -61,12 +62,4 @@ export function ownerOfList(content: Uint8Array): Owner {
 export function networkNameIn(content: Uint8Array): string | undefined {
   const value = parseJson(content);
   return anyList.safeParse(value).data?.name ?? single.safeParse(value).data?.name;
-}
-
-function parseJson(content: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(content).toString());
-  } catch {
-    return undefined;
-  }
 }

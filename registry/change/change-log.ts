@@ -8,6 +8,7 @@
  * does not count as lag. Cost: each change looks up the prefixes of sleeping cursors, once per distinct length.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { partitionPoint } from "../../base/search/index.ts";
 import { PrefixTable } from "../wait/prefix-table.ts";
 import type { Change, ChangeBatch } from "./change.ts";
 
@@ -120,14 +121,7 @@ export class ChangeLog {
 
   /** Index of the first batch at or after `revision`. */
   #indexOf(revision: number): number {
-    let low = this.#head;
-    let high = this.#batches.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#batches[middle] as ChangeBatch).revision < revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#batches, (batch) => batch.revision < revision, this.#head);
   }
 
   #trim(): void {

@@ -3,6 +3,7 @@
  * moves one chunk instead of the whole set: adding to 100,000 keys costs two binary searches and one short move. The
  * order is that of JavaScript strings (UTF-16 code units), in which all keys with a prefix are adjacent.
  */
+import { lowerBound, partitionPoint } from "../../base/search/index.ts";
 
 const chunkMax = 512;
 
@@ -69,15 +70,7 @@ export class OrderedKeys {
 
   /** Index of the first chunk whose last key is ≥ `key`; the number of chunks if there is none. */
   #chunkFor(key: string): number {
-    let low = 0;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const last = this.#chunks[middle]?.at(-1) as string;
-      if (last < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#chunks, (chunk) => (chunk.at(-1) as string) < key);
   }
 }
 
@@ -93,15 +86,4 @@ export function prefixEnd(prefix: string): string | undefined {
 /** Sorted insertions, as in a first load, leave full chunks behind; others leave halves. */
 function splitAt(position: number, length: number): number {
   return position === length - 1 ? length - 1 : length >>> 1;
-}
-
-function lowerBound(chunk: readonly string[], key: string): number {
-  let low = 0;
-  let high = chunk.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((chunk[middle] as string) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -6,6 +6,8 @@
  * `children[i - 1]`.
  * Cost at 100,000 keys (4 levels of ≤ 32): about 1 µs per get or put; a range costs its length.
  */
+import { lowerBound } from "../../base/search/index.ts";
+
 const nodeMax = 32;
 const nodeMin = 8;
 /** Size of the left node after a split: keys written in order fill nodes to 7/8 instead of leaving them half empty. */
@@ -94,18 +96,6 @@ function chunks<T>(list: readonly T[]): T[][] {
   const parts: T[][] = [];
   for (let start = 0; start < list.length; start += nodeFill) parts.push(list.slice(start, start + nodeFill));
   return parts;
-}
-
-/** Index of the first key ≥ `key`. */
-function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] as string) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Index of the child that can contain `key`. */

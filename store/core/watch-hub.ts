@@ -6,6 +6,7 @@
  * order, or ends with an error. Revisions rise, with gaps where an engine also serves other clients.
  */
 import { FabricError } from "../../base/errors/index.ts";
+import { partitionPoint } from "../../base/search/index.ts";
 import type { StoreEvent, WatchBatch } from "../store.ts";
 import { itemBytes, type StoreLimits } from "./limits.ts";
 import { RevisionWaiters } from "./revision-waiters.ts";
@@ -157,14 +158,7 @@ export class WatchHub {
 
   /** Index of the first batch at or after the revision. */
   #indexOf(revision: number): number {
-    let low = this.#head;
-    let high = this.#history.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#history[middle] as WatchBatch).revision < revision) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#history, (batch) => batch.revision < revision, this.#head);
   }
 
   /** Returns the revision to read next: that of the batch that woke it, or `quiet` when it must end. */

@@ -7,6 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import * as z from "zod";
+import { parseJson } from "../../../base/text/index.ts";
 import type { SnapshotRecord } from "../../../registry/index.ts";
 import type { ByteStream } from "../../http/request.ts";
 import {
@@ -94,9 +95,5 @@ class LineReader {
 }
 
 function read<T extends z.ZodType>(schema: T, line: Buffer): z.output<T> | undefined {
-  try {
-    return schema.safeParse(JSON.parse(line.toString("utf8"))).data;
-  } catch {
-    return undefined;
-  }
+  return schema.safeParse(parseJson(line.toString("utf8"))).data;
 }

@@ -11,6 +11,7 @@ import {
   hostCidr,
   ipToBigInt,
 } from "../../../base/addr/index.ts";
+import { partitionPoint } from "../../../base/search/index.ts";
 import type { ClientLocation } from "../../../dns/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 
@@ -43,7 +44,7 @@ export class ClientLocations {
     let zone: string | undefined;
     let nodes = 0;
     let zones = 0;
-    for (let at = countUpTo(table, last) - 1; at >= 0; at--) {
+    for (let at = partitionPoint(table, ({ first }) => first <= last) - 1; at >= 0; at--) {
       const entry = table[at];
       if (!entry || entry.reach < first || (nodes > 1 && zones > 1)) break;
       if (entry.last < first) continue;
@@ -73,16 +74,4 @@ function tableOf({ nodes, prefixes }: FabricView, family: 4 | 6): PrefixEntry[] 
 function rangeOf(cidr: Cidr): { readonly first: bigint; readonly last: bigint } {
   const first = ipToBigInt(cidrFirst(cidr));
   return { first, last: first + addressCount(cidr) - 1n };
-}
-
-/** Returns how many entries start at or before the number. */
-function countUpTo(table: readonly PrefixEntry[], number: bigint): number {
-  let low = 0;
-  let high = table.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((table[middle]?.first ?? 0n) <= number) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -4,7 +4,7 @@ import { isFabricError } from "../../../base/errors/index.ts";
 import { serviceAddressesView, serviceRangesItem } from "../../../control/index.ts";
 import { plannedUndo, serviceRangesName, systemHost, undoFixes, yieldTo } from "../../../host/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import { DescriptorWatch } from "../../process/descriptor-watch.ts";
+import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
@@ -85,11 +85,6 @@ function countNftChanges(kernel: Kernel): number | undefined {
 
 export const descriptorsPart = agentPart({
   name: "descriptors",
-  open({ server, clock, log, teardown }) {
-    // A server in the same process has this watch already.
-    if (server) return {};
-    const watch = new DescriptorWatch(clock, log);
-    teardown.add("descriptors", () => watch.close());
-    return { status: () => watch.components() };
-  },
+  // A server in the same process has this watch already.
+  open: (context) => (context.server ? {} : openDescriptorWatch(context)),
 });

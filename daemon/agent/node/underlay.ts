@@ -12,9 +12,10 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import { familyOf, type Ip, isLinkLocal, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import type { Kernel, RoutePath } from "../../../kernel/index.ts";
+import type { Kernel } from "../../../kernel/index.ts";
+import { chosenRoute } from "../../../kernel/index.ts";
 import type { Log } from "../../process/log.ts";
 import { hostChangeLimits } from "./limits.ts";
 import { chooseUnderlay, isTunnel, type UnderlayChoice } from "./underlay-choice.ts";
@@ -163,8 +164,8 @@ export class NodeUnderlay {
 async function observe(kernel: Kernel, current: readonly Ip[]): Promise<UnderlayChoice> {
   // Documentation addresses represent any external host; nothing is sent to them.
   const [v4, v6, addresses, links] = await Promise.all([
-    pathTo(kernel, parseIp("192.0.2.1")),
-    pathTo(kernel, parseIp("2001:db8::1")),
+    chosenRoute(kernel, parseIp("192.0.2.1")),
+    chosenRoute(kernel, parseIp("2001:db8::1")),
     kernel.addresses(),
     kernel.links(),
   ]);
@@ -176,13 +177,4 @@ async function observe(kernel: Kernel, current: readonly Ip[]): Promise<Underlay
   const routes = isTunnelled ? await kernel.routes({ table: mainTable }) : [];
   const paths = { ...(v4 && { 4: v4 }), ...(v6 && { 6: v6 }) };
   return chooseUnderlay({ links, addresses, routes, paths }, current);
-}
-
-async function pathTo(kernel: Kernel, target: Ip): Promise<RoutePath | undefined> {
-  try {
-    return await kernel.routeTo(target);
-  } catch (error) {
-    if (isFabricError(error, "KERNEL_REFUSED")) return undefined;
-    throw error;
-  }
 }

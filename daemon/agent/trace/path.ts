@@ -1,8 +1,8 @@
 /** Reads how this node sends packets to an address: the desired entries beside the kernel's, and the route that Linux chooses. */
 
 import { type Cidr, cidrContains, familyOf, type Ip, parseCidr } from "../../../base/addr/index.ts";
-import { isFabricError } from "../../../base/errors/index.ts";
-import type { Kernel, Link, RoutePath } from "../../../kernel/index.ts";
+import type { Kernel, Link } from "../../../kernel/index.ts";
+import { chosenRoute } from "../../../kernel/index.ts";
 import { type Comparison, fabricMtu, pathEntries, underlayMtu } from "../../../overlay/index.ts";
 import type { NodePath } from "../dataplane/node-paths.ts";
 import type { PathFacts } from "./facts.ts";
@@ -63,16 +63,6 @@ export async function readPath(ip: Ip, sources: PathSources): Promise<SourcedPat
     mtu: planned.kind === "vxlan" ? fabricMtu(underlay, compared.self.underlay) : underlay,
     ...(problem && { problem: problem.message }),
   };
-}
-
-/** Returns undefined if Linux has no route. */
-export async function chosenRoute(kernel: PathSources["kernel"], ip: Ip): Promise<RoutePath | undefined> {
-  try {
-    return await kernel.routeTo(ip);
-  } catch (error) {
-    if (isFabricError(error, "KERNEL_REFUSED")) return undefined;
-    throw error;
-  }
 }
 
 /** Returns undefined before Linux had to resolve the neighbour. */

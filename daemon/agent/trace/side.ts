@@ -2,7 +2,7 @@
 
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { HostView } from "../../../host/index.ts";
-import type { Kernel } from "../../../kernel/index.ts";
+import { chosenRoute, type Kernel } from "../../../kernel/index.ts";
 import {
   backendOf,
   hasSegment,
@@ -27,7 +27,6 @@ import {
   sendBurst,
   traceProbeMs,
 } from "./live.ts";
-import { chosenRoute } from "./path.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
 import { findTarget, type TargetSources } from "./target.ts";
 

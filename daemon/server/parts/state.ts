@@ -5,7 +5,7 @@ import { gatheringMark, PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
 import { isShared, openStore } from "../../../store/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
-import { DescriptorWatch } from "../../process/descriptor-watch.ts";
+import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { WriteWatch } from "../../process/write-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
 import { NodeReports } from "../reports/node-reports.ts";
@@ -34,14 +34,7 @@ export const storePart = serverPart({
   },
 });
 
-export const descriptorsPart = serverPart({
-  name: "descriptors",
-  open({ clock, log, teardown }) {
-    const watch = new DescriptorWatch(clock, log);
-    teardown.add("descriptors", () => watch.close());
-    return { status: () => watch.components() };
-  },
-});
+export const descriptorsPart = serverPart({ name: "descriptors", open: openDescriptorWatch });
 
 export const registryPart = serverPart({
   name: "registry",

@@ -3,6 +3,7 @@
  * engine's clock. Everything else comes from inspections, so a lost or changed event does no harm.
  */
 import * as z from "zod";
+import { parseJson } from "../../../base/text/index.ts";
 
 export interface EngineEvent {
   readonly containerId: string;
@@ -28,7 +29,7 @@ const eventSchema = z.object({
 
 /** Undefined for an irrelevant or unreadable line. */
 export function parseEvent(line: string): EngineEvent | undefined {
-  const parsed = eventSchema.safeParse(readJson(line));
+  const parsed = eventSchema.safeParse(parseJson(line));
   if (!parsed.success) return undefined;
   const { Type: type, Action: action, Actor: actor, timeNano } = parsed.data;
   const containerId = type === "network" ? actor.Attributes?.["container"] : actor.ID;
@@ -40,12 +41,4 @@ export function parseEvent(line: string): EngineEvent | undefined {
     ...(action === "kill" && Number.isInteger(signal) && { signal }),
     atMs: timeNano / 1e6,
   };
-}
-
-function readJson(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
 }

@@ -4,6 +4,8 @@
  * write up to that time. DNS reports the age by an Extended DNS Error (RFC 8914; docs/guides/dns.md, "When an answer
  * may be old"), HTTP by X-Consul-KnownLeader and X-Consul-LastContact.
  */
+
+import { partitionPoint } from "../../../../base/search/index.ts";
 import type { Writing } from "./beacon.ts";
 
 export type Claim =
@@ -80,13 +82,6 @@ export class History {
    */
   firstMissedMs(value: number): number | undefined {
     if (this.#lost.has(value)) return undefined;
-    let low = 0;
-    let high = this.#writings.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#writings[middle]?.value ?? 0) > value) high = middle;
-      else low = middle + 1;
-    }
-    return this.#writings[low]?.ackedMs;
+    return this.#writings[partitionPoint(this.#writings, (writing) => writing.value <= value)]?.ackedMs;
   }
 }

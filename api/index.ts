@@ -2,11 +2,8 @@
 
 export { everybody, type RightsSource, type ServerAcl, secretOfRequest } from "./access/access.ts";
 export { seesCheck } from "./access/guarded-reads.ts";
-export { loginLimits } from "./access/login/verifier.ts";
 export type { AgentBackend, SelfInfo } from "./agent/agent-backend.ts";
 export type { ApiOptions } from "./api-options.ts";
-export { fanoutLimits } from "./blocking/limits.ts";
-export { waitDefaultMs, waitMaxMs } from "./blocking/long-polls.ts";
 export { BlockingRead } from "./client/blocking-read.ts";
 export {
   type ApiAddress,
@@ -14,27 +11,20 @@ export {
   type ApiClientOptions,
   assertDone,
   type ClientResponse,
-  clientTimeoutMs,
   parseApiAddress,
 } from "./client/client.ts";
 export type { ClientTls } from "./client/client-tls.ts";
 export {
   type DefinitionFile,
-  definitionDepthMax,
   type FileDefinition,
   locatedError,
   readDefinitions,
 } from "./consul/body/definition-file.ts";
-export { readCheck, readService } from "./consul/body/service-body.ts";
-export { filterCharsMax, filterDepthMax } from "./consul/filter/expression.ts";
+export { filterDepthMax } from "./consul/filter/expression.ts";
 export type { MesosBackend } from "./consul/mesos-backend.ts";
-export { agentStreamsMax } from "./consul/operator/agent-streams.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
-export { type LogEntry, logQueueBytesMax } from "./consul/routes/monitor.ts";
-export { profileSecondsMax } from "./consul/routes/profile.ts";
-export { txnBytesMax } from "./consul/routes/txn.ts";
-export { packSnapshot, snapshotBytesMax, unpackSnapshot } from "./consul/snapshot/archive.ts";
-export { warningsMax } from "./consul/warnings.ts";
+export type { LogEntry } from "./consul/routes/monitor.ts";
+export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export { createApi } from "./create-api.ts";
 export type {
   AddressBackend,
@@ -44,8 +34,6 @@ export type {
   NodeDetails,
 } from "./heddle/addresses.ts";
 export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
-export { needsMax } from "./heddle/discover.ts";
-export { heartbeatMs, streamsMax } from "./heddle/event-stream.ts";
 export type {
   AuthorityBackend,
   AuthorityStatus,
@@ -54,7 +42,6 @@ export type {
   FabricBackend,
   JoinTokenInfo,
   LocalBackend,
-  NewJoinToken,
   ProcessStatus,
   RecoveryBackend,
   RecoveryReport,
@@ -99,22 +86,14 @@ export {
   traceEndShape,
   traceHopShape,
 } from "./heddle/trace.ts";
-export { BodyFields, bodyDepthMax } from "./http/body-fields.ts";
 export type { CertificateSource, ServingCertificate } from "./http/certificate-source.ts";
 export { guardHost, guardPosts } from "./http/host-guard.ts";
-export {
-  defaultHttpLimits,
-  type HttpAddress,
-  type HttpLimits,
-  HttpServer,
-  type HttpServerOptions,
-} from "./http/index.ts";
+export { defaultHttpLimits, type HttpLimits, HttpServer } from "./http/index.ts";
 export { clientAddressHeader } from "./http/origin.ts";
 export {
   type ApiHandler,
   type ApiRequest,
   type ApiResponse,
-  type ByteStream,
   isByteStream,
   isStreamed,
 } from "./http/request.ts";

@@ -13,29 +13,21 @@ export { ControlClient } from "./agent/control-client.ts";
 export { forwardWithoutSession } from "./agent/own-channel.ts";
 export type { RegistrationSource } from "./agent/registration-sync.ts";
 export { reportDeparture } from "./agent/report-departure.ts";
-export { type CachedView, storeViewCache, type ViewCache } from "./agent/view-cache.ts";
+export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
 export * from "./federation/index.ts";
 export { isSocket } from "./grpc/address.ts";
-export { grpcLimits } from "./grpc/limits.ts";
 export {
   type ByteStream,
-  type ForwardedRequest,
   type ForwardedResponse,
   type HttpHandler,
   type HttpHeaderField,
   type HttpStreamHandler,
   partsOf,
-  type StreamedRequest,
   type StreamedResponse,
 } from "./http-exchange.ts";
-export {
-  type ControlClientLimits,
-  type ControlServerLimits,
-  controlClientLimits,
-  controlServerLimits,
-} from "./limits.ts";
+export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
 export * from "./release/index.ts";
 export type { PoolService } from "./server/calls/pool-service.ts";
 export {
@@ -44,7 +36,6 @@ export {
   type ControlServerOptions,
 } from "./server/control-server.ts";
 export type { ReceivedReport } from "./server/session/session-events.ts";
-export type { ViewFeed, ViewSink, ViewSource } from "./server/views/view-source.ts";
 export {
   AgentTrust,
   type AgentTrustEvent,
@@ -60,10 +51,7 @@ export {
   type ServingNames,
   stepOf,
   type TokenRecord,
-  type TokenSpec,
-  type TrustLimits,
   type TrustSummary,
-  tlsListenerLimits,
   trustedAuthorities,
   trustLimits,
   waitedFor,
@@ -72,7 +60,6 @@ export {
   authoritiesItem,
   type BalancedInstanceItem,
   type BalancedServiceItem,
-  type CheckBrief,
   fabricView,
   type KeyViewItem,
   type NodeListItem,

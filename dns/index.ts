@@ -26,7 +26,7 @@ export type { DnsStats } from "./counters.ts";
 export type { ExplainedInstance, ExplainQuestion, Explanation } from "./explain/index.ts";
 export { LoopWatch, parseForwardZone, parseNameServer } from "./forward/index.ts";
 export { knownNamingSchemes } from "./known-naming-schemes.ts";
-export { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
+export { dnsLimitDefaults } from "./limits.ts";
 export { MesosDirectory, type MesosDirectoryOptions } from "./mesos/index.ts";
 export type { FabricServer, NamingCatalog } from "./naming/index.ts";
 export type { DnsServerOptions, ForwardOptions, NamingOptions, TlsOptions } from "./options.ts";

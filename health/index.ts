@@ -1,13 +1,6 @@
 /** Health checks of a node: the check definitions, and the runner that maintains their status. */
-export type {
-  AliasProbe,
-  AliasSource,
-  Check,
-  CheckDefinition,
-  CheckProbe,
-  StatusSink,
-} from "./check.ts";
-export { HealthRunner, type HealthRunnerOptions } from "./health-runner.ts";
-export { type HealthLimits, healthLimits, probeTimeoutMs, scriptTimeoutMs } from "./limits.ts";
+export type { AliasProbe, AliasSource, CheckDefinition, CheckProbe, StatusSink } from "./check.ts";
+export { HealthRunner } from "./health-runner.ts";
+export { healthLimits } from "./limits.ts";
 export type { CheckStatus, ContainerExec } from "./probes/probe.ts";
 export { probeFields, selectedProbes } from "./probes/probe-types.ts";

@@ -21,12 +21,9 @@ export type {
 export {
   type AttachedEndpoint,
   type ContainerRouting,
-  churnLimits,
   type DefaultRoute,
   type DetachTarget,
   type EndpointSpec,
-  type LinkReaperLimits,
-  linkReaperDefaults,
   prefixOf,
   type Segment,
   withdrawEndpoint,
@@ -49,7 +46,7 @@ export {
   routeProtocol,
   vxlanDevice,
 } from "./entry/index.ts";
-export { FlowSweeper, flowLimits, purgeFlows, type RemoteRelease } from "./flows/index.ts";
+export { FlowSweeper, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
 export {
   type MonitoredFabric,
@@ -69,18 +66,10 @@ export {
   samplingLimits,
 } from "./nft/index.ts";
 export { kernelHasIpv6 } from "./observed/index.ts";
-export {
-  answerLogGroup,
-  type PathChoice,
-  type PathReport,
-  type PathWithHistory,
-  pathDefaults,
-  pathHistoryMax,
-} from "./path/index.ts";
+export { answerLogGroup, type PathChoice, type PathReport, type PathWithHistory } from "./path/index.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
 export {
   type FilterInput,
-  filterRetryMs,
   groupsOf,
   indexGroups,
   type PolicyEndpoint,
@@ -90,17 +79,11 @@ export {
 } from "./policy/index.ts";
 export type { Problem } from "./problem.ts";
 export {
-  attachmentsMaxDefault,
   type Comparison,
   floodPath,
-  type NodePlan,
-  type PaceLimits,
-  paceDefaults,
   Reconciler,
-  type ReconcilerLimits,
   type ReconcilerStatus,
   type RollbackTarget,
-  reconcilerDefaults,
   rollBackKernel,
 } from "./reconcile/index.ts";
 export {
@@ -110,7 +93,6 @@ export {
   type ServiceAddress,
   ServiceBalancer,
   type ServiceTarget,
-  serviceSlots,
 } from "./service-addresses/index.ts";
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";

@@ -22,8 +22,7 @@ export {
 export type { AclReads } from "./acl/acl-state.ts";
 export { AclSweeper } from "./acl/acl-sweeper.ts";
 export { AclWriter, type TokenSpec } from "./acl/acl-writer.ts";
-export { allRights, hasExpired, noRights, Rights, type RightsSpec } from "./acl/rights.ts";
-export type { Access, Resource } from "./acl/rule.ts";
+export { allRights, hasExpired, noRights, Rights } from "./acl/rights.ts";
 export {
   canonicalNodeName,
   catalogNodeName,
@@ -35,7 +34,7 @@ export {
 export type { TableWriter } from "./acl/table-writer.ts";
 export { policyTemplate, policyTemplates, syntheticPolicy } from "./acl/templates.ts";
 export { expandToken, isValidToken, TokenRights, unknownSecret } from "./acl/token-rights.ts";
-export { type AgentDelta, AgentState, type AgentStateOptions } from "./agent/agent-state.ts";
+export { type AgentDelta, AgentState } from "./agent/agent-state.ts";
 export {
   type AgentLimits,
   type CheckDefinition,
@@ -44,17 +43,11 @@ export {
   type ServiceDefinition,
 } from "./agent/definition.ts";
 export { withoutChangeTime } from "./catalog/change-time.ts";
-export { derivedNodeId, type NodeSpec, planNode } from "./catalog/plan-node.ts";
+export { derivedNodeId, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
 export { cleanAddress, cleanName, dnsNameWarning, isDnsLabel } from "./catalog/typed-names.ts";
-export {
-  type Change,
-  type ChangeAction,
-  type ChangeBatch,
-  type ChangeSubject,
-  changePath,
-} from "./change/change.ts";
+export { type Change, type ChangeBatch, type ChangeSubject, changePath } from "./change/change.ts";
 export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
 export { checkSchema, nodeSchema, serviceSchema } from "./codec.ts";
 export { type Coordinate, coordinateDimensions, distanceSeconds } from "./coordinate/coordinate.ts";
@@ -66,7 +59,7 @@ export {
   historyVersionsDefault,
   type KvVersion,
 } from "./history/history-model.ts";
-export { HistoryPruner, type HistoryPrunerOptions } from "./history/history-pruner.ts";
+export { HistoryPruner } from "./history/history-pruner.ts";
 export { kvAt } from "./history/history-writer.ts";
 export {
   assertNoRegistrarMeta,
@@ -79,20 +72,15 @@ export {
 export {
   catalogPrefix,
   checkKey,
-  checksPrefix,
-  kvKey,
   kvPrefix,
   liveKey,
   livePrefix,
   networkPoliciesPrefix,
-  nodeChecksPrefix,
   nodeKey,
-  nodeServicesPrefix,
   nodesPrefix,
   queriesPrefix,
   serviceAddressPrefix,
   serviceKey,
-  servicesPrefix,
 } from "./keys.ts";
 export { expireKeys } from "./kv/expire-keys.ts";
 export { registryLimits } from "./limits.ts";
@@ -106,13 +94,11 @@ export {
   containerNameKind,
   containerServiceName,
   type EventEntry,
-  type EventRecord,
   type ExternalProbe,
   type FabricIdentity,
   type Indexes,
   isMaintenanceCheck,
   type KvEntry,
-  type KvRecord,
   type Locality,
   livenessCheckId,
   type NamedPort,
@@ -123,18 +109,15 @@ export {
   primaryNameTag,
   type QueryEntry,
   type QueryRecord,
-  type QueryTemplate,
   type Release,
   type ServiceEntry,
   type ServiceInstance,
   type ServiceRecord,
   type SessionBehavior,
   type SessionEntry,
-  type SessionRecord,
   serviceMaintenancePrefix,
   type TaggedAddress,
   unknownAddress,
-  type Weights,
   worstStatus,
 } from "./model.ts";
 export { NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
@@ -142,19 +125,17 @@ export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
 export { placeQuery } from "./query/query-failover.ts";
-export { queryTopic, runQuery, selectInstances } from "./query/run-query.ts";
-export type { RegistryChange, RegistryReads, RegistryStatus, StoreContact } from "./reads.ts";
+export { queryTopic, runQuery } from "./query/run-query.ts";
+export type { RegistryReads } from "./reads.ts";
 export { LinearRegex } from "./regex/linear-regex.ts";
-export { Registry, type RegistryOptions } from "./registry.ts";
-export { RegistryWriter, type RegistryWriterOptions } from "./registry-writer.ts";
+export { Registry } from "./registry.ts";
+export { RegistryWriter } from "./registry-writer.ts";
 export { isResourcePath, providesMeta } from "./resource/resource-paths.ts";
 export { AutopilotSettings } from "./servers/autopilot-settings.ts";
 export { ServerPresence } from "./servers/server-presence.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export {
   AddressAssigner,
-  type BalancedInstance,
-  type BalancedService,
   balancedService,
   drawServiceRanges,
   withVirtualTag,
@@ -178,6 +159,6 @@ export { canonicalUuid, isUuid } from "./uuid.ts";
 export { type Topic, topicKey } from "./wait/topic.ts";
 export type { Waiter } from "./wait/waiters.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
-export { type RelayList, readRelayList, relayListKey } from "./wireguard/relay-list.ts";
+export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
-export type { KvPutOptions, KvWriteResult, NodeSync, RegistryWrites, WriteResult } from "./writes.ts";
+export type { NodeSync, RegistryWrites } from "./writes.ts";

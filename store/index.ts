@@ -1,16 +1,14 @@
 /** The store: its contract, its engines, and `openStore`, which opens one from a specification. */
-export type { ConsulStore, ConsulStoreOptions } from "./consul/consul-store.ts";
-export { type ConsulLimits, consulLimits } from "./consul/limits.ts";
+export { consulLimits } from "./consul/limits.ts";
 export { defaultStoreLimits, type StoreLimits } from "./core/limits.ts";
 export type { StoreOptions } from "./core/options.ts";
 export { inParts } from "./core/replacement.ts";
 export { RevisionWaiters } from "./core/revision-waiters.ts";
-export type { RollbackOptions } from "./core/rollback.ts";
 export { SharedRound } from "./core/shared-round.ts";
-export { Election, type ElectionOptions, electionTtlMs, type Work } from "./election.ts";
-export { defaultStorePrefix, type EngineAccess } from "./engine-access.ts";
-export type { EtcdStore, EtcdStoreOptions } from "./etcd/etcd-store.ts";
-export { type EtcdLimits, etcdLimits } from "./etcd/limits.ts";
+export { Election, type Work } from "./election.ts";
+export type { EngineAccess } from "./engine-access.ts";
+export type { EtcdStore } from "./etcd/etcd-store.ts";
+export { etcdLimits } from "./etcd/limits.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
 export { isShared, openStore } from "./open-store.ts";
 export { PrefixMirror } from "./prefix-mirror.ts";

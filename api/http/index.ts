@@ -1,3 +1,3 @@
 /** Public API of the HTTP listener. */
-export { type HttpAddress, HttpServer, type HttpServerOptions } from "./http-server.ts";
+export { type HttpAddress, HttpServer } from "./http-server.ts";
 export { defaultHttpLimits, type HttpLimits } from "./limits.ts";

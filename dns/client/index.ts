@@ -1,4 +1,4 @@
 /** Client for other name servers. */
 export { exchangeUdp, type NameServer } from "./exchange.ts";
-export { type DnsQuery, queryDns } from "./query.ts";
+export { queryDns } from "./query.ts";
 export { StreamClient } from "./stream.ts";

@@ -1,5 +1,5 @@
 /** Forwarding to upstream name servers, and the cache for their answers. */
-export { AnswerCache, type AnswerCacheLimits } from "./answer-cache.ts";
+export { AnswerCache } from "./answer-cache.ts";
 export { type ForwarderOptions, type ForwarderStats, UpstreamForwarder } from "./forwarder.ts";
 export { isOnHost, LoopWatch } from "./loop-check.ts";
 export { parseForwardZone, parseNameServer, parseResolvConf } from "./name-servers.ts";

@@ -1,12 +1,11 @@
 /** Finds out which nodes can be reached without the tunnel. */
 
-export { type PathChoice, type PathWithHistory, pathHistoryMax, recordPath } from "./path-history.ts";
+export { type PathChoice, type PathWithHistory, recordPath } from "./path-history.ts";
 export {
   type DirectCandidate,
   type PathLimits,
   PathProber,
   type PathReport,
-  pathDefaults,
   pathKey,
   probePorts,
 } from "./path-prober.ts";

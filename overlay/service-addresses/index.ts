@@ -4,4 +4,3 @@ export { readServiceTargets } from "./read-targets.ts";
 export { servicesTableName } from "./script.ts";
 export type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 export { readServiceRanges, serviceRoutes } from "./service-routes.ts";
-export { serviceSlots } from "./slots.ts";

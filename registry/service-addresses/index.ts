@@ -1,6 +1,6 @@
 /** Addresses of services: which service has one, and where it leads. */
-export { AddressAssigner, type AddressAssignerOptions, serviceAddressHoldMs } from "./address-assigner.ts";
+export { AddressAssigner, serviceAddressHoldMs } from "./address-assigner.ts";
 export { drawServiceRanges, serviceAddressesMax } from "./address-plan.ts";
-export { type BalancedInstance, type BalancedService, balancedService } from "./balanced-service.ts";
+export { balancedService } from "./balanced-service.ts";
 export { virtualPortsMax } from "./port-map.ts";
 export { withVirtualTag } from "./virtual-tag.ts";

@@ -1,2 +1,2 @@
 /** The in-memory fake of Linux. */
-export { MemoryKernel, type MemoryKernelOptions } from "./memory-kernel.ts";
+export { MemoryKernel } from "./memory-kernel.ts";

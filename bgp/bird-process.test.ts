@@ -1,18 +1,16 @@
 /** The files and the check of BIRD's configuration, by BIRD itself. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { systemClock } from "../base/clock/index.ts";
+import { testDirectory } from "../test/fixtures/directory.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { BirdProcess } from "./bird-process.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-bird-"));
+  directory = testDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 const valid = "router id 10.1.0.2;\nprotocol device { }\n";
 

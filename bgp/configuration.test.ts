@@ -1,16 +1,15 @@
 /** BIRD itself judges the configurations. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseIpv4 } from "../base/addr/index.ts";
+import { suiteDirectory } from "../test/fixtures/directory.ts";
 import { tryRun } from "../test/lab/command.ts";
 import { birdConfiguration, type SpeakerDesired } from "./configuration.ts";
 import { type BgpPeerSpec, definePeer } from "./peer.ts";
 import { peeringsOf } from "./peering.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "heddle-bgp-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = suiteDirectory();
 
 const place = { announced: { table: 7072, protocol: 72 }, logFile: join(directory, "log") };
 const self = { name: "a", zone: "", underlay: ["10.1.0.2", "fd00::2"].map(parseIp) };

@@ -1,10 +1,9 @@
 /** The client of BIRD's control socket, with a server that answers as BIRD 2.0.12 does. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
+import { testDirectory } from "../test/fixtures/directory.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
 
@@ -22,7 +21,7 @@ let connections: Socket[];
 const clock = new ManualClock();
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-bird-"));
+  directory = testDirectory();
   connections = [];
   server = createServer((socket) => {
     connections.push(socket);
@@ -37,7 +36,6 @@ beforeEach(async () => {
 afterEach(() => {
   for (const connection of connections) connection.destroy();
   server.close();
-  rmSync(directory, { recursive: true });
 });
 
 const open = () => ControlSocket.open(join(directory, "ctl"), clock);

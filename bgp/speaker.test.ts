@@ -1,11 +1,11 @@
 /** The life of a real BIRD: started, reloaded, started again after its end, left running by the agent, and stopped. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseIp, parseIpv4 } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { MemoryKernel } from "../test/fakes/kernel/memory-kernel.ts";
+import { testDirectory } from "../test/fixtures/directory.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { SpeakerDesired } from "./configuration.ts";
 import { definePeer } from "./peer.ts";
@@ -29,7 +29,7 @@ function open(): BgpSpeaker {
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-bird-"));
+  directory = testDirectory();
   events = [];
   speaker = open();
 });
@@ -37,7 +37,6 @@ afterEach(async () => {
   speaker.setDesired(undefined);
   await expect.poll(() => readdirSync(directory)).toEqual([]);
   await speaker.close();
-  rmSync(directory, { recursive: true });
 });
 
 const self = { name: "a", zone: "", underlay: [parseIp("10.1.0.2")] };

@@ -1,13 +1,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../test/fixtures/directory.ts";
 import { writeBeside } from "./partial-file.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-partial-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 
 test("a file gets its name when it is complete, and a failure leaves nothing", async () => {
   const file = join(root, "file");

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import type { QueryRecord } from "../registry/index.ts";
-import { TestFabric } from "../test/control/fabric.ts";
+import { service as anyService, TestFabric } from "../test/control/fabric.ts";
 import type { QueryViewItem } from "./index.ts";
 
 let fabric: TestFabric;
@@ -43,20 +43,7 @@ async function opened(name: string) {
       taggedAddresses: {},
     });
   const service = (on: string, more: object) =>
-    server.writer.registerService({
-      node: on,
-      id: "i",
-      name: "web",
-      kind: "",
-      tags: [],
-      address: "",
-      port: 80,
-      meta: {},
-      weights: { passing: 1, warning: 1 },
-      enableTagOverride: false,
-      taggedAddresses: {},
-      ...more,
-    });
+    server.writer.registerService(anyService(on, "i", { name: "web", ...more }));
   const holds = (keys: readonly string[], query?: Partial<QueryViewItem>) =>
     vi.waitFor(() => {
       expect([...view.items.keys()].sort()).toEqual(keys);

@@ -1,29 +1,17 @@
 /** Every naming scheme, Consul's included, meets the same contract. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
+import { testResolver } from "../test/fixtures/resolver.ts";
 import { knownNamingSchemes } from "./known-naming-schemes.ts";
-import { Resolver } from "./resolver/index.ts";
+import type { Resolver } from "./resolver/index.ts";
 import { typeNumbers } from "./wire/index.ts";
 
 const known = Object.entries(knownNamingSchemes);
 
 function createResolver(): Resolver {
-  return new Resolver({
-    catalog: new MemoryCatalog(),
-    domains: ["consul"],
+  return testResolver(new MemoryCatalog(), {
     namingSchemes: known.map(([, { create, defaultDomain }]) => create(defaultDomain, () => [])),
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    networksOf: () => [],
-    subset: { instancesMax: 0, node: "" },
-    whereIs: () => undefined,
-    ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    clock: new ManualClock(),
-    random: () => 0,
   });
 }
 

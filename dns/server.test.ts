@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { promisify } from "node:util";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { bySuite } from "../test/suite.ts";
@@ -27,11 +27,6 @@ import {
 
 const run = promisify(execFile);
 const loopback = parseIp("127.0.0.1");
-const stops: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const stop of stops.splice(0)) await stop();
-});
 
 function instance(n: number, more: Partial<ServiceInstance> = {}): ServiceInstance {
   const address = parseIp(`10.1.${n >> 8}.${n & 255}`);
@@ -75,7 +70,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
     ...more,
   });
   const [endpoint] = await server.start();
-  stops.push(() => server.stop());
+  onTestFinished(() => server.stop());
   const port = endpoint?.port ?? 0;
   const ask = (name: string, type: string, rest: object = {}) =>
     queryDns({ server: "127.0.0.1", port, name, type, timeoutMs: 4000, ...rest });
@@ -440,7 +435,7 @@ describe("catalog", () => {
       catalog,
       listen: [loopback, other, six].map((address) => ({ address, port: 0 })),
     });
-    stops.push(() => server.stop());
+    onTestFinished(() => server.stop());
     for (const { address, port } of await server.start()) {
       for (const tcp of [false, false, true]) {
         const reply = await queryDns({ server: address, port, name: "web.service.consul", type: "A", tcp });

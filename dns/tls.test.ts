@@ -1,29 +1,18 @@
 /** DNS over TLS, and connections in general, tested with kdig and our own clients. */
 import { execFile, execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { promisify } from "node:util";
-import { afterEach, expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
+import { testDirectory } from "../test/fixtures/directory.ts";
 import { type DnsServerOptions, dnsServer } from "./index.ts";
 import { FrameReader, frame } from "./listen/index.ts";
 import { decodeMessage, emptyMessage, encodeMessage, type Message, typeNumbers } from "./wire/index.ts";
 
 const run = promisify(execFile);
-const stops: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const stop of stops.splice(0).toReversed()) await stop();
-});
-
-function directory(): string {
-  const path = mkdtempSync(join(tmpdir(), "heddle-tls-"));
-  stops.push(() => rmSync(path, { recursive: true }));
-  return path;
-}
 
 function makePair(path: string, name: string) {
   const certFile = join(path, "cert.pem");
@@ -53,7 +42,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
     ...more,
   });
   const [endpoint] = await server.start();
-  stops.push(() => server.stop());
+  onTestFinished(() => server.stop());
   return { catalog, server, port: endpoint?.port ?? 0, tlsPort: server.tlsEndpoints()[0]?.port ?? 0 };
 }
 
@@ -83,7 +72,7 @@ function exchange(socket: ReturnType<typeof connect>, queries: readonly Message[
 const nothing = new Uint8Array(0);
 
 test("kdig gets an answer over TLS with a certificate for that name, padded to 468 bytes if the query was padded", async () => {
-  const files = makePair(directory(), "dns.example");
+  const files = makePair(testDirectory(), "dns.example");
   const { tlsPort } = await start({ tls: { ...files, port: 0 } });
   const verified = ["+tls", `+tls-ca=${files.certFile}`, "+tls-hostname=dns.example"];
   const args = ["@127.0.0.1", "-p", String(tlsPort), ...verified, "+padding", "web.service.consul", "A"];
@@ -100,7 +89,7 @@ test("kdig gets an answer over TLS with a certificate for that name, padded to 4
 });
 
 test("a renewed certificate is used without a restart, a certificate that does not match its key is not", async () => {
-  const path = directory();
+  const path = testDirectory();
   const files = makePair(path, "one.example");
   const failures: unknown[] = [];
   const { tlsPort } = await start({
@@ -122,7 +111,7 @@ test("a renewed certificate is used without a restart, a certificate that does n
   expect(await name()).toBe("one.example");
   makePair(path, "two.example");
   await expect.poll(name).toBe("two.example");
-  const other = makePair(directory(), "three.example");
+  const other = makePair(testDirectory(), "three.example");
   execFileSync("cp", [other.keyFile, files.keyFile]);
   await expect.poll(() => failures.length).toBeGreaterThan(0);
   expect(failures[0]).toMatchObject({ code: "DNS_TLS_FAILED" });
@@ -135,7 +124,7 @@ test("a missing certificate is reported at startup", async () => {
 });
 
 test("a client that asks for the idle timeout gets it over TCP and TLS, never over UDP (RFC 7828)", async () => {
-  const files = makePair(directory(), "dns.example");
+  const files = makePair(testDirectory(), "dns.example");
   const { port, tlsPort } = await start({ tls: { ...files, port: 0 }, limits: { tcpIdleTimeoutMs: 7000 } });
   const asks = query([{ code: 11, data: nothing }]);
   const notice = { edns: { options: [{ code: 11, data: Uint8Array.of(0, 70) }] } };
@@ -161,7 +150,7 @@ test("replies on one connection are sent when they are ready, not in the order o
 });
 
 test("a client that never completes its handshake is disconnected and does not delay shutdown", async () => {
-  const files = makePair(directory(), "dns.example");
+  const files = makePair(testDirectory(), "dns.example");
   const limits = { tcpIdleTimeoutMs: 100, tcpConnectionsPerClientMax: 1 };
   const { server, tlsPort } = await start({ tls: { ...files, port: 0 }, limits });
   const mute = connect(tlsPort, "127.0.0.1");

@@ -6,9 +6,9 @@ import { spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
+import { endpointSpec } from "../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { FabricNetwork, Isolation, NodeDesired, RemoteNode } from "./desired.ts";
-import { hostInterfaceName } from "./entry/ownership.ts";
 import { Reconciler } from "./reconcile/reconciler.ts";
 
 requireSandbox();
@@ -92,14 +92,9 @@ async function openHost(host: number): Promise<void> {
     run(`ip netns add ${name}`);
     run(`ip -n ${name} link set lo up`);
     await reconciler.attach({
-      containerId: name,
-      ifname: "eth0",
-      netns: `/run/netns/${name}`,
-      hostIfname: hostInterfaceName(name, "eth0"),
+      ...endpointSpec(name, ...addresses),
       mac: parseMac(`02:00:00:0${host}:0${network}:01`),
       hostMac: parseMac(`02:00:00:0${host}:0${network}:02`),
-      mtu: 1450,
-      addresses,
     });
   }
   const { prefixes: _, ...node } = remoteOf(host);

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp, parseMac, parseVni } from "../base/addr/index.ts";
 import { type Kernel, openKernel } from "../kernel/index.ts";
+import { dualStackNetwork, endpointSpec } from "../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../test/world.ts";
 import type { NodeDesired, RemoteNode } from "./desired.ts";
 import type { EndpointSpec } from "./endpoint/index.ts";
@@ -106,15 +107,7 @@ function desiredOf(host: Host, backend: "auto" | "vxlan" = "auto"): NodeDesired 
   const { name, underlay: own, vtepMac, zone, vxlanPort } = host.remote;
   return {
     self: { name, underlay: own, vtepMac, vni: parseVni(7272), vxlanPort, zone, fabric: fabricOf(name) },
-    networks: [
-      {
-        name: "web",
-        pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-        backend,
-        masquerade: true,
-        policy: "isolated",
-      },
-    ],
+    networks: [{ ...dualStackNetwork, backend }],
     remotes: hosts.filter((other) => other !== host).map((other) => other.remote),
     endpoints: [],
   };
@@ -133,16 +126,10 @@ async function leavesBy(host: string, link: string, address: string): Promise<vo
 
 function specOf(host: Host, n: number): EndpointSpec {
   const number = host.name.slice(1);
-  const containerId = `${host.name}c${n}`;
   return {
-    containerId,
-    ifname: "eth0",
-    netns: `/run/netns/${containerId}`,
-    hostIfname: hostInterfaceName(containerId, "eth0"),
+    ...endpointSpec(`${host.name}c${n}`, `10.1.${number}.${n}`, `fd00:1:${number}::${n}`),
     mac: parseMac(`02:00:00:0${number}:0${n}:01`),
     hostMac: parseMac(`02:00:00:0${number}:0${n}:02`),
-    mtu: 1450,
-    addresses: [parseIp(`10.1.${number}.${n}`), parseIp(`fd00:1:${number}::${n}`)],
   };
 }
 

@@ -3,6 +3,7 @@ import { parseIp, parseMac } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { MemoryStore } from "../store/index.ts";
+import { check as anyCheck, service as anyService } from "../test/control/fabric.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { moved } from "../test/fixtures/moved.ts";
 import { checkKey, kvKey, liveKey, serviceKey } from "./keys.ts";
@@ -35,19 +36,7 @@ function node(name: string, fabric = false, epoch = 1): NodeRecord {
 }
 
 function service(nodeName: string, id: string, name = id, tags: readonly string[] = []): ServiceRecord {
-  return {
-    node: nodeName,
-    id,
-    name,
-    kind: "",
-    tags,
-    address: "",
-    port: 80,
-    meta: {},
-    weights: { passing: 1, warning: 1 },
-    enableTagOverride: false,
-    taggedAddresses: {},
-  };
+  return anyService(nodeName, id, { name, tags });
 }
 
 function check(
@@ -56,20 +45,7 @@ function check(
   serviceId = "",
   status: CheckRecord["status"] = "passing",
 ): CheckRecord {
-  return {
-    node: nodeName,
-    id,
-    name: id,
-    status,
-    notes: "",
-    output: "",
-    serviceId,
-    serviceName: serviceId,
-    serviceTags: [],
-    type: "ttl",
-    interval: "",
-    timeout: "",
-  };
+  return anyCheck(nodeName, id, { status, serviceId, serviceName: serviceId });
 }
 
 async function setup(store = new MemoryStore()) {

@@ -2,16 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import type { RegistryWriter } from "../../registry/index.ts";
-import { agentBackend, nodeRecord, startApi } from "../../test/fixtures/api.ts";
+import { type Api, agentBackend, call, nodeRecord, startApi } from "../../test/fixtures/api.ts";
 import { createApi } from "../create-api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
-
-async function call(api: Api, line: string, body?: object) {
-  const [method = "GET", path = "/"] = line.split(" ");
-  const answer = await api.client.exchange(method, path, body && JSON.stringify(body));
-  return { status: answer.status, headers: answer.headers, text: answer.body.toString() };
-}
 
 async function web(api: Api, id: string, status: string) {
   const body = { Name: "web", ID: id, Check: { TTL: "1m", Status: status } };

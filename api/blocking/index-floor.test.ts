@@ -1,19 +1,11 @@
 import { expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
-import { startApi } from "../../test/fixtures/api.ts";
+import { agentSelf, startApi } from "../../test/fixtures/api.ts";
 import { createApi } from "../create-api.ts";
 import type { ApiHandler } from "../http/request.ts";
 
-const self = {
-  node: "a",
-  id: "i",
-  address: "127.0.0.1",
-  datacenter: "dc1",
-  version: "0",
-  server: false,
-  meta: {},
-};
+const self = { ...agentSelf, node: "a" };
 const nodeId = "11111111-2222-4333-8444-555555555555";
 
 function send(handle: ApiHandler, method: string, target: string, content = "") {

@@ -2,7 +2,7 @@
 import Consul from "consul";
 import { describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
-import { startApi } from "../../test/fixtures/api.ts";
+import { agentSelf, startApi } from "../../test/fixtures/api.ts";
 import { routesOf } from "../create-api.ts";
 
 async function start(acl: "allow" | "deny" = "deny") {
@@ -203,15 +203,7 @@ describe("without a token", () => {
     expect(
       (await call("POST", "/v1/query", root, { Name: marker, Service: { Service: marker } })).status,
     ).toBe(200);
-    const self = {
-      node: "n1",
-      id: "",
-      address: "127.0.0.1",
-      datacenter: "dc1",
-      version: "0",
-      server: true,
-      meta: {},
-    };
+    const self = { ...agentSelf, server: true };
     const routes = routesOf({ self, clock: systemClock, server: { registry, writer }, agent: {} as never });
     const before = registry.index;
     expect(routes.length).toBeGreaterThan(50);

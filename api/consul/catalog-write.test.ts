@@ -1,8 +1,6 @@
 /** Nodes without an agent, registered and deregistered directly in the catalog, as by consul-esm and scripts. */
 import { describe, expect, test } from "vitest";
-import { startApi, until } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
+import { type Api, startApi, until } from "../../test/fixtures/api.ts";
 
 async function put(api: Api, path: string, body: unknown) {
   const { status, body: bytes } = await api.client.exchange(

@@ -1,8 +1,6 @@
 /** Network coordinates and sorting by proximity. */
 import { describe, expect, test } from "vitest";
-import { startApi, until } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
+import { type Api, startApi, until } from "../../test/fixtures/api.ts";
 
 async function call(api: Api, line: string, body?: object, headers: Record<string, string> = {}) {
   const [method = "GET", target = "/"] = line.split(" ");

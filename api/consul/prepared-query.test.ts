@@ -1,14 +1,6 @@
 /** Prepared queries over HTTP. */
 import { describe, expect, test } from "vitest";
-import { startApi, until } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
-
-async function call(api: Api, line: string, body?: object) {
-  const [method = "GET", path = "/"] = line.split(" ");
-  const answer = await api.client.exchange(method, path, body && JSON.stringify(body));
-  return { status: answer.status, headers: answer.headers, text: answer.body.toString() };
-}
+import { type Api, call, startApi, until } from "../../test/fixtures/api.ts";
 
 async function create(api: Api, Service: object, more: object = {}): Promise<string> {
   const { status, text } = await call(api, "POST /v1/query", {

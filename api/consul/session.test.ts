@@ -1,16 +1,7 @@
 /** Sessions and locks over HTTP, as clients use them for leader election. */
 import { describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { nodeRecord, startApi, until } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
-
-async function call(api: Api, line: string, body?: unknown) {
-  const [method = "GET", path = "/"] = line.split(" ");
-  const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-  const answer = await api.client.exchange(method, path, text as string | undefined);
-  return { status: answer.status, headers: answer.headers, text: answer.body.toString() };
-}
+import { type Api, call, nodeRecord, startApi, until } from "../../test/fixtures/api.ts";
 
 async function parsed(api: Api, line: string) {
   return JSON.parse((await call(api, line)).text);

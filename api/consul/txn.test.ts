@@ -1,9 +1,7 @@
 /** Transactions over HTTP: every operation, atomicity, and the errors of a failed transaction. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { nodeRecord, startApi } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
+import { type Api, nodeRecord, startApi } from "../../test/fixtures/api.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 

@@ -3,10 +3,8 @@
  * warning.
  */
 import { expect, test } from "vitest";
-import { startApi } from "../../test/fixtures/api.ts";
+import { type Api, startApi } from "../../test/fixtures/api.ts";
 import { Warnings } from "./warnings.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
 
 async function call(api: Api, line: string, body?: object) {
   const [method = "GET", path = "/"] = line.split(" ");

@@ -1,19 +1,6 @@
 /** The details of Consul's HTTP API on which clients depend, tested on a real listener. */
 import { describe, expect, test } from "vitest";
-import { startApi, until } from "../../test/fixtures/api.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
-
-async function call(api: Api, line: string, body?: unknown) {
-  const [method = "GET", path = "/"] = line.split(" ");
-  const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-  const {
-    status,
-    headers,
-    body: bytes,
-  } = await api.client.exchange(method, path, text as string | undefined);
-  return { status, headers, text: bytes.toString() };
-}
+import { type Api, call, startApi, until } from "../../test/fixtures/api.ts";
 
 async function parsed(api: Api, line: string) {
   return JSON.parse((await call(api, line)).text);

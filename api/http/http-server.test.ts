@@ -1,7 +1,7 @@
-import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { RawConnection, startHttp, talk } from "../../test/fixtures/raw-http.ts";
 import { ApiClient, parseApiAddress } from "../client/client.ts";
 import { HttpServer } from "./index.ts";
@@ -79,8 +79,7 @@ describe("the listener", () => {
   });
 
   test("a unix socket is accessible to its owner only, replaces an unused one and is removed by close()", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "heddle-http-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = testDirectory();
     const path = join(directory, "api.sock");
     for (let at = 0; at < 2; at++) {
       const http = await HttpServer.listen({ handle: echo, listen: { kind: "unix", path } });

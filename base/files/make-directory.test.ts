@@ -1,11 +1,10 @@
-import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { makeDirectory } from "./make-directory.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-files-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 
 const modeOf = (path: string) => statSync(path).mode & 0o777;
 const failing = (at: string, code: string, path = at) =>

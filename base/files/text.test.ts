@@ -1,12 +1,11 @@
-import { createReadStream, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { createReadStream, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { oneValue, readBytes, readPem, readStream, readText, readValue, textBytesMax } from "./text.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-text-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 
 function file(content: string | Uint8Array): string {
   const path = join(root, "file");

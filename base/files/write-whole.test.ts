@@ -1,11 +1,10 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { writeWhole } from "./write-whole.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-files-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 
 test("writeWhole() replaces the whole file, readable by its owner only, and leaves no temporary file", () => {
   const path = join(root, "file");

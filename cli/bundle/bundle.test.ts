@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
-import { Background, tryRun, waitFor } from "../../test/lab/command.ts";
+import { Background, ready, tryRun } from "../../test/lab/command.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
 import { longTest } from "../../test/suite.ts";
 import { bundle } from "./build.ts";
@@ -105,11 +105,7 @@ describe("the bundle", () => {
     const listen = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--insecure"];
     const server = new Background([join(root, "cli/heddle"), "server", ...places, ...listen, "--json"]);
     try {
-      const isUp = () => {
-        if (!server.running) throw new Error(server.stderr);
-        return server.stdout.includes("\n") || undefined;
-      };
-      await waitFor("the server", isUp, 60_000);
+      await ready(server, 60_000);
       const api = new ApiClient({ kind: "unix", path: join(root, "run/server.sock") });
       const filter = encodeURIComponent('Node matches "^n"');
       expect(await api.exchange("GET", `/v1/catalog/nodes?filter=${filter}`)).toMatchObject({ status: 200 });

@@ -1,15 +1,14 @@
 /** The configuration file of the processes: what it means, what it loses to, and how a mistake in it is reported. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { FabricError } from "../../base/errors/index.ts";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { createProgram } from "../program.ts";
 import { ConfigFile } from "./config-file.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-config-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 const path = join(root, "heddle.yaml");
 
 function command(name: string, ...args: readonly string[]): Command {

@@ -1,11 +1,11 @@
 /** `limits:` from the file to the options of a process. test/e2e/limits.test.ts shows the effects. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { defaultHttpLimits } from "../../api/index.ts";
 import { controlServerLimits } from "../../control/index.ts";
 import { defaultStoreLimits } from "../../store/index.ts";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { productFiles } from "../../test/rules/source-files.ts";
 import { createProgram } from "../program.ts";
 import { ConfigFile } from "./config-file.ts";
@@ -13,8 +13,7 @@ import { type LimitSettings, processLimits } from "./limit-settings.ts";
 import { printQuantity } from "./quantity.ts";
 import { settableLimits } from "./settable-limits.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-limits-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 const { commands } = createProgram();
 
 function read(text: string, role = "up", store = "") {

@@ -1,13 +1,13 @@
 /** The client's behaviour towards gRPC's own server, and towards servers that misbehave. */
 import dns from "node:dns";
-import { once } from "node:events";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { type MethodDefinition, Server as ReferenceServer, ServerCredentials } from "@grpc/grpc-js";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Deadlines, systemClock } from "../../base/clock/index.ts";
+import { listen } from "../../test/fixtures/listen.ts";
 import { controlService } from "../control-service.ts";
 import { ClaimBlockRequestSchema } from "../proto/gen/fabric_pb.ts";
 import { ConnectTimeouts } from "./connect-timeouts.ts";
@@ -21,14 +21,7 @@ afterEach(() => {
 });
 
 async function listening(server: Server): Promise<string> {
-  const sockets = new Set<Socket>();
-  server.on("connection", (socket: Socket) => sockets.add(socket));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  cleanup.push(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return `127.0.0.1:${await listen(server)}`;
 }
 
 function clientOf(server: string, limits: { readonly connectTimeoutMs?: number } = {}): GrpcClient {

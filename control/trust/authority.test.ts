@@ -1,6 +1,5 @@
 /** The authority over time: nodes that return late, rotation, and loss. */
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -9,6 +8,7 @@ import { followAuthorities } from "../../daemon/agent/connection/server-connecti
 import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { createKeyPair, createRequest, requestedKey } from "./authority.ts";
 import { nextStep, stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
 import { AgentTrust, authorityKey, CertificateIssuer, fingerprintOf, parseToken } from "./index.ts";
@@ -204,14 +204,13 @@ describe("over the wire", () => {
 
   beforeEach(() => {
     fabric = new TestFabric();
-    directory = mkdtempSync(join(tmpdir(), "heddle-authority-"));
+    directory = testDirectory();
     issuer = new CertificateIssuer({ store: fabric.store, clock: systemClock });
     trusts = [];
   });
   afterEach(async () => {
     for (const trust of trusts) await trust.close();
     await fabric.close();
-    rmSync(directory, { recursive: true });
   });
 
   async function agentOf(

@@ -1,6 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -9,6 +8,7 @@ import { systemClock } from "../../base/clock/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { type TestAgent, TestFabric, type TestServer } from "../../test/control/fabric.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { Authority, createAuthority, createKeyPair } from "./authority.ts";
 import {
   AgentTrust,
@@ -114,14 +114,13 @@ describe("over the wire", () => {
   let trusts: AgentTrust[];
   beforeEach(() => {
     fabric = new TestFabric();
-    directory = mkdtempSync(join(tmpdir(), "heddle-trust-"));
+    directory = testDirectory();
     issuer = new CertificateIssuer({ store: fabric.store, clock: systemClock });
     trusts = [];
   });
   afterEach(async () => {
     for (const trust of trusts) await trust.close();
     await fabric.close();
-    rmSync(directory, { recursive: true });
   });
 
   interface Join {

@@ -1,40 +1,17 @@
 /** Names that select one of several ports. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseIp } from "../../base/addr/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { Resolver, type ServiceInstance } from "../resolver/index.ts";
+import { instance, testResolver } from "../../test/fixtures/resolver.ts";
+import type { ServiceInstance } from "../resolver/index.ts";
 import { rcodes, typeNumber } from "../wire/index.ts";
 
 function setUp(instances: readonly Partial<ServiceInstance>[]) {
   const catalog = new MemoryCatalog();
-  const resolver = new Resolver({
-    catalog,
-    domains: ["consul"],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    whereIs: () => undefined,
-    networksOf: () => [],
-    ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    namingSchemes: [],
-    subset: { instancesMax: 0, node: "n0" },
-    clock: new ManualClock(),
-    random: () => 0,
-  });
+  const resolver = testResolver(catalog);
   catalog.setService(
     "web",
-    instances.map((more, i) => ({
-      node: `n${i}`,
-      nodeUp: true,
-      nodeAddresses: [parseIp(`10.0.0.${i}`)],
-      port: 80,
-      tags: [],
-      status: "passing",
-      ...more,
-    })),
+    instances.map((more, i) => instance(i, more)),
   );
   return async (name: string, type = "SRV") => {
     const found = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 });

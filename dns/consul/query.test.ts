@@ -1,56 +1,32 @@
 /** Names of prepared queries and of service addresses, and the order of answers by proximity. */
 import { describe, expect, test } from "vitest";
 import { type Cidr, parseCidr, parseIp } from "../../base/addr/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { type ClientLocation, changeKey, type ServiceInstance } from "../catalog/index.ts";
-import { Resolver } from "../resolver/index.ts";
-import { rcodes, typeNumber } from "../wire/index.ts";
+import { instance, resolved, testResolver } from "../../test/fixtures/resolver.ts";
+import { type ClientLocation, changeKey } from "../catalog/index.ts";
+import { rcodes } from "../wire/index.ts";
 
 function coordinate(seconds: number) {
   return { vector: [seconds, 0, 0, 0, 0, 0, 0, 0], error: 0, adjustment: 0, height: 0 };
 }
 
-function instance(n: number, more: Partial<ServiceInstance> = {}): ServiceInstance {
-  return {
-    node: `n${n}`,
-    nodeUp: true,
-    nodeAddresses: [parseIp(`10.0.0.${n}`)],
-    port: 80,
-    tags: [],
-    status: "passing",
-    ...more,
-  };
-}
-
 function setUp(whereIs: (subnet: Cidr) => ClientLocation | undefined = () => undefined) {
   const catalog = new MemoryCatalog();
-  const resolver = new Resolver({
-    catalog,
+  const resolver = testResolver(catalog, {
     domains: ["consul", "heddle"],
-    namingSchemes: [],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    networksOf: () => [],
     ttl: { nodeSeconds: 0, serviceSeconds: { web: 7 }, negativeSeconds: 0 },
-    health: { onlyPassing: false, panicThreshold: 0 },
     subset: { instancesMax: 0, node: "n2" },
     whereIs,
-    clock: new ManualClock(),
     random: Math.random,
   });
-  const ask = async (name: string, type: string, client?: string, subnet?: string) => {
-    const question = { name, type: typeNumber(type) ?? 0, class: 1 };
-    const from = client === undefined ? undefined : parseIp(client);
-    const found = await resolver.resolve(
-      question,
-      from,
-      subnet === undefined ? undefined : parseCidr(subnet),
+  const ask = (name: string, type: string, client?: string, subnet?: string) =>
+    resolved(
+      resolver,
+      name,
+      type,
+      client ? parseIp(client) : undefined,
+      subnet ? parseCidr(subnet) : undefined,
     );
-    if (!found) throw new Error(`${name} is not ours`);
-    return found;
-  };
   const order = async (name: string, client?: string, subnet?: string) =>
     (await ask(name, "A", client, subnet)).answers.map(({ data }) =>
       data.kind === "A" ? data.address : data.kind,

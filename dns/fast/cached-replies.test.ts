@@ -4,7 +4,8 @@ import { describe, expect, test } from "vitest";
 import { type Ip, type Ipv4, ipFromBytes, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { Resolver, type ServiceInstance } from "../resolver/index.ts";
+import { testResolver } from "../../test/fixtures/resolver.ts";
+import type { ServiceInstance } from "../resolver/index.ts";
 import { ClientView, CookieJar, clientView, Exchange, RateAdmission, staleNotice } from "../serve/index.ts";
 import {
   type DnsRecord,
@@ -94,19 +95,8 @@ function setUp(random: () => number, required = false, staleSinceMs?: number) {
   const admission = new RateAdmission(unlimited, 1, clock, () => []);
   const cache = new ResponseCache(bounds, random, { cookies, admission });
   if (staleSinceMs !== undefined) cache.setNotice(staleNotice(staleSinceMs, 0));
-  const resolver = new Resolver({
-    catalog,
-    domains: ["consul"],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    whereIs: () => undefined,
-    networksOf: () => [],
-    namingSchemes: [],
-    subset: { instancesMax: 0, node: "n0" },
+  const resolver = testResolver(catalog, {
     ttl: { nodeSeconds: 7, serviceSeconds: { "*": 5 }, negativeSeconds: 3 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    clock: new ManualClock(),
     random,
   });
   const exchange = (cache: Pick<ResponseCache, "mark" | "offer">) =>

@@ -1,71 +1,20 @@
 /** Forwarding to simulated upstream servers on loopback, which may be slow, faulty or send forged replies. */
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
-import { type Answer, answers, aRecord, nameServer } from "../../test/fixtures/name-server.ts";
-import type { NameServer } from "../client/index.ts";
+import {
+  bits,
+  cache,
+  testForwarder as forwarder,
+  question,
+  upstream,
+} from "../../test/fixtures/forwarder.ts";
+import { type Answer, answers, aRecord } from "../../test/fixtures/name-server.ts";
 import { dnsServer, queryDns } from "../index.ts";
 import { decodeMessage, extendedErrorOption, type Message, rcodes } from "../wire/index.ts";
-import {
-  AnswerCache,
-  type ForwarderOptions,
-  LoopWatch,
-  parseResolvConf,
-  UpstreamForwarder,
-} from "./index.ts";
-
-const stops: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const stop of stops.splice(0)) await stop();
-});
-
-async function upstream(answer: Answer, overTcp: Answer = answer) {
-  const server = await nameServer(answer, overTcp);
-  stops.push(server.stop);
-  return server;
-}
-
-const question = (name: string) => ({ name, type: 1, class: 1 });
-const bits = { checkingDisabled: false, dnssecOk: false };
-const cache = {
-  entriesMax: 100,
-  bytesMax: 1 << 20,
-  ttlSecondsMax: 3600,
-  negativeTtlSecondsMax: 60,
-  staleSecondsMax: 0,
-  staleTtlSeconds: 30,
-};
-
-function forwarder(servers: () => readonly NameServer[], more: Partial<ForwarderOptions> = {}) {
-  let id = 0;
-  const made = new UpstreamForwarder({
-    zones: [{ zone: "", servers }],
-    isOurs: (name) => name.endsWith("consul"),
-    clock: pauselessClock,
-    randomId: () => (id = (id * 31 + 7) & 0xffff),
-    mixCase: false,
-    timeoutMs: 100,
-    triesMax: 3,
-    inflightMax: 10,
-    hedgesMax: 10,
-    hedgeMinMs: 10_000,
-    pauseMinMs: 60_000,
-    pauseMaxMs: 60_000,
-    streamIdleMs: 1000,
-    watch: new LoopWatch(),
-    mayAskUs: () => false,
-    loopCheckMs: 10_000,
-    staleAfterMs: 1000,
-    staleRetryMs: 30_000,
-    failureMs: 1000,
-    cache,
-    ...more,
-  });
-  stops.push(() => made.close());
-  return made;
-}
+import { AnswerCache, parseResolvConf } from "./index.ts";
 
 const ips = ({ message }: { readonly message: Message }) => addresses(message);
 const addresses = (message: Message) =>
@@ -274,7 +223,7 @@ describe("the server's forwarding", () => {
       limits: { forwardTimeoutMs: 500, forwardTriesMax: 1 },
     });
     const [endpoint] = await dns.start();
-    stops.push(() => dns.stop());
+    onTestFinished(() => dns.stop());
     const ask = (name: string, more: object = {}) =>
       queryDns({ server: "127.0.0.1", port: endpoint?.port ?? 0, name, type: "A", ...more });
     return { ask, server };

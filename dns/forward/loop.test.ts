@@ -5,13 +5,13 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, beforeAll, describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
 import { answers } from "../../test/fixtures/name-server.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { exchangeUdp, type NameServer } from "../client/index.ts";
@@ -169,8 +169,7 @@ describe("a resolver that forwards every name to us", () => {
 });
 
 describe("the files of the host", () => {
-  const directory = mkdtempSync(join(tmpdir(), "heddle-resolv-"));
-  afterAll(() => rmSync(directory, { recursive: true }));
+  const directory = suiteDirectory();
   const write = (name: string, text: string) => {
     writeFileSync(join(directory, name), text);
     return join(directory, name);

@@ -2,15 +2,16 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
-import type { Clock } from "../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
 import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
-import { type Answer, answers, nameServer } from "../../test/fixtures/name-server.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
+import { bits, cache, question, testForwarder, upstream } from "../../test/fixtures/forwarder.ts";
+import { answers } from "../../test/fixtures/name-server.ts";
 import type { NameServer } from "../client/index.ts";
 import { dnsServer, queryDns } from "../index.ts";
 import {
@@ -21,61 +22,17 @@ import {
   type Message,
   rcodes,
 } from "../wire/index.ts";
-import {
-  type ForwarderOptions,
-  LoopWatch,
-  parseForwardZone,
-  parseNameServer,
-  UpstreamForwarder,
-} from "./index.ts";
-
-const stops: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const stop of stops.splice(0)) await stop();
-});
-
-async function upstream(answer: Answer, overTcp: Answer = answer) {
-  const server = await nameServer(answer, overTcp);
-  stops.push(server.stop);
-  return server;
-}
-
-const bits = { checkingDisabled: false, dnssecOk: false };
-const question = (name: string) => ({ name, type: 1, class: 1 });
+import { type ForwarderOptions, parseForwardZone, parseNameServer } from "./index.ts";
 
 function forwarder(servers: readonly NameServer[], more: Partial<ForwarderOptions> = {}) {
-  let id = 0;
-  const made = new UpstreamForwarder({
-    zones: [{ zone: "", servers: () => servers }],
+  const made = testForwarder(() => servers, {
     isOurs: () => false,
-    clock: pauselessClock,
-    randomId: () => (id = (id * 31 + 7) & 0xffff),
-    mixCase: false,
-    timeoutMs: 100,
-    triesMax: 3,
-    inflightMax: 10,
-    hedgesMax: 10,
-    hedgeMinMs: 10_000,
     pauseMinMs: 20,
     pauseMaxMs: 40,
-    streamIdleMs: 1000,
-    watch: new LoopWatch(),
-    mayAskUs: () => false,
-    loopCheckMs: 10_000,
     staleAfterMs: 50,
-    staleRetryMs: 30_000,
-    failureMs: 1000,
-    cache: {
-      entriesMax: 100,
-      bytesMax: 1 << 20,
-      ttlSecondsMax: 3600,
-      negativeTtlSecondsMax: 60,
-      staleSecondsMax: 86_400,
-      staleTtlSeconds: 30,
-    },
+    cache: { ...cache, staleSecondsMax: 86_400 },
     ...more,
   });
-  stops.push(() => made.close());
   const ask = async (name: string) => {
     const { message, errors } = await made.forward(question(name), bits);
     const ips = message.answers.map(({ data }) => (data.kind === "A" ? data.address : data.kind));
@@ -327,13 +284,12 @@ describe("between two of our servers", () => {
     const loopback = { address: parseIp("127.0.0.1"), port: 0 };
     const server = dnsServer({ listen: [loopback], catalog, udp: "main", ...more });
     const [endpoint] = await server.start();
-    stops.push(() => server.stop());
+    onTestFinished(() => server.stop());
     return { server, port: endpoint?.port ?? 0 };
   }
 
   test("a question over TLS uses one persistent connection, and only a server with the right name is accepted", async () => {
-    const path = mkdtempSync(join(tmpdir(), "heddle-dot-"));
-    stops.push(() => rmSync(path, { recursive: true }));
+    const path = testDirectory();
     const certFile = join(path, "cert.pem");
     const keyFile = join(path, "key.pem");
     const what = [
@@ -381,13 +337,17 @@ describe("between two of our servers", () => {
 });
 
 test("a server that always answers after the timeout is measured by a probe, and then gets more time", async () => {
+  const timers: Timer[] = [];
   const slow = createSocket("udp4").on("message", (bytes, { port, address }) => {
     const reply = encodeMessage(answers("192.0.2.1")(decodeMessage(bytes)));
     const timer = pauselessClock.setTimer(150, () => slow.send(reply, port, address));
-    stops.unshift(() => timer.cancel());
+    timers.push(timer);
   });
   await once(slow.bind(0, "127.0.0.1"), "listening");
-  stops.push(() => slow.close());
+  onTestFinished(() => {
+    for (const timer of timers) timer.cancel();
+    slow.close();
+  });
   const { ask } = forwarder([slow.address()], { triesMax: 1 });
   await expect(ask("first.example")).rejects.toThrow();
   let asked = 0;

@@ -2,10 +2,10 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { Resolver, type ServiceInstance } from "../resolver/index.ts";
-import { type DnsRecord, emptyMessage, encodeMessage, rcodes, typeNumber } from "../wire/index.ts";
+import { instance as anyInstance, resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import type { Resolver, ServiceInstance } from "../resolver/index.ts";
+import { emptyMessage, encodeMessage, rcodes } from "../wire/index.ts";
 import { MesosDirectory } from "./index.ts";
 import { type MesosName, parseMesosName } from "./mesos-name.ts";
 import { MesosNaming } from "./mesos-naming.ts";
@@ -22,20 +22,11 @@ beforeEach(() => {
     { host: "10.0.0.101", port: 8502 },
   ];
   const health = { onlyPassing: false, panicThreshold: 0 };
-  resolver = new Resolver({
-    catalog,
-    domains: ["consul"],
+  resolver = testResolver(catalog, {
     namingSchemes: [new MesosNaming("mesos", () => servers)],
-    datacenter: "dc1",
     nameserverAddresses: () => [parseIp("127.0.0.1")],
-    reversePools: () => [],
-    networksOf: () => [],
-    whereIs: () => undefined,
     ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 5 },
     health,
-    subset: { instancesMax: 0, node: "n0" },
-    clock: new ManualClock(),
-    random: () => 0,
   });
   directory = new MesosDirectory({
     domain: "mesos",
@@ -48,29 +39,10 @@ beforeEach(() => {
   });
 });
 
-const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstance => ({
-  node: `n${n}`,
-  id: "web",
-  nodeUp: true,
-  nodeAddresses: [parseIp(`10.0.0.${n}`)],
-  port: 8080,
-  tags: [],
-  status: "passing",
-  ...more,
-});
+const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstance =>
+  anyInstance(n, { id: "web", port: 8080, ...more });
 
-async function ask(name: string, type = "A") {
-  const result = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 });
-  if (!result) throw new Error(`${name} is not ours`);
-  return result;
-}
-
-const said = (records: readonly DnsRecord[]) =>
-  records.map(({ data }) => {
-    if (data.kind === "A" || data.kind === "AAAA") return data.address;
-    if (data.kind === "SRV") return `${data.priority} ${data.weight} ${data.port} ${data.target}`;
-    return "target" in data ? data.target : data.kind;
-  });
+const ask = (name: string, type = "A") => resolved(resolver, name, type);
 
 describe("names", () => {
   const task = (name: string, framework: string, onNode = false): MesosName => ({

@@ -1,10 +1,9 @@
 /** Names of containers: full names work everywhere, short names only within the same network. */
 import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { testResolver } from "../../test/fixtures/resolver.ts";
 import { rcodes, typeNumber } from "../wire/index.ts";
-import { Resolver } from "./index.ts";
 
 const web = parseIp("10.1.0.5");
 const web6 = parseIp("fd00::5");
@@ -22,20 +21,9 @@ function setUp() {
     [inBack, ["back"]],
     [inBoth, ["shop", "back"]],
   ]);
-  const resolver = new Resolver({
-    catalog,
+  const resolver = testResolver(catalog, {
     domains: ["consul", "heddle"],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    whereIs: () => undefined,
     networksOf: (client) => networks.get(client) ?? [],
-    namingSchemes: [],
-    subset: { instancesMax: 0, node: "n0" },
-    ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    clock: new ManualClock(),
-    random: () => 0,
   });
   return async (name: string, client?: Ip, type = "A") => {
     const result = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 }, client);

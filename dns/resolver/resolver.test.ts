@@ -4,43 +4,16 @@ import { describe, expect, test } from "vitest";
 import { type Ip, parseIp } from "../../base/addr/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
+import { instance, resolved, testResolver } from "../../test/fixtures/resolver.ts";
 import { type DnsRecord, rcodes, typeNumber, typeNumbers } from "../wire/index.ts";
-import { type HealthPolicy, Resolver, type ResolverOptions, type ServiceInstance } from "./index.ts";
+import type { HealthPolicy, ResolverOptions, ServiceInstance } from "./index.ts";
 
 const address = (n: number): Ip => parseIp(`10.0.${n >> 8}.${n & 255}`);
-const instance = (n: number, more: Partial<ServiceInstance> = {}): ServiceInstance => ({
-  node: `n${n}`,
-  nodeUp: true,
-  nodeAddresses: [address(n)],
-  port: 80,
-  tags: [],
-  status: "passing",
-  ...more,
-});
 
 function setUp(more: Partial<ResolverOptions> = {}) {
   const catalog = new MemoryCatalog();
-  const resolver = new Resolver({
-    catalog,
-    domains: ["consul", "heddle"],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    whereIs: () => undefined,
-    networksOf: () => [],
-    ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 0 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    namingSchemes: [],
-    subset: { instancesMax: 0, node: "n0" },
-    clock: new ManualClock(),
-    random: Math.random,
-    ...more,
-  });
-  const ask = async (name: string, type: string) => {
-    const result = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 });
-    if (!result) throw new Error(`${name} is not ours`);
-    return result;
-  };
+  const resolver = testResolver(catalog, { domains: ["consul", "heddle"], random: Math.random, ...more });
+  const ask = (name: string, type: string) => resolved(resolver, name, type);
   return { catalog, ask, resolver };
 }
 

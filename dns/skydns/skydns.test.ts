@@ -2,10 +2,10 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Ip, parseIp, reverseName } from "../../base/addr/index.ts";
-import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
-import { Resolver } from "../resolver/index.ts";
-import { type DnsRecord, emptyMessage, encodeMessage, rcodes, typeNumber } from "../wire/index.ts";
+import { resolved, said, testResolver } from "../../test/fixtures/resolver.ts";
+import type { Resolver } from "../resolver/index.ts";
+import { emptyMessage, encodeMessage, rcodes } from "../wire/index.ts";
 import { keyMatches, skyDnsName, skyDnsPath } from "./sky-path.ts";
 import { oneGroup, parseSkyRecord } from "./sky-record.ts";
 import { SkyDnsNaming } from "./skydns-naming.ts";
@@ -15,40 +15,17 @@ let resolver: Resolver;
 
 beforeEach(() => {
   catalog = new MemoryCatalog();
-  resolver = new Resolver({
-    catalog,
-    domains: ["consul"],
+  resolver = testResolver(catalog, {
     namingSchemes: [new SkyDnsNaming("skydns.local")],
-    datacenter: "dc1",
     nameserverAddresses: () => [parseIp("127.0.0.1")],
-    reversePools: () => [],
-    whereIs: () => undefined,
-    networksOf: () => [],
     ttl: { nodeSeconds: 0, serviceSeconds: {}, negativeSeconds: 5 },
-    health: { onlyPassing: false, panicThreshold: 0 },
-    subset: { instancesMax: 0, node: "n0" },
-    clock: new ManualClock(),
-    random: () => 0,
   });
 });
 
 const put = (path: string, record: object) =>
   catalog.setKey(`skydns/local/skydns/${path}`, JSON.stringify(record));
 
-async function ask(name: string, type: string) {
-  const result = await resolver.resolve({ name, type: typeNumber(type) ?? 0, class: 1 });
-  if (!result) throw new Error(`${name} is not ours`);
-  return result;
-}
-
-const said = (records: readonly DnsRecord[]) =>
-  records.map(({ data }) => {
-    if (data.kind === "A" || data.kind === "AAAA") return data.address;
-    if (data.kind === "SRV") return `${data.priority} ${data.weight} ${data.port} ${data.target}`;
-    if (data.kind === "MX") return `${data.preference} ${data.exchange}`;
-    if (data.kind === "TXT") return data.texts.join("");
-    return "target" in data ? data.target : data.kind;
-  });
+const ask = (name: string, type: string) => resolved(resolver, name, type);
 
 /** The example in SkyDNS's README. */
 function rails() {

@@ -1,6 +1,6 @@
 /** Stub zones: the records that define one, and servers on loopback that forward to each other. */
 import fc from "fast-check";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { MemoryCatalog } from "../../test/fakes/memory-catalog.ts";
@@ -68,11 +68,6 @@ describe("a record below dns/stub", () => {
   });
 });
 
-const stops: (() => Promise<void>)[] = [];
-afterEach(async () => {
-  for (const stop of stops.splice(0)) await stop();
-});
-
 async function start(more: Partial<DnsServerOptions> = {}) {
   const catalog = new MemoryCatalog();
   const server = dnsServer({
@@ -82,7 +77,7 @@ async function start(more: Partial<DnsServerOptions> = {}) {
     forward: { servers: [] },
     ...more,
   });
-  stops.push(() => server.stop());
+  onTestFinished(() => server.stop());
   const [endpoint] = await server.start();
   const port = endpoint?.port ?? 0;
   const ask = async (name: string, options: readonly EdnsOption[] = []) => {

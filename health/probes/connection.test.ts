@@ -2,13 +2,14 @@
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createSecureServer } from "node:http2";
-import { type AddressInfo, createServer, isIP, type Server } from "node:net";
+import { createServer, isIP, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type TlsOptions } from "node:tls";
-import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { testAuthority } from "../../test/fixtures/certificates.ts";
+import { listen } from "../../test/fixtures/listen.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { healthLimits } from "../limits.ts";
 import type { ProbeResult } from "./probe.ts";
@@ -27,17 +28,6 @@ vi.mock("node:dns/promises", () => ({
     (names[host] ?? [host]).map((address) => ({ address, family: isIP(address) })),
 }));
 
-const closers: (() => void)[] = [];
-afterEach(() => {
-  for (const close of closers.splice(0)) close();
-});
-
-async function listen(server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  closers.push(() => server.close());
-  return (server.address() as AddressInfo).port;
-}
-
 function run(check: object, timeoutMs = 10_000): Promise<ProbeResult> {
   const probe = { intervalMs: 1000, ...check } as TimedProbe;
   const signal = AbortSignal.timeout(timeoutMs);
@@ -50,7 +40,7 @@ describe("a name with several addresses", () => {
   const lose = (name: string, packets: string) => {
     const chain = `chain in { type filter hook input priority 0; ${packets} drop; };`;
     execFileSync("nft", ["-f", "-"], { input: `table inet ${name} { ${chain} }` });
-    closers.push(() => execFileSync("nft", ["delete", "table", "inet", name]));
+    onTestFinished(() => void execFileSync("nft", ["delete", "table", "inet", name]));
   };
   beforeAll(requireSandbox);
 
@@ -82,7 +72,7 @@ describe("TLS", () => {
   test("trusts the CAs of the host, and verifies the name that it connects to", async () => {
     const directory = mkdtempSync(join(tmpdir(), "heddle-trust-"));
     const before = process.env["SSL_CERT_FILE"];
-    closers.push(() => {
+    onTestFinished(() => {
       if (before === undefined) delete process.env["SSL_CERT_FILE"];
       else process.env["SSL_CERT_FILE"] = before;
       rmSync(directory, { recursive: true });

@@ -4,20 +4,19 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createSecureServer, createServer } from "node:http2";
-import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from "node:net";
+import { createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { Server as GrpcServer, type handleUnaryCall, ServerCredentials, status } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
+import { listen } from "../../test/fixtures/listen.ts";
 import { healthLimits } from "../limits.ts";
 import type { ContainerExec, ProbeResult } from "./probe.ts";
 import { runProbe, type TimedProbe } from "./probe-types.ts";
 
-const closers: (() => void)[] = [];
 afterEach(() => {
-  for (const close of closers.splice(0)) close();
   vi.unstubAllEnvs();
 });
 
@@ -34,18 +33,6 @@ beforeAll(() => {
   tls = { key: readFileSync(key), cert: readFileSync(cert) };
 });
 afterAll(() => rmSync(directory, { recursive: true }));
-
-async function listen(server: Server): Promise<number> {
-  const sockets = new Set<Socket>();
-  server.on("connection", (socket: Socket) => sockets.add(socket));
-  server.listen(0, "127.0.0.1");
-  await once(server, "listening");
-  closers.push(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  return (server.address() as AddressInfo).port;
-}
 
 function run(check: object, { timeoutMs = 10_000, exec = undefined as ContainerExec | undefined } = {}) {
   const signal = AbortSignal.timeout(timeoutMs);
@@ -77,7 +64,7 @@ describe("UDP", () => {
     socket.on("message", (_, from) => socket.send("yes", from.port, from.address));
     socket.bind(port, address);
     await once(socket, "listening");
-    closers.push(() => socket.close());
+    onTestFinished(() => void socket.close());
     return socket.address().port;
   }
 
@@ -152,7 +139,7 @@ describe("gRPC", () => {
       },
     } as const;
     server.addService(definition, { check });
-    closers.push(() => server.forceShutdown());
+    onTestFinished(() => server.forceShutdown());
     return new Promise((resolve, reject) =>
       server.bindAsync("127.0.0.1:0", credentials, (error, port) => (error ? reject(error) : resolve(port))),
     );
@@ -200,8 +187,9 @@ describe("gRPC", () => {
   });
 
   test("names a refused connection", async () => {
-    const port = await silent();
-    closers.pop()?.();
+    const server = createTcpServer();
+    const port = await listen(server);
+    server.close();
     expect((await run({ kind: "grpc", port, service: "" })).output).toBe(
       `gRPC check 127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`,
     );
@@ -227,7 +215,7 @@ describe("gRPC", () => {
 
   test("is critical when the server has no health service, sends too much data or never replies", async () => {
     const empty = new GrpcServer();
-    closers.push(() => empty.forceShutdown());
+    onTestFinished(() => empty.forceShutdown());
     const port = await new Promise<number>((resolve) =>
       empty.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
     );

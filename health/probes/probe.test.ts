@@ -1,31 +1,18 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createServer, type RequestListener, type Server } from "node:http";
+import { readFileSync } from "node:fs";
+import { createServer, type RequestListener } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { type AddressInfo, createServer as createTcpServer, type Server as TcpServer } from "node:net";
-import { tmpdir } from "node:os";
+import { createServer as createTcpServer } from "node:net";
 import { join } from "node:path";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
+import { listen } from "../../test/fixtures/listen.ts";
 import { healthLimits } from "../limits.ts";
 import type { HttpProbe } from "./http-probe.ts";
 import { OutputTail } from "./output.ts";
 import type { ProbeResult } from "./probe.ts";
 import { runProbe, type TimedProbe } from "./probe-types.ts";
-
-const closers: (() => void)[] = [];
-afterEach(() => {
-  for (const close of closers.splice(0)) close();
-});
-
-async function listen(server: Server | TcpServer): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  closers.push(() => {
-    server.close();
-    if ("closeAllConnections" in server) server.closeAllConnections();
-  });
-  return (server.address() as AddressInfo).port;
-}
 
 function serve(listener: RequestListener): Promise<number> {
   return listen(createServer(listener));
@@ -45,8 +32,7 @@ function script(...args: string[]): TimedProbe {
 }
 
 function selfSigned(): { readonly key: Buffer; readonly cert: Buffer } {
-  const directory = mkdtempSync(join(tmpdir(), "heddle-"));
-  closers.push(() => rmSync(directory, { recursive: true }));
+  const directory = testDirectory();
   const key = join(directory, "key");
   const cert = join(directory, "cert");
   const subject = ["-subj", "/CN=web.test", "-addext", "subjectAltName=DNS:web.test"];

@@ -1,16 +1,15 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { fixedBy } from "./check.ts";
 import { applyFixes, plannedUndo, undoFixes } from "./fixes.ts";
 
 describe("applyFixes()", () => {
   let directory = "";
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "heddle-fixes-"));
+    directory = testDirectory();
   });
-  afterEach(() => rmSync(directory, { recursive: true }));
 
   const touch = (name: string, ...more: (readonly string[])[]) => {
     const path = join(directory, name);

@@ -1,7 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
+import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
-import { remoteNode, localNode as self } from "../../test/fixtures/overlay-nodes.ts";
+import {
+  endpointSpec,
+  remoteNode,
+  localNode as self,
+  webNetwork,
+} from "../../test/fixtures/overlay-nodes.ts";
 import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
 import type { EndpointSpec } from "../endpoint/index.ts";
 import { hostInterfaceName } from "../entry/index.ts";
@@ -11,11 +16,10 @@ import { segmentOf } from "./index.ts";
 
 const netns = "/run/netns/c1";
 const lan: FabricNetwork = {
+  ...webNetwork,
   name: "lan",
   pools: [parseCidr("10.7.0.0/24")],
   backend: "bridge",
-  masquerade: true,
-  policy: "isolated",
 };
 const other: RemoteNode = {
   ...remoteNode,
@@ -29,17 +33,7 @@ const desired: NodeDesired = { self, networks: [lan], remotes: [other], endpoint
 function container(): EndpointSpec {
   const segment = segmentOf(lan, self, 1500);
   if (!segment) throw new Error("the network has no segment");
-  return {
-    containerId: "c1",
-    ifname: "eth0",
-    netns,
-    hostIfname: hostInterfaceName("c1", "eth0"),
-    mac: parseMac("02:00:00:00:00:01"),
-    hostMac: parseMac("02:00:00:00:00:02"),
-    mtu: 1450,
-    addresses: [parseIp("10.7.0.5")],
-    segment,
-  };
+  return { ...endpointSpec("c1", "10.7.0.5"), segment };
 }
 
 async function node() {

@@ -4,6 +4,7 @@ import type { Kernel, KernelOperation } from "../../kernel/index.ts";
 import { refusal } from "../../kernel/refusal.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { detachEndpoint } from "../../test/fixtures/detach-endpoint.ts";
+import { endpointSpec } from "../../test/fixtures/overlay-nodes.ts";
 import { endpointAlias, hostInterfaceName, peerInterfaceName } from "../entry/ownership.ts";
 import { entryText } from "../entry/table-entry.ts";
 import { kernelEntries } from "../observed/kernel-entries.ts";
@@ -14,16 +15,7 @@ import type { EndpointSpec } from "./spec.ts";
 
 const netns = "/run/netns/c1";
 const hostIfname = hostInterfaceName("c1", "eth0");
-const spec: EndpointSpec = {
-  containerId: "c1",
-  ifname: "eth0",
-  netns,
-  hostIfname,
-  mac: parseMac("02:00:00:00:00:01"),
-  hostMac: parseMac("02:00:00:00:00:02"),
-  mtu: 1450,
-  addresses: [parseIp("10.1.0.5"), parseIp("fd00::5")],
-};
+const spec = endpointSpec("c1", "10.1.0.5", "fd00::5");
 
 function setUp(): { host: MemoryKernel; container: MemoryKernel } {
   const host = new MemoryKernel();
@@ -56,8 +48,8 @@ describe("attachEndpoint", () => {
         "address 10.1.0.5/32 dev eth0",
         "address fd00::5/128 dev eth0",
         "link eth0 mtu 1450",
-        "neigh 169.254.1.1 dev eth0 lladdr 02:00:00:00:00:02 permanent",
-        "neigh fe80::1 dev eth0 lladdr 02:00:00:00:00:02 permanent",
+        "neigh 169.254.1.1 dev eth0 lladdr 02:00:00:00:aa:02 permanent",
+        "neigh fe80::1 dev eth0 lladdr 02:00:00:00:aa:02 permanent",
         "route 169.254.1.1/32 dev eth0 proto 3 scope link metric 0",
         "route 0.0.0.0/0 via 169.254.1.1 dev eth0 proto 3 scope global metric 0 onlink",
         "route ::/0 via fe80::1 dev eth0 proto 3 scope global metric 1024",

@@ -2,15 +2,13 @@
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { afterEach, describe, expect, test } from "vitest";
-import { ipToBytes, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
+import { ipToBytes, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { closeDescriptor, openSocket, sendTo, setSocketOption, withNetns } from "../../kernel/libc/index.ts";
 import { withinNetns } from "../../kernel/libc/netns.ts";
-import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
+import { dualStackNetwork, endpointSpec, localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
-import type { EndpointSpec } from "../endpoint/index.ts";
-import { hostInterfaceName } from "../entry/index.ts";
 import { Reconciler } from "../reconcile/reconciler.ts";
 import type { HostState } from "./host-state.ts";
 
@@ -18,27 +16,10 @@ requireSandbox();
 
 const run = (command: string) => execFileSync("sh", ["-ec", command], { encoding: "utf8" });
 
-const spec: EndpointSpec = {
-  containerId: "c1",
-  ifname: "eth0",
-  netns: "/run/netns/c1",
-  hostIfname: hostInterfaceName("c1", "eth0"),
-  mac: parseMac("02:00:00:00:aa:01"),
-  hostMac: parseMac("02:00:00:00:aa:02"),
-  mtu: 1450,
-  addresses: [parseIp("10.1.1.5"), parseIp("fd00:1:1::5")],
-};
+const spec = endpointSpec("c1", "10.1.1.5", "fd00:1:1::5");
 const desired: NodeDesired = {
   self: { ...localNode, fabric: [parseIp("10.1.1.0"), parseIp("fd00:1:1::")] },
-  networks: [
-    {
-      name: "web",
-      pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-      backend: "auto",
-      masquerade: true,
-      policy: "isolated",
-    },
-  ],
+  networks: [dualStackNetwork],
   remotes: [
     {
       ...remoteNode,

@@ -1,19 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { parseCidr } from "../../base/addr/index.ts";
+import { dualStackNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import { canonicalTable } from "./canonical.ts";
 import { nodeTable } from "./ruleset.ts";
 
 const desired = nodeTable({
   self: { underlay: [], vxlanPort: 4789 },
-  networks: [
-    {
-      name: "web",
-      pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-      backend: "auto",
-      masquerade: true,
-      policy: "isolated",
-    },
-  ],
+  networks: [dualStackNetwork],
 });
 
 /** Gives every member called `flags` another form, and each object a handle, as the kernel does. */

@@ -1,9 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   type Cidr,
   cidrFromIp,
@@ -12,6 +11,8 @@ import {
   parseCidr,
   parseIp,
 } from "../../base/addr/index.ts";
+import { suiteDirectory } from "../../test/fixtures/directory.ts";
+import { dualStackNetwork as web } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
@@ -20,16 +21,7 @@ import { deleteTable, nodeTable, replaceTable, type TableInput } from "./ruleset
 import { frameTable } from "./segment.ts";
 
 requireSandbox();
-const directory = mkdtempSync(join(tmpdir(), "heddle-nft-"));
-afterAll(() => rmSync(directory, { recursive: true }));
-
-const web = {
-  name: "web",
-  pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-  backend: "auto",
-  masquerade: true,
-  policy: "isolated",
-} as const;
+const directory = suiteDirectory();
 
 const self = { underlay: [parseIp("10.1.0.7")], vxlanPort: 4789, wireguard: { link: "heddlewg0" } };
 

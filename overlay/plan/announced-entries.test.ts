@@ -1,18 +1,12 @@
 import { expect, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
-import { localNode as self } from "../../test/fixtures/overlay-nodes.ts";
+import { localNode as self, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import { segmentOf } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { announcedEntries } from "./announced-entries.ts";
 
 const block = parseCidr("10.1.0.64/26");
-const lan: FabricNetwork = {
-  name: "lan",
-  pools: [parseCidr("10.1.0.0/16")],
-  backend: "bridge",
-  masquerade: true,
-  policy: "isolated",
-};
+const lan: FabricNetwork = { ...webNetwork, name: "lan", backend: "bridge" };
 
 function routeTypes(foreign: Readonly<Record<string, number>>, hasBridge = false): string[] {
   const routes = new Map(Object.entries(foreign).map(([to, metric]) => [parseCidr(to), metric]));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
-import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
+import { localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import type { TablesObserved } from "../observed/observed.ts";
 import { designNode } from "./design.ts";
@@ -10,9 +10,7 @@ import { DesignCache } from "./design-cache.ts";
 const remote: RemoteNode = { ...remoteNode, prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }] };
 const desired: NodeDesired = {
   self: { ...localNode, blocks: [parseCidr("10.1.1.0/26")] },
-  networks: [
-    { name: "web", pools: [parseCidr("10.1.0.0/16")], backend: "auto", masquerade: true, policy: "isolated" },
-  ],
+  networks: [webNetwork],
   remotes: [remote],
   endpoints: [],
 };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import type { RoutePath } from "../../kernel/index.ts";
-import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
+import { localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "../desired.ts";
 import { type EntryTable, entryKey, type TableEntry } from "../entry/index.ts";
 import type { TablesObserved } from "../observed/observed.ts";
@@ -11,9 +11,7 @@ import { pathEntries } from "./path-entries.ts";
 const container = parseIp("10.1.2.7");
 const desired: NodeDesired = {
   self: { ...localNode, blocks: [parseCidr("10.1.1.0/26")] },
-  networks: [
-    { name: "web", pools: [parseCidr("10.1.0.0/16")], backend: "auto", masquerade: true, policy: "isolated" },
-  ],
+  networks: [webNetwork],
   remotes: [{ ...remoteNode, prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }] }],
   endpoints: [],
 };

@@ -3,9 +3,9 @@ import { describe, expect, test } from "vitest";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { describeOperation, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
+import { dualStackNetwork, endpointSpec } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired, RemoteNode } from "../desired.ts";
 import { type AttachedEndpoint, attachEndpoint } from "../endpoint/index.ts";
-import { hostInterfaceName } from "../entry/ownership.ts";
 import { observeSysctls } from "../host/sysctls.ts";
 import { type NodeObserved, observe } from "../observed/observed.ts";
 import { PathCache } from "../observed/path-cache.ts";
@@ -44,15 +44,7 @@ function nodeWith(fields: Partial<NodeDesired>, backend: "auto" | "direct" | "vx
       vxlanPort: 4789,
       zone: "z",
     },
-    networks: [
-      {
-        name: "web",
-        pools: [parseCidr("10.1.0.0/16"), parseCidr("fd00:1::/32")],
-        backend,
-        masquerade: true,
-        policy: "isolated",
-      },
-    ],
+    networks: [{ ...dualStackNetwork, backend }],
     remotes: [],
     endpoints: [],
     ...fields,
@@ -111,16 +103,7 @@ async function ours(kernel: MemoryKernel, desired: NodeDesired): Promise<string[
 
 async function endpointOn(kernel: MemoryKernel, id: string, address: string): Promise<AttachedEndpoint> {
   kernel.addNetns(`/run/netns/${id}`);
-  return attachEndpoint(kernel, {
-    containerId: id,
-    ifname: "eth0",
-    netns: `/run/netns/${id}`,
-    hostIfname: hostInterfaceName(id, "eth0"),
-    mac: parseMac("02:00:00:00:aa:01"),
-    hostMac: parseMac("02:00:00:00:aa:02"),
-    mtu: 1450,
-    addresses: [parseIp(address)],
-  });
+  return attachEndpoint(kernel, endpointSpec(id, address));
 }
 
 describe("planNode", () => {

@@ -4,40 +4,20 @@ import { type Cidr, hostCidr, parseCidr, parseIp, parseMac } from "../../base/ad
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { localNode, remoteNode } from "../../test/fixtures/overlay-nodes.ts";
+import { endpointSpec, localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "../desired.ts";
-import type { EndpointSpec } from "../endpoint/index.ts";
 import { hostInterfaceName } from "../entry/ownership.ts";
 import type { HostState } from "../host/host-state.ts";
 import { Reconciler, type ReconcilerLimits } from "./reconciler.ts";
 
 const desired: NodeDesired = {
   self: localNode,
-  networks: [
-    {
-      name: "web",
-      pools: [parseCidr("10.1.0.0/16")],
-      backend: "vxlan",
-      masquerade: true,
-      policy: "isolated",
-    },
-  ],
+  networks: [{ ...webNetwork, backend: "vxlan" }],
   remotes: [{ ...remoteNode, prefixes: [{ network: "web", cidr: parseCidr("10.1.2.0/26") }] }],
   endpoints: [],
 };
 
-function specOf(id: string): EndpointSpec {
-  return {
-    containerId: id,
-    ifname: "eth0",
-    netns: `/run/netns/${id}`,
-    hostIfname: hostInterfaceName(id, "eth0"),
-    mac: parseMac("02:00:00:00:aa:01"),
-    hostMac: parseMac("02:00:00:00:aa:02"),
-    mtu: 1450,
-    addresses: [parseIp("10.1.0.5")],
-  };
-}
+const specOf = (id: string) => endpointSpec(id, "10.1.0.5");
 
 interface Bench {
   readonly clock: ManualClock;

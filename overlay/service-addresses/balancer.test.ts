@@ -1,14 +1,14 @@
 /** Balances real connections: containers in two networks of one node, and the node itself. */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
+import { parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/index.ts";
+import { endpointSpec, localNode } from "../../test/fixtures/overlay-nodes.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { NodeDesired } from "../desired.ts";
-import { hostInterfaceName } from "../entry/index.ts";
 import { Reconciler } from "../reconcile/index.ts";
 import { ServiceBalancer } from "./balancer.ts";
 import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
@@ -26,14 +26,7 @@ const networks = ["shop", "other"].map((name, i) => ({
   masquerade: true,
   policy: "isolated" as const,
 }));
-const self = {
-  name: "n1",
-  underlay: [parseIp("192.0.2.1"), parseIp("fd99::1")],
-  vtepMac: parseMac("02:00:00:00:01:00"),
-  vni: parseVni(7272),
-  vxlanPort: 4789,
-  zone: "z",
-};
+const self = { ...localNode, underlay: [...localNode.underlay, parseIp("fd99::1")] };
 
 /** Containers a, b, c and d are in the network `shop`, x is in `other`. */
 const containers = ["a", "b", "c", "d", "x"].map((name, i) => {
@@ -89,12 +82,7 @@ describe("ServiceBalancer", () => {
     for (const [i, { name, ip, ip6 }] of containers.entries()) {
       run(`ip netns add ${name}; ip -n ${name} link set lo up`);
       await reconciler.attach({
-        containerId: name,
-        ifname: "eth0",
-        netns: `/run/netns/${name}`,
-        mtu: 1450,
-        hostIfname: hostInterfaceName(name, "eth0"),
-        addresses: [ip, ip6],
+        ...endpointSpec(name, ip, ip6),
         mac: parseMac(`02:00:00:00:aa:0${i}`),
         hostMac: parseMac(`02:00:00:00:bb:0${i}`),
       });

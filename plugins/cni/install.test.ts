@@ -1,16 +1,7 @@
-import {
-  chmodSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { installCni, uninstallCni } from "./install.ts";
 import { listsBefore } from "./list-names.ts";
 
@@ -20,7 +11,7 @@ let binary: string;
 let list: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-install-"));
+  directory = testDirectory();
   options = {
     binDir: join(directory, "bin"),
     confDir: join(directory, "net.d"),
@@ -29,8 +20,6 @@ beforeEach(() => {
   binary = join(options.binDir, "heddle");
   list = join(options.confDir, "10-heddle.conflist");
 });
-
-afterEach(() => rmSync(directory, { recursive: true }));
 
 const foreign = expect.objectContaining({ code: "CNI_FILE_FOREIGN" });
 const mode = (path: string) => statSync(path).mode & 0o777;

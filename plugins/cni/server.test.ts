@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import type { CniAnswer } from "./answer.ts";
 import { CniServer, type CniServerLimits } from "./server.ts";
 
@@ -12,13 +12,12 @@ let socketPath: string;
 const servers: CniServer[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-cni-"));
+  directory = testDirectory();
   socketPath = join(directory, "run", "cni.sock");
 });
 
 afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => server.close()));
-  rmSync(directory, { recursive: true });
 });
 
 async function listen(

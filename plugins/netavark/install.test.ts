@@ -1,10 +1,10 @@
 /** The installed driver as podman runs it: with arguments, and JSON on standard input. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { Background } from "../../test/lab/command.ts";
 import { CniServer } from "../cni/index.ts";
 import { installNetavark, type NetavarkInstallOptions, uninstallNetavark } from "./install.ts";
@@ -14,7 +14,7 @@ let options: NetavarkInstallOptions;
 let path: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-netavark-"));
+  directory = testDirectory();
   options = {
     socketPath: join(directory, "netavark.sock"),
     pluginDir: join(directory, "lib"),
@@ -22,7 +22,6 @@ beforeEach(() => {
   };
   path = join(options.pluginDir, "heddle");
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 test("the driver sends its arguments and input to the agent", async () => {
   installNetavark(options);

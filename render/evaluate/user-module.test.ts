@@ -1,10 +1,10 @@
 /** Modules as people write them, with their mistakes: each ends in an outcome that names file and line. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { until } from "../../test/fixtures/api.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { UserModule } from "./user-module.ts";
 
 let directory: string;
@@ -12,12 +12,11 @@ let module: UserModule;
 let edits = 0;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-module-"));
+  directory = testDirectory();
   edits = 0;
 });
 afterEach(() => {
   module.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function write(name: string, content: string | Uint8Array): string {

@@ -1,10 +1,10 @@
 /** A replaced file grants the access of the previous one. Needs root, to read as other users. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, chownSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, chownSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { readFileAttributes, setFileAttribute } from "../../kernel/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { publishFiles } from "./publish-files.ts";
 
 const owner = 5001;
@@ -14,14 +14,13 @@ let directory: string;
 let file: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-access-"));
+  directory = testDirectory();
   chmodSync(directory, 0o755);
   file = join(directory, "secret");
   writeFileSync(file, "old");
   chownSync(file, owner, group);
   chmodSync(file, 0o640);
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** `user::rw- user:GUEST:r-- group::--- mask::r-- other::---` in the form of linux/posix_acl_xattr.h. */
 function guestAcl(): Uint8Array {

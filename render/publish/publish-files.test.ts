@@ -6,7 +6,6 @@ import {
   linkSync,
   lstatSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -14,10 +13,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { renderLimits } from "../limits.ts";
 import { publishFiles } from "./publish-files.ts";
 
@@ -27,11 +26,10 @@ const at = (name: string) => join(directory, name);
 const read = (name: string) => readFileSync(at(name), "utf8");
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-publish-"));
+  directory = testDirectory();
   log = join(directory, "log");
   writeFileSync(log, "");
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Nothing else may be left beside the files. */
 function expectOnly(...names: readonly string[]): void {

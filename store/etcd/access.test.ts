@@ -1,8 +1,8 @@
 /** Access to a real etcd with certificates, users and tokens. */
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { run, waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
 import { openStore, type Store } from "../index.ts";
@@ -11,11 +11,10 @@ let directory: string;
 let etcd: EtcdCluster;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-pki-"));
+  directory = testDirectory();
 });
 afterEach(async () => {
   await etcd?.dispose();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const path = (name: string) => join(directory, name);

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { Database } from "./database.ts";
 import type { Changes, ItemRow } from "./protocol.ts";
 
@@ -9,12 +8,11 @@ let directory: string;
 let database: Database;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-store-"));
+  directory = testDirectory();
   database = openDatabase("id", false);
 });
 afterEach(() => {
   database.close();
-  rmSync(directory, { recursive: true });
 });
 
 function openDatabase(newId: string, isEarlierCopy: boolean): Database {

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import { copyFormat1 } from "../../test/fixtures/format-1.ts";
 import { run, tryRun } from "../../test/lab/command.ts";
 import { requireSandbox } from "../../test/world.ts";
@@ -15,13 +15,12 @@ let path: string;
 
 beforeEach(() => {
   requireSandbox();
-  directory = mkdtempSync(join(tmpdir(), "heddle-layout-"));
+  directory = testDirectory();
   run(["mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", directory]);
   path = join(directory, "store.sqlite");
 });
 afterEach(() => {
   run(["umount", directory]);
-  rmSync(directory, { recursive: true });
 });
 
 const options = () => ({ path, fileBytesMax: 2 ** 30, newId: "id", isEarlierCopy: false });

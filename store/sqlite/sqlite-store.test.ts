@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
-import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../test/fixtures/directory.ts";
 import type { StoreOptions } from "../core/options.ts";
 import type { Operation, TxnResult, WatchBatch } from "../store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
@@ -14,12 +14,11 @@ let path: string;
 const opened: SqliteStore[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-store-"));
+  directory = testDirectory();
   path = join(directory, "data", "store.db");
 });
 afterEach(async () => {
   for (const store of opened.splice(0)) await store.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function open(options?: StoreOptions): Promise<SqliteStore> {

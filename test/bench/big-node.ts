@@ -2,6 +2,7 @@
 import { cidrFromIp, ipAdd, parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import { type HostState, type NodeDesired, Reconciler, type RemoteNode } from "../../overlay/index.ts";
+import { webNetwork } from "../fixtures/overlay-nodes.ts";
 import { run } from "../lab/command.ts";
 
 export interface BigNode {
@@ -51,15 +52,7 @@ export function fabricOf(remoteCount: number): NodeDesired {
       vxlanPort: 4789,
       zone: "z",
     },
-    networks: [
-      {
-        name: "web",
-        pools: [parseCidr("10.0.0.0/8")],
-        backend: "auto",
-        masquerade: true,
-        policy: "isolated",
-      },
-    ],
+    networks: [{ ...webNetwork, pools: [parseCidr("10.0.0.0/8")] }],
     remotes: Array.from({ length: remoteCount }, (_, i) => remote(i)),
     endpoints: [],
   };

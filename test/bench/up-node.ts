@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Background, run, waitFor } from "../lab/command.ts";
+import { Background, ready, run } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
 
@@ -28,14 +28,7 @@ export async function startUpNode(network: string, pool: string): Promise<UpNode
     join(directory, "data"),
     "--json",
   ]);
-  await waitFor(
-    "heddle up",
-    () => {
-      if (!node.running) throw new Error(node.stderr);
-      return node.stdout.includes("\n") || undefined;
-    },
-    20_000,
-  );
+  await ready(node, 20_000);
   run([heddle, "network", "create", network, "--pool", pool, "--run-dir", runDir]);
   run([
     heddle,

@@ -3,7 +3,7 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { CniRuntime } from "../lab/cni-runtime.ts";
-import { type Background, run, waitFor } from "../lab/command.ts";
+import { type Background, ready, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
 import { longDescribe, longTest } from "../suite.ts";
@@ -24,12 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.dispose());
 
-function partOf(host: Host, name: string): { readonly state: string; readonly summary: string } | undefined {
-  const { components } = cluster.fabric.ask(host, "status") as {
-    components: readonly { readonly name: string; readonly state: string; readonly summary: string }[];
-  };
-  return components.find((part) => part.name === name);
-}
+const partOf = (host: Host, name: string) => cluster.fabric.component(host, name);
 
 /** Changes the host's address, as a DHCP client does on a new lease. */
 function renumber(host: Host, from: string, to: string, gateway: string): void {
@@ -70,13 +65,6 @@ describe("a host whose address changes", () => {
 function startAgent(host: Host, options: readonly string[] = [], enter: readonly string[] = []): Background {
   const args = ["--server", `${h1.address}:8502`, "--data-dir", host.dataDir, "--json", ...options];
   return host.start([...enter, ...host.heddle("agent", ...args)]);
-}
-
-function ready(process: Background): Promise<true> {
-  return waitFor("the agent to be ready", () => {
-    if (!process.running) throw new Error(process.stderr);
-    return process.stdout.includes("\n") || undefined;
-  });
 }
 
 function newToken(): string {

@@ -3,7 +3,7 @@
  */
 import { readdirSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type Background, type Finished, waitFor } from "../lab/command.ts";
+import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -95,11 +95,7 @@ function running(...args: readonly string[]): Finished {
 
 async function up(env: Readonly<Record<string, string>> = {}): Promise<Background> {
   const process = host.start(host.heddle("up", "--node", "h1", "--data-dir", host.dataDir, "--json"), env);
-  await waitFor(
-    "heddle up to be ready",
-    () => process.stdout.includes("\n") || !process.running || undefined,
-  );
-  expect(process.running, process.stderr).toBe(true);
+  await ready(process);
   current = process;
   return process;
 }

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
+import { createNetwork } from "../lab/docker-fabric.ts";
 import { Engine, image } from "../lab/engine.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
@@ -73,12 +74,7 @@ beforeAll(async () => {
     for (const host of engines.keys())
       docker(
         host,
-        "network",
-        "create",
-        "-d",
-        "heddle",
-        "--ipam-driver",
-        "heddle",
+        ...createNetwork,
         ...(pools.length > 1 ? ["--ipv6"] : []),
         ...pools.flatMap((pool) => ["--subnet", pool]),
         "--ipam-opt",

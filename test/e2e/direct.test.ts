@@ -173,13 +173,7 @@ describe("a cloud that drops packets whose source is not the port's own address"
         await reaches(from, ipv6Of(to));
       }
       await goes(h1, near.ipv4, "dev heddle0");
-      const { components } = cluster.fabric.ask(h1, "status") as {
-        components: readonly {
-          readonly name: string;
-          readonly details?: { readonly paths?: readonly object[] };
-        }[];
-      };
-      const paths = components.find(({ name }) => name === "overlay")?.details?.paths;
+      const paths = cluster.fabric.component(h1, "overlay")?.details?.["paths"];
       expect(paths).toContainEqual(expect.objectContaining({ node: "h2", family: 4, way: "vxlan" }));
     } finally {
       nft("delete table bridge cloud");

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { DockerFabric } from "../lab/docker-fabric.ts";
+import { createNetwork, DockerFabric } from "../lab/docker-fabric.ts";
 import { refusePlugin } from "../lab/refusing-plugin.ts";
 import { restartMatrix } from "../lab/restart-matrix.ts";
 import { longDescribe } from "../suite.ts";
@@ -60,37 +60,14 @@ longDescribe("containers whose exit Docker never reported", () => {
 longDescribe("without a server", () => {
   test("containers start and stop; calls that need the server are refused in time", async () => {
     lab.run(h1, "demo", "warm");
-    lab.docker(
-      h1,
-      "network",
-      "create",
-      "-d",
-      "heddle",
-      "--ipam-driver",
-      "heddle",
-      "--subnet",
-      "10.93.0.0/16",
-      "--ip-range",
-      "10.93.7.0/24",
-      "ranged",
-    );
+    lab.docker(h1, ...createNetwork, "--subnet", "10.93.0.0/16", "--ip-range", "10.93.7.0/24", "ranged");
     lab.run(h1, "ranged", "warm2");
     lab.fabric.server.kill("SIGSTOP");
     const one = lab.run(h1, "demo", "c1");
     expect(lab.run(h1, "ranged", "c2").ipv4).toMatch(/^10\.93\.7\.\d+$/);
     const { status, stderr } = lab
       .engine(h1)
-      .tryDocker(
-        "network",
-        "create",
-        "-d",
-        "heddle",
-        "--ipam-driver",
-        "heddle",
-        "--subnet",
-        "10.95.0.0/16",
-        "later",
-      );
+      .tryDocker(...createNetwork, "--subnet", "10.95.0.0/16", "later");
     expect(status).toBe(1);
     // The driver's own deadlines end the call, unless the agent has already closed the silent connection.
     expect(stderr).toMatch(/IPAM_UNAVAILABLE.* within 1\.7 s|ENDPOINT_DEADLINE.* 1\.9 s|CONTROL_UNAVAILABLE/);

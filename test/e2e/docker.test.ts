@@ -1,7 +1,7 @@
 /** Two Docker Engines with Heddle as network driver and IPAM driver: one fabric. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { DockerFabric, type Running } from "../lab/docker-fabric.ts";
+import { createNetwork, DockerFabric, type Running } from "../lab/docker-fabric.ts";
 import { image } from "../lab/engine.ts";
 import { longDescribe, longTest } from "../suite.ts";
 
@@ -67,8 +67,7 @@ let drawn: readonly string[] = [];
 
 test("docker network create allocates a new pool each time", () => {
   const names = ["auto1", "auto2"];
-  for (const name of names)
-    lab.docker(h1, "network", "create", "-d", "heddle", "--ipam-driver", "heddle", name);
+  for (const name of names) lab.docker(h1, ...createNetwork, name);
   drawn = made();
   expect(drawn).toHaveLength(2);
   for (const name of names) lab.docker(h1, "network", "rm", name);
@@ -416,7 +415,7 @@ describe("docker network create", () => {
       "--aux-address",
       "router=10.92.0.2",
     ];
-    lab.docker(h1, "network", "create", "-d", "heddle", "--ipam-driver", "heddle", ...options, "small");
+    lab.docker(h1, ...createNetwork, ...options, "small");
     const ips = ["c1", "c2", "c3", "c4"].map((name) => lab.run(h1, "small", name).ipv4);
     expect(ips.toSorted()).toEqual(["10.92.0.3", "10.92.0.4", "10.92.0.5", "10.92.0.6"]);
     const full = tryDocker(h1, "run", "-d", "--network", "small", "--name", "c5", image, "/bin/sleep", "9");
@@ -426,20 +425,7 @@ describe("docker network create", () => {
   });
 
   longTest("takes addresses from the --ip-range of the engine", async () => {
-    lab.docker(
-      h1,
-      "network",
-      "create",
-      "-d",
-      "heddle",
-      "--ipam-driver",
-      "heddle",
-      "--subnet",
-      "10.93.0.0/16",
-      "--ip-range",
-      "10.93.7.0/28",
-      "ranged",
-    );
+    lab.docker(h1, ...createNetwork, "--subnet", "10.93.0.0/16", "--ip-range", "10.93.7.0/28", "ranged");
     const ips = ["c1", "c2"].map((name) => lab.run(h1, "ranged", name).ipv4);
     for (const ip of ips) expect(ip).toMatch(/^10\.93\.7\.(\d|1[0-5])$/);
     expect(new Set(ips).size).toBe(2);

@@ -1,7 +1,7 @@
 /** Heddle does not claim an address range that is already in use. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { cidrOverlaps, parseCidr } from "../../base/addr/index.ts";
-import { run, waitFor } from "../lab/command.ts";
+import { ready, run, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 
@@ -23,10 +23,7 @@ afterAll(() => lab.dispose());
 /** Starts Heddle and returns its output once it is ready. */
 async function started(host: Host, ...args: readonly string[]): Promise<Readonly<Record<string, string>>> {
   const process = host.start(host.heddle(...args, "--node", host.name, "--data-dir", host.dataDir, "--json"));
-  await waitFor("the process to be ready", () => {
-    if (!process.running) throw new Error(process.stderr);
-    return process.stdout.includes("\n") || undefined;
-  });
+  await ready(process);
   return JSON.parse(process.stdout) as Record<string, string>;
 }
 

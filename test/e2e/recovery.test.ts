@@ -11,7 +11,7 @@ import { type Background, waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { type Member, TestCluster } from "../lab/test-cluster.ts";
 import { longDescribe, longTest } from "../suite.ts";
-import { reaches } from "./conditions.ts";
+import { lostDuring, reaches } from "./conditions.ts";
 
 /** Agents wait up to ten seconds between two tries; three rounds of that on a busy machine. */
 vi.setConfig({ testTimeout: 120_000 });
@@ -21,28 +21,6 @@ interface Report {
   readonly nodes: readonly { readonly node: string }[];
   readonly missing: readonly string[];
   readonly conflicts: readonly unknown[];
-}
-
-/** Both containers ping each other every 10 ms while `meanwhile` runs; returns how many echoes were lost. */
-async function lostDuring([left, right]: readonly [Member, Member], meanwhile: () => Promise<void>) {
-  const pings = [
-    left.container.start(["ping", "-q", "-i", "0.01", right.ipv4]),
-    right.container.start(["ping", "-q", "-i", "0.01", left.ipv4]),
-  ];
-  try {
-    await meanwhile();
-  } finally {
-    for (const ping of pings) ping.kill("SIGINT");
-  }
-  await Promise.all(pings.map(({ ended }) => ended));
-  return pings
-    .map(({ stdout }) => {
-      const [, sent, received] = /(\d+) packets transmitted, (\d+) received/.exec(stdout) ?? [];
-      if (Number(sent) < 20) throw new Error(`too few echoes to judge: ${stdout}`);
-      // The last echo may be in flight when ping is stopped.
-      return Math.max(0, Number(sent) - Number(received) - 1);
-    })
-    .reduce((sum, lost) => sum + lost);
 }
 
 function storeOf(host: Host): string {

@@ -68,14 +68,7 @@ function container(name: string, ...options: readonly string[]): void {
 }
 
 function status(): { readonly state: string; readonly summary: string } {
-  const { components } = fabric.ask(host, "status") as {
-    readonly components: readonly {
-      readonly name: string;
-      readonly state: string;
-      readonly summary: string;
-    }[];
-  };
-  const found = components.find(({ name }) => name === "docker");
+  const found = fabric.component(host, "docker");
   if (!found) throw new Error("the status has no component docker");
   return found;
 }

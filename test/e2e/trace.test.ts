@@ -91,20 +91,7 @@ async function withRival<T>(host: Host, remove: string, monitor: string, work: (
   }
 }
 
-function restrictIngress(rule: object): void {
-  const file = join(files, "db.json");
-  const metadata = { name: "db", namespace: "demo" };
-  writeFileSync(
-    file,
-    JSON.stringify({
-      apiVersion: "networking.k8s.io/v1",
-      kind: "NetworkPolicy",
-      metadata,
-      spec: { ingress: [rule] },
-    }),
-  );
-  cluster.fabric.ask(h1, "policy", "apply", file);
-}
+const restrictIngress = (rule: object) => cluster.fabric.applyPolicy("db", { ingress: [rule] });
 
 describe("a connection that works", () => {
   test("shows each hop on both nodes and exits with 0", () => {

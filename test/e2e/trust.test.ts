@@ -18,16 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.dispose());
 
-interface Server {
-  readonly name: string;
-  readonly state: string;
-  readonly summary: string;
-}
-
-function serverOf(host: Host): Server | undefined {
-  const { components } = cluster.fabric.ask(host, "status") as { components: readonly Server[] };
-  return components.find(({ name }) => name === "server");
-}
+const serverOf = (host: Host) => cluster.fabric.component(host, "server");
 
 test("traffic between agent and server is encrypted", async () => {
   const sniffer = await Sniffer.start(h2.netns, "eth0", "tcp port 8502", "-A");

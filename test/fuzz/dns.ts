@@ -19,7 +19,6 @@ import { CachedReplies } from "../../dns/fast/cached-replies.ts";
 import { ResponseCache } from "../../dns/fast/index.ts";
 import { applyStep } from "../../dns/fast/table-step.ts";
 import { FrameReader, frame } from "../../dns/listen/index.ts";
-import { Resolver } from "../../dns/resolver/index.ts";
 import {
   CookieJar,
   clientView,
@@ -38,6 +37,7 @@ import {
 } from "../../dns/wire/index.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 import { MemoryCatalog } from "../fakes/memory-catalog.ts";
+import { testResolver } from "../fixtures/resolver.ts";
 import { type FuzzOptions, type FuzzReport, type FuzzSubject, fuzzCases } from "./cases.ts";
 import { mutate, type Random } from "./mutate.ts";
 
@@ -146,18 +146,8 @@ async function makeServer() {
   const table = new AnswerTable(bounds, ready.uses);
   const replies = new CachedReplies(table, cookies);
   ready.follow((step) => applyStep(table, replies, step));
-  const resolver = new Resolver({
-    catalog,
-    domains: ["consul"],
-    datacenter: "dc1",
-    nameserverAddresses: () => [],
-    reversePools: () => [],
-    networksOf: () => [],
-    namingSchemes: [],
-    subset: { instancesMax: 0, node: "" },
-    whereIs: () => undefined,
+  const resolver = testResolver(catalog, {
     ttl: { nodeSeconds: 7, serviceSeconds: { "*": 5 }, negativeSeconds: 3 },
-    health: { onlyPassing: false, panicThreshold: 0 },
     clock,
     random,
   });

@@ -4,7 +4,7 @@
  * client behind the router holds a connection to `own` all the time, as an SSH session does.
  */
 import { CniRuntime } from "../lab/cni-runtime.ts";
-import { type Background, type Finished, waitFor } from "../lab/command.ts";
+import { type Background, type Finished, ready, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
@@ -173,12 +173,4 @@ export class Trial {
       return true;
     });
   }
-}
-
-/** Waits for the startup message that a process prints on standard output. */
-async function ready(process: Background): Promise<void> {
-  await waitFor(`"${process.command}" to be ready`, () => {
-    if (!process.running) throw new Error(process.stderr);
-    return process.stdout.includes("\n") || undefined;
-  });
 }

@@ -16,7 +16,7 @@ import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import { apiSockets, type NodePath } from "../../daemon/index.ts";
 import { Clouds, openPorts } from "./clouds.ts";
 import { CniRuntime } from "./cni-runtime.ts";
-import { type Background, run, waitFor } from "./command.ts";
+import { type Background, ready, run, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import type { Host } from "./host.ts";
 
@@ -160,9 +160,4 @@ export async function allPairsTalk(workloads: readonly Workload[]): Promise<void
 
 function runtimeOf(host: Host, network: string): CniRuntime {
   return new CniRuntime({ binDirs: [host.binDir], conf: join(host.confDir, network), enter: host.enter });
-}
-
-async function ready(process: Background): Promise<void> {
-  await waitFor(`"${process.command}" to be ready`, () => process.stdout.includes("\n") || !process.running);
-  if (!process.running) throw new Error(`"${process.command}" ended:\n${process.stderr}`);
 }

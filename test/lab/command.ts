@@ -3,6 +3,7 @@
  * output.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { messageOf } from "../../base/errors/index.ts";
 import { OutputFile } from "./output-file.ts";
 
 // Both are generous for busy machines; neither is a limit under test.
@@ -145,4 +146,13 @@ export async function waitFor<T>(
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
   throw new Error(`waited ${timeoutMs} ms for ${what}${last instanceof Error ? `: ${last.message}` : ""}`);
+}
+
+/** Waits for the startup message that a process prints on standard output. Fails with its log if it ends first. */
+export async function ready(process: Background, timeoutMs?: number): Promise<void> {
+  const hasLine = () => process.stdout.includes("\n") || !process.running;
+  await waitFor(`"${process.command}" to be ready`, hasLine, timeoutMs).catch((error: unknown) => {
+    throw new Error(`${messageOf(error)}\n${process.stderr}`);
+  });
+  if (!process.running) throw new Error(`"${process.command}" ended:\n${process.stderr}`);
 }

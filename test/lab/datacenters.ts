@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { ApiClient } from "../../api/index.ts";
 import { apiSockets } from "../../daemon/index.ts";
 import { type Cloud, type Clouds, openPorts } from "./clouds.ts";
-import { type Background, waitFor } from "./command.ts";
+import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
 
 export class Datacenter {
@@ -86,11 +86,7 @@ export class Datacenter {
   async #start(host: Host, ...args: readonly string[]): Promise<Background> {
     const options = ["--node", host.name, "--datacenter", this.name, "--data-dir", host.dataDir, "--json"];
     const process = host.start(host.heddle(...args, ...options));
-    await waitFor(
-      `${host.name} to be ready`,
-      () => process.stdout.includes("\n") || !process.running || undefined,
-    );
-    if (!process.running) throw new Error(process.stderr);
+    await ready(process);
     return process;
   }
 }

@@ -21,6 +21,9 @@ function pingOf(ip: string): string {
   return `/bin/busybox ${ip.includes(":") ? "ping6" : "ping"} -c1 -W2 ${ip}`;
 }
 
+/** Arguments of `docker` that create a network with both of Heddle's drivers. */
+export const createNetwork = ["network", "create", "-d", "heddle", "--ipam-driver", "heddle"];
+
 export class DockerFabric {
   readonly lab = new Lab();
   readonly fabric: Fabric;
@@ -73,8 +76,7 @@ export class DockerFabric {
 
   /** Creates the same Docker network on every engine. */
   createNetwork(name: string, ...options: readonly string[]): void {
-    for (const host of this.hosts)
-      this.docker(host, "network", "create", "-d", "heddle", "--ipam-driver", "heddle", ...options, name);
+    for (const host of this.hosts) this.docker(host, ...createNetwork, ...options, name);
   }
 
   run(host: Host, network: string, name: string, ...options: readonly string[]): Running {

@@ -1,9 +1,9 @@
 /** Starts, monitors, kills and queries real Heddle processes on the hosts of a lab. */
 
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "../../base/errors/index.ts";
-import type { Background } from "./command.ts";
-import { waitFor } from "./command.ts";
+import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
+import { type Background, ready } from "./command.ts";
 import type { Host } from "./host.ts";
 
 const grpcPort = 8502;
@@ -72,6 +72,19 @@ export class Fabric {
     return text.trim() === "" ? undefined : JSON.parse(text);
   }
 
+  /** Returns a row of `heddle status` on the host. */
+  component(host: Host, name: string): ComponentStatus | undefined {
+    return (this.ask(host, "status") as ProcessStatus).components.find((row) => row.name === name);
+  }
+
+  /** Applies a network policy to the network `demo`, or to the one given. */
+  applyPolicy(name: string, spec: object, namespace = "demo"): void {
+    const file = join(this.#serverHost.dataDir, "policy.json");
+    const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
+    writeFileSync(file, JSON.stringify({ ...kind, metadata: { name, namespace }, spec }));
+    this.ask(this.#serverHost, "policy", "apply", file);
+  }
+
   /** The join token for all nodes, created when the first agent starts. */
   #token(): string {
     if (this.#joinToken === undefined) {
@@ -89,16 +102,4 @@ export class Fabric {
     ];
     return all.map(([name, process]) => `── ${name}\n${process?.stderr ?? ""}`).join("\n");
   }
-}
-
-/** Waits for the startup message that a process prints on standard output. */
-async function ready(process: Background): Promise<void> {
-  const line = waitFor(
-    `"${process.command}" to be ready`,
-    () => process.stdout.includes("\n") || !process.running || undefined,
-  );
-  await line.catch((error: unknown) => {
-    throw new Error(`${messageOf(error)}\n${process.stderr}`);
-  });
-  if (!process.running) throw new Error(`"${process.command}" ended:\n${process.stderr}`);
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import { version as currentVersion } from "../../daemon/index.ts";
 import { CniRuntime } from "./cni-runtime.ts";
-import { type Background, type Finished, waitFor } from "./command.ts";
+import { type Background, type Finished, ready, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
@@ -103,8 +103,7 @@ export class MixedFabric {
     if (machine.process) this.#logs.push(`── ${machine.process.command}\n${machine.process.stderr}`);
     const process = host.start(this.#command(name, [...role, "--data-dir", host.dataDir, "--json"]));
     machine.process = process;
-    await waitFor(`${name} to start`, () => process.stdout.includes("\n") || !process.running);
-    if (!process.running) throw new Error(`${name} ended:\n${process.stderr}`);
+    await ready(process);
     if (isServer) return;
     await this.#connected(name);
     this.heddle(name, "cni", "install", "--bin-dir", host.binDir, "--conf-dir", host.confDir);

@@ -35,12 +35,7 @@ interface AuthorityStatus {
 
 const statusOf = () => cluster.fabric.ask(h1, "ca", "status") as AuthorityStatus;
 
-function isConnected(host: Host): boolean {
-  const { components } = cluster.fabric.ask(host, "status") as {
-    components: readonly { readonly name: string; readonly state: string }[];
-  };
-  return components.find(({ name }) => name === "server")?.state === "ok";
-}
+const isConnected = (host: Host) => cluster.fabric.component(host, "server")?.state === "ok";
 
 function saved(text: string): string {
   const path = join(mkdtempSync(join(tmpdir(), "heddle-ca-")), "ca.pem");

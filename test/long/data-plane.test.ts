@@ -2,7 +2,7 @@
  * The features of the data plane together, in both address families: policies, service addresses and `heddle trace` on a
  * `bgp` and a `bridge` network. The router between the two hosts is their route reflector; h2 reaches it over a hop.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Trace } from "../../api/index.ts";
@@ -90,13 +90,7 @@ function app(name: string) {
 }
 
 function applyPolicy(namespace: string, name: string, rules: object): void {
-  const file = join(cluster.lab.directory, "policy.json");
-  const kind = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
-  writeFileSync(
-    file,
-    JSON.stringify({ ...kind, metadata: { name, namespace }, spec: { ...app(name), ...rules } }),
-  );
-  cluster.fabric.ask(h1, "policy", "apply", file);
+  cluster.fabric.applyPolicy(name, { ...app(name), ...rules }, namespace);
 }
 
 async function attach(host: Host, network: string, args: string): Promise<Member> {

@@ -99,8 +99,7 @@ describe("an agent on a full disk", () => {
     expect(JSON.parse(refused.text)).toMatchObject({ msg: expect.stringMatching(/journal|disk|store/) });
     expect(left.container.run(["ping", "-c3", "-W3", right.ipv4])).toContain("3 received");
     await expect(cluster.cni(h2).status()).rejects.toMatchObject({ code: 50 });
-    const { components } = cluster.fabric.ask(h2, "status") as { components: { name: string }[] };
-    expect(components.find(({ name }) => name === "cni")).toMatchObject({ state: "degraded" });
+    expect(cluster.fabric.component(h2, "cni")).toMatchObject({ state: "degraded" });
     await cluster.cni(h2).del(ends.container.attachment);
     expect(ends.container.run(["ip", "-o", "link"])).not.toContain("eth0");
     const leased = await leases(h2);

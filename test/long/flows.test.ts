@@ -1,5 +1,4 @@
 /** Tracked flows on two nodes, judged by clients that never pause. The host `outside` is no node. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Flow, openKernel } from "../../kernel/index.ts";
@@ -133,15 +132,7 @@ async function register(
   return [await dig("A"), await dig("AAAA")];
 }
 
-function applyPolicy(name: string, spec: object): void {
-  const file = join(h1.dataDir, "policy.json");
-  const metadata = { name, namespace: "demo" };
-  writeFileSync(
-    file,
-    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
-  );
-  cluster.fabric.ask(h1, "policy", "apply", file);
-}
+const applyPolicy = (name: string, spec: object) => cluster.fabric.applyPolicy(name, spec);
 
 describe("a published UDP port", () => {
   const published = [{ hostPort: 5140, containerPort: whoPort, protocol: "udp" }];

@@ -112,10 +112,7 @@ describe("with Heddle as IPAM", () => {
     const container = cluster.container(h1);
     const ip = ipv4Of(await runtime.add(container.attachment));
     expect(talks(container, ip)).toEqual([true, true]);
-    const { components } = cluster.fabric.ask(h1, "status") as {
-      components: { name: string; state: string }[];
-    };
-    expect(components.find(({ name }) => name === "overlay")).toMatchObject({ state: "ok" });
+    expect(cluster.fabric.component(h1, "overlay")).toMatchObject({ state: "ok" });
     await runtime.check(container.attachment);
     await runtime.del(container.attachment);
   });

@@ -1,6 +1,4 @@
 /** Containers of Docker and podman under network policies: each probe is a new connection that a web server answers. */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { greeting } from "../lab/busybox-root.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
@@ -59,15 +57,7 @@ const fromDocker = (name: string, address: string, port?: number) =>
 const fromPodman = (name: string, address: string) =>
   isAnswered(podman.tryPodman("exec", name, ...request(address)));
 
-function apply(name: string, spec: object): void {
-  const file = join(h1.dataDir, "policy.json");
-  const metadata = { name, namespace: "demo" };
-  writeFileSync(
-    file,
-    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata, spec }),
-  );
-  cluster.fabric.ask(h1, "policy", "apply", file);
-}
+const apply = (name: string, spec: object) => cluster.fabric.applyPolicy(name, spec);
 
 function selects(labels: Readonly<Record<string, string>>) {
   return { podSelector: { matchLabels: labels } };

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { reaches } from "../e2e/conditions.ts";
+import { lostDuring, reaches } from "../e2e/conditions.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
 import { ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
@@ -25,28 +25,6 @@ beforeAll(async () => {
   await reaches(left, right);
 });
 afterAll(() => cluster?.dispose());
-
-/** Both containers ping each other every 10 ms while `meanwhile` runs; returns how many echoes were lost. */
-async function lostDuring(meanwhile: () => Promise<void>): Promise<number> {
-  const pings = [
-    left.container.start(["ping", "-q", "-i", "0.01", right.ipv4]),
-    right.container.start(["ping", "-q", "-i", "0.01", left.ipv4]),
-  ];
-  try {
-    await meanwhile();
-  } finally {
-    for (const ping of pings) ping.kill("SIGINT");
-  }
-  await Promise.all(pings.map(({ ended }) => ended));
-  return pings
-    .map(({ stdout }) => {
-      const [, sent, received] = /(\d+) packets transmitted, (\d+) received/.exec(stdout) ?? [];
-      if (Number(sent) < 20) throw new Error(`too few echoes to judge: ${stdout}`);
-      // The last echo may be in flight when ping is stopped.
-      return Math.max(0, Number(sent) - Number(received) - 1);
-    })
-    .reduce((sum, lost) => sum + lost);
-}
 
 /** Tries ADD of a new container until the agent answers it. */
 async function addAsSoonAsPossible(host: Host): Promise<{ ip: string; tookMs: number }> {
@@ -85,7 +63,7 @@ async function expectUntouched(): Promise<void> {
 describe("an agent that is killed", () => {
   test("restores its state; its containers lose no packet", async () => {
     let added = { ip: "", tookMs: 0 };
-    const lost = await lostDuring(async () => {
+    const lost = await lostDuring([left, right], async () => {
       await cluster.fabric.agent(h1).killHard();
       const agent = cluster.startAgent(h1);
       added = await addAsSoonAsPossible(h1);
@@ -102,7 +80,7 @@ describe("a server that is killed", () => {
   test("does not interrupt packets, ADD, DNS or registrations", async () => {
     await cluster.registered(h1, { ID: "web-1", Name: "web", Address: left.ipv4, Port: 80 });
     await cluster.resolves("web.service.consul", [left.ipv4]);
-    const lost = await lostDuring(async () => {
+    const lost = await lostDuring([left, right], async () => {
       await cluster.fabric.server.killHard();
       for (const host of [h1, h2]) {
         expect(cluster.dig(host, "web.service.consul")).toEqual([left.ipv4]);
@@ -134,7 +112,7 @@ describe("a server that is killed", () => {
       const log = readFileSync(join(h2.dataDir, "agent.sqlite-wal"), "latin1");
       return log.includes(`${encodeURIComponent("service/web")}/items/h2/web-2`) || undefined;
     });
-    const lost = await lostDuring(async () => {
+    const lost = await lostDuring([left, right], async () => {
       await cluster.fabric.server.killHard();
       await cluster.fabric.agent(h2).killHard();
       const agent = cluster.startAgent(h2);

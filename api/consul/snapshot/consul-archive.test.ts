@@ -2,31 +2,25 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { decodeMulti } from "@msgpack/msgpack";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { startApi } from "../../../test/fixtures/api.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { packForConsul, unpackSnapshot } from "./archive.ts";
 
 const about = { datacenter: "dc1", revision: 5, at: new Date(0).toISOString() };
 const value = Buffer.from("value");
 const records = [{ key: "kv/a", value }];
 
-function folder(): string {
-  const path = mkdtempSync(join(tmpdir(), "heddle-archive-"));
-  onTestFinished(() => rmSync(path, { recursive: true }));
-  return path;
-}
-
 test("has Consul's three entries, and a version that Consul refuses to restore", async () => {
-  const cwd = folder();
+  const cwd = testDirectory();
   const names = execFileSync("tar", ["xzv"], { cwd, input: await buffer(packForConsul(about, records)) });
   expect(String(names)).toBe("meta.json\nstate.bin\nSHA256SUMS\n");
   expect(String(execFileSync("sha256sum", ["meta.json", "state.bin"], { cwd }))).toBe(
@@ -42,7 +36,7 @@ test("has Consul's three entries, and a version that Consul refuses to restore",
 });
 
 test("refuses a large archive of Consul itself and explains how to migrate", async () => {
-  const cwd = folder();
+  const cwd = testDirectory();
   writeFileSync(join(cwd, "meta.json"), '{"Version":1,"ID":"2-16-1","Index":16,"Term":2}');
   writeFileSync(join(cwd, "state.bin"), randomBytes(10_000_000));
   execFileSync("tar", ["czf", "snap", "meta.json", "state.bin"], { cwd });

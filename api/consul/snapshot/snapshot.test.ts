@@ -4,11 +4,9 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { historyAgeDefaultMs } from "../../../registry/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
-import { startApi } from "../../../test/fixtures/api.ts";
+import { type Api, startApi } from "../../../test/fixtures/api.ts";
 import { EventReader } from "../../../test/fixtures/events.ts";
 import { packForConsul, packSnapshot, unpackSnapshot } from "./archive.ts";
-
-type Api = Awaited<ReturnType<typeof startApi>>;
 
 async function* parts(bytes: Uint8Array, size = 1000) {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);

@@ -1,19 +1,17 @@
 /** Tests a node's BGP announcements, and its status without BIRD. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { definePeer } from "../../../bgp/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { readFabricView } from "../dataplane/fabric-view.ts";
 import { type BgpSituation, NodeBgp } from "./node-bgp.ts";
 
 let runDir: string;
 let bgp: NodeBgp;
 beforeEach(() => {
-  runDir = mkdtempSync(join(tmpdir(), "heddle-bgp-"));
+  runDir = testDirectory();
   const log = { info: vi.fn(), warn: vi.fn() };
   bgp = new NodeBgp({
     kernel: new MemoryKernel(),
@@ -25,7 +23,6 @@ beforeEach(() => {
 });
 afterEach(async () => {
   await bgp.close();
-  rmSync(runDir, { recursive: true });
 });
 
 const network = (name: string, change: object) => ({ name, pools: [], backend: "auto", ...change });

@@ -1,10 +1,10 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { DockerJournal } from "../../../plugins/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { driverComponent } from "./driver-component.ts";
 import { PluginSocket } from "./plugin-socket.ts";
 
@@ -12,11 +12,9 @@ let run: string;
 let engineDir: string;
 
 beforeEach(() => {
-  run = mkdtempSync(join(tmpdir(), "heddle-plugin-socket-"));
+  run = testDirectory();
   engineDir = join(run, "docker");
 });
-
-afterEach(() => rmSync(run, { recursive: true }));
 
 async function createFile(path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true });

@@ -1,8 +1,7 @@
 /** When a node keeps its identity, when it becomes a new node, and when it refuses to start. */
 import { cpSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { storeLeaseJournal } from "../../../ipam/index.ts";
@@ -10,12 +9,12 @@ import { applyAll } from "../../../kernel/index.ts";
 import { hostInterfaceName } from "../../../overlay/index.ts";
 import { MemoryStore, type Store } from "../../../store/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
+import { suiteDirectory } from "../../../test/fixtures/directory.ts";
 import { leasesPrefix, nodeOfLease } from "./agent-journal.ts";
 import type { Machine } from "./machine.ts";
 import { type IdentityOptions, nodeIdentity, renewVtepMac } from "./node-identity.ts";
 
-const root = mkdtempSync(join(tmpdir(), "heddle-identity-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = suiteDirectory();
 
 const log = { info: vi.fn(), warn: vi.fn() };
 const metal: Machine = { installation: "a", hardware: "1" };

@@ -1,18 +1,17 @@
 /** The definition files of a folder, as an operator adds, edits, breaks and deletes them. */
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import type { Log } from "../../process/log.ts";
 import { definitionPollMs } from "./definition-folder.ts";
 import { openRegistrations } from "./registrations.ts";
 
 /** A folder, and an agent that can be restarted with the same journal. */
 function host() {
-  const root = mkdtempSync(join(tmpdir(), "heddle-services-"));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const root = testDirectory();
   const servicesDir = join(root, "services");
   const store = new MemoryStore();
   const clock = new ManualClock();

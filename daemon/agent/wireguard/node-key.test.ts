@@ -1,17 +1,15 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { keyPath, NodeKey } from "./node-key.ts";
 
 let directory: string;
 let key: NodeKey;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-key-"));
+  directory = testDirectory();
   key = new NodeKey(directory, "id", 0);
   key.settle(undefined);
-  return () => rmSync(directory, { recursive: true });
 });
 
 test("keeps the key across a restart, in a file that only its owner reads", () => {

@@ -4,19 +4,9 @@ import { afterEach, describe, expect, test } from "vitest";
 import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
-import { listen, until } from "../../../test/fixtures/api.ts";
+import { listen, agentSelf as self, until } from "../../../test/fixtures/api.ts";
 import { EventReader } from "../../../test/fixtures/events.ts";
 import { forwardTo, serveForwarded, serveForwardedStreams } from "./forwarding.ts";
-
-const self = {
-  node: "n1",
-  id: "i",
-  address: "127.0.0.1",
-  datacenter: "dc1",
-  version: "0",
-  server: false,
-  meta: {},
-};
 
 const fabrics: TestFabric[] = [];
 afterEach(async () => {

@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
-import { listen, startApi, until } from "../../../test/fixtures/api.ts";
+import { agentSelf, listen, startApi, until } from "../../../test/fixtures/api.ts";
 import { forwardTo, serveForwarded, serveForwardedStreams } from "./forwarding.ts";
 
 async function withKeys(count: number) {
@@ -23,15 +23,7 @@ async function withKeys(count: number) {
 describe("a long list through an agent", () => {
   test("reaches all waiting clients by one request, although larger than any message", async () => {
     const { writer, registry, forward } = await withKeys(40);
-    const self = {
-      node: "n2",
-      id: "i",
-      address: "127.0.0.1",
-      datacenter: "dc1",
-      version: "0",
-      server: false,
-      meta: {},
-    };
+    const self = { ...agentSelf, node: "n2" };
     const agent = createApi({ self, clock: systemClock, forward });
     let arrived = 0;
     const http = await listen((request) => {

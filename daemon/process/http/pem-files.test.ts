@@ -1,9 +1,9 @@
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { testAuthority } from "../../../test/fixtures/certificates.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { httpsRefreshMs, PemFiles, type PemPaths } from "./pem-files.ts";
 
 const failed = (what: RegExp) =>
@@ -19,8 +19,7 @@ describe("the files of HTTPS", () => {
   let failures: unknown[];
 
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), "heddle-pem-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    directory = testDirectory();
     [cert, key, clientAuthority] = ["cert.pem", "key.pem", "ca.pem"].map((name) => join(directory, name)) as [
       string,
       string,

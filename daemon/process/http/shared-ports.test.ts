@@ -1,9 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { parseHostPort } from "../host-port.ts";
 import { claimRole } from "../pid-file.ts";
 import { SharedPorts } from "./shared-ports.ts";
@@ -14,14 +12,13 @@ let holders: Map<number, string>;
 let opened: SharedPorts[];
 
 beforeEach(() => {
-  runDir = mkdtempSync(join(tmpdir(), "heddle-ports-"));
+  runDir = testDirectory();
   holders = new Map();
   opened = [];
 });
 
 afterEach(async () => {
   for (const ports of opened) await ports.close();
-  rmSync(runDir, { recursive: true });
 });
 
 /** Returns a function that ends the process without any cleanup but that of its pid file. */

@@ -3,11 +3,11 @@
  * architecture under qemu.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type ServerOpts, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { requestBytesMax } from "./program.ts";
 import { buildShim } from "./shim.ts";
 
@@ -31,7 +31,7 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
   let server: Server | undefined;
 
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "heddle-shim-"));
+    directory = testDirectory();
     socketPath = join(directory, "cni.sock");
     binary = join(directory, "heddle");
     writeFileSync(binary, buildShim({ socketPath, arch }), { mode: 0o755 });
@@ -40,7 +40,6 @@ describe.each(targets)("$name", ({ arch, wrap }) => {
   afterEach(() => {
     server?.close();
     server = undefined;
-    rmSync(directory, { recursive: true });
   });
 
   function listen(onConnection: (socket: Socket) => void, options: ServerOpts = {}): Promise<void> {

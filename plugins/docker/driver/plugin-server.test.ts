@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { installDocker, uninstallDocker } from "./install.ts";
 import { PluginServer } from "./plugin-server.ts";
 
@@ -12,13 +12,12 @@ let server: PluginServer | undefined;
 const socketPath = () => join(directory, "plugins", "heddle.sock");
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-docker-"));
+  directory = testDirectory();
 });
 
 afterEach(async () => {
   await server?.close();
   server = undefined;
-  rmSync(directory, { recursive: true });
 });
 
 async function listen(limits: { bodyBytesMax?: number } = {}): Promise<void> {

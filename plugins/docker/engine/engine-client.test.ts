@@ -1,11 +1,10 @@
 /** Tests the client with a scripted engine over a real socket. */
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
+import { testDirectory } from "../../../test/fixtures/directory.ts";
 import { OutputFrames } from "./exec.ts";
 import { EngineClient, lines, parseEvent } from "./index.ts";
 
@@ -18,7 +17,7 @@ let client: EngineClient;
 let pingHeaders: Record<string, string>;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "heddle-engine-"));
+  directory = testDirectory();
   const socketPath = join(directory, "docker.sock");
   pingHeaders = {};
   server = createServer((request, response) => {
@@ -35,7 +34,6 @@ afterEach(async () => {
   client.close();
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
-  rmSync(directory, { recursive: true });
 });
 
 const says =

@@ -6,7 +6,7 @@ import { type ChildProcess, fork, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
-import { Background, run, waitFor } from "../../lab/command.ts";
+import { Background, ready, run } from "../../lab/command.ts";
 import { projectRoot } from "../../rules/source-files.ts";
 import type { CrowdCommand } from "./crowd.ts";
 
@@ -55,7 +55,7 @@ export async function startServer({ directory, tls, profileDir }: ServerSetting)
     join(directory, "data"),
   ];
   const server = new Background(command, profile);
-  await started("heddle server", server);
+  await ready(server, startTimeoutMs);
   return server;
 }
 
@@ -91,7 +91,7 @@ export async function startAgent(directory: string, token: string | undefined): 
     "--data-dir",
     join(directory, "agent-data"),
   ]);
-  await started("heddle agent", agent);
+  await ready(agent, startTimeoutMs);
   return agent;
 }
 
@@ -99,14 +99,6 @@ export async function startAgent(directory: string, token: string | undefined): 
 export async function askAgent(target: string): Promise<unknown> {
   const response = await fetch(`http://127.0.0.1:${agentHttpPort}${target}`);
   return response.json();
-}
-
-function started(what: string, process: Background): Promise<true> {
-  const isUp = () => {
-    if (!process.running) throw new Error(`${what}: ${process.stderr}`);
-    return process.stdout.includes("\n") || undefined;
-  };
-  return waitFor<true>(what, isUp, startTimeoutMs);
 }
 
 export class Crowd {

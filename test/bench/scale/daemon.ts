@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Background, waitFor } from "../../lab/command.ts";
+import { Background, ready, waitFor } from "../../lab/command.ts";
 import { projectRoot } from "../../rules/source-files.ts";
 import { requireSandbox } from "../../world.ts";
 import { serverCore } from "../kv-servers.ts";
@@ -34,12 +34,7 @@ export async function withProcess<T>(
 ): Promise<T> {
   const started = new Background(["taskset", "--cpu-list", serverCore, ...command]);
   try {
-    await waitFor(
-      command.join(" "),
-      () => started.stdout.includes("\n") || !started.running || undefined,
-      30_000,
-    );
-    if (!started.running) throw new Error(started.stderr);
+    await ready(started, 30_000);
     return await measure(started.pid);
   } finally {
     await started.stop();

@@ -1,5 +1,6 @@
 /** The only interface to Linux: the contract and the netlink implementation. */
 
+export { chosenRoute } from "./chosen-route.ts";
 export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";
 export { isFloodMac, localTable, mainTable, scopeHost, scopeLink, scopeUniverse } from "./entries.ts";
@@ -10,7 +11,7 @@ export { openKernel } from "./netlink/index.ts";
 export type * from "./objects.ts";
 export type * from "./operation.ts";
 export { echo, type ProbeOptions, type ProbeResult, tryConnect } from "./packets/index.ts";
-export { chosenRoute, refusedErrno } from "./refusal.ts";
+export { refusedErrno } from "./refusal.ts";
 export { spreadMetric } from "./spread-metric.ts";
 export type { Connection, LoggedPacket, NftCounts, TrackedConnection, Traffic } from "./traffic/index.ts";
 export { hasPorts } from "./traffic/index.ts";

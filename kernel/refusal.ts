@@ -4,9 +4,7 @@
  */
 import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
-import type { Ip } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
-import type { Kernel, RoutePath } from "./kernel.ts";
 
 export type ErrnoName = keyof typeof constants.errno;
 
@@ -26,14 +24,4 @@ export function refusal(operation: string, errno: number | ErrnoName, kernelMess
 /** The errno of a KERNEL_REFUSED, undefined for anything else. */
 export function refusedErrno(error: unknown): ErrnoName | undefined {
   return isFabricError(error, "KERNEL_REFUSED") ? (error.details["errnoName"] as ErrnoName) : undefined;
-}
-
-/** Returns the route that Linux chooses for the address, or undefined if it has none. */
-export async function chosenRoute(kernel: Pick<Kernel, "routeTo">, ip: Ip): Promise<RoutePath | undefined> {
-  try {
-    return await kernel.routeTo(ip);
-  } catch (error) {
-    if (isFabricError(error, "KERNEL_REFUSED")) return undefined;
-    throw error;
-  }
 }

@@ -13,8 +13,7 @@ import {
   ipToBigInt,
 } from "../../base/addr/index.ts";
 import { partitionPoint } from "../../base/search/index.ts";
-import type { Kernel, RoutePath } from "../../kernel/index.ts";
-import { chosenRoute } from "../../kernel/index.ts";
+import { chosenRoute, type Kernel, type RoutePath } from "../../kernel/index.ts";
 
 type PathSource = Pick<Kernel, "routeTo" | "routes" | "rules">;
 

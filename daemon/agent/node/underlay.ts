@@ -14,8 +14,7 @@ import { familyOf, type Ip, isLinkLocal, isLoopback, parseIp } from "../../../ba
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import type { Kernel } from "../../../kernel/index.ts";
-import { chosenRoute } from "../../../kernel/index.ts";
+import { chosenRoute, type Kernel } from "../../../kernel/index.ts";
 import type { Log } from "../../process/log.ts";
 import { hostChangeLimits } from "./limits.ts";
 import { chooseUnderlay, isTunnel, type UnderlayChoice } from "./underlay-choice.ts";

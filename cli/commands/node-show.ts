@@ -1,5 +1,6 @@
 /** `heddle node show`: one node with its certificate, blocks, containers, services and checks. */
 import type { ApiClient, ContainerList, FabricStatus, NodeDetails } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { ago, formatAge } from "../../base/text/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -13,7 +14,7 @@ const outputCharsMax = 80;
 
 export async function show(name: string | undefined, options: RemoteOptions): Promise<void> {
   const client = connect(options);
-  const encoded = encodeURIComponent(name || (await client.status()).node);
+  const encoded = encodeURIComponent(name || (await ownName(client)));
   const node = await client.json<NodeDetails>("GET", `/v1/heddle/nodes/${encoded}`);
   const list = await client.json<ContainerList>("GET", `/v1/heddle/containers?node=${encoded}`);
   const lastSeenAtMs = node.alive ? Date.now() : await downSince(client, node.name);
@@ -25,6 +26,13 @@ export async function show(name: string | undefined, options: RemoteOptions): Pr
       node.checks.length > 0 ? checkTable(node.checks) : "no checks",
     ),
   );
+}
+
+/** @throws CLI_USAGE */
+async function ownName(client: ApiClient): Promise<string> {
+  const { mode, node } = await client.status();
+  if (mode !== "server") return node;
+  throw new FabricError("CLI_USAGE", "show this node: no agent runs here; name a node of `heddle node ls`");
 }
 
 async function downSince(client: ApiClient, name: string): Promise<number | undefined> {

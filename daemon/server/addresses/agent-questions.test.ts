@@ -6,6 +6,7 @@ import { addressLimits } from "../../process/limits.ts";
 import { AgentQuestions } from "./agent-questions.ts";
 
 const clock = new ManualClock();
+const wanted: string[] = [];
 const running: AgentQuestions[] = [];
 
 afterEach(() => {
@@ -15,7 +16,7 @@ afterEach(() => {
 function server(store: MemoryStore | undefined, agents: Readonly<Record<string, () => Promise<string>>>) {
   const absent = new FabricError("CONTROL_NODE_UNREACHED", "absent", { details: { reason: "absent" } });
   const askHere = (node: string) => agents[node]?.() ?? Promise.reject(absent);
-  const questions = new AgentQuestions({ store, clock, askHere });
+  const questions = new AgentQuestions({ store, clock, askHere, onEmptyBlocksWanted: ({ network }) => wanted.push(network) });
   void questions.serve();
   running.push(questions);
   return questions;
@@ -52,6 +53,14 @@ test("silent agents cost only their own answers", async () => {
   const late = { reason: expect.stringContaining("did not answer in time") };
   expect([...(await asking).values()]).toEqual([late, { json: "2" }, late]);
   await expect.poll(async () => (await store.range("")).items).toEqual([]);
+});
+
+test("a request for empty blocks reaches each other server once", async () => {
+  const store = new MemoryStore({ clock });
+  const [first] = [server(store, {}), server(store, {}), server(store, {})];
+  await store.range("");
+  await first.wantEmptyBlocks({ network: "shop", deleting: false });
+  await expect.poll(() => wanted).toEqual(["shop", "shop"]);
 });
 
 test("the only server knows at once that an agent is not connected", async () => {

@@ -4,6 +4,8 @@
  * written to `questions/asked/<id>`, and each server writes the answers of its own agents to
  * `questions/answered/<id>/<node>`. All these keys have one lease, which ends with the question.
  *
+ * A request for empty blocks takes the same way. It has no answer, so one key holds the latest.
+ *
  * Cost: none while nobody asks, and no write if this server has all the sessions.
  */
 import { randomUUID } from "node:crypto";
@@ -11,16 +13,19 @@ import { setImmediate } from "node:timers/promises";
 import * as z from "zod";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
+import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
 import { addressLimits } from "../../process/limits.ts";
 
 const askedPrefix = "questions/asked/";
+const emptyBlocksKey = `${askedPrefix}empty-blocks`;
 const answeredPrefix = "questions/answered/";
 /** Applies only if the asking server dies. */
 const leaseTtlMs = 30_000;
 const retryMs = 500;
 
 const questionShape = z.object({ nodes: z.array(z.string()), json: z.string() });
+const emptyBlocksShape = z.object({ network: z.string(), deleting: z.boolean(), by: z.string() });
 const replyShape = z.union([z.object({ json: z.string() }), z.object({ reason: z.string() })]);
 
 /** The agent's answer, or the reason why there is none. */
@@ -32,11 +37,14 @@ export interface AgentQuestionsOptions {
   readonly clock: Clock;
   /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */
   readonly askHere: (node: string, json: string) => Promise<string>;
+  /** Asks the agents of this server to return their empty blocks. */
+  readonly onEmptyBlocksWanted: (request: EmptyBlocksRequest) => void;
 }
 
 export class AgentQuestions {
   readonly #options: AgentQuestionsOptions;
   readonly #ending = new AbortController();
+  readonly #id = randomUUID();
   #pending = 0;
 
   constructor(options: AgentQuestionsOptions) {
@@ -52,7 +60,7 @@ export class AgentQuestions {
         const { items, revision } = await store.range(askedPrefix);
         for (const item of items) this.#answer(store, item);
         for await (const { events } of store.watch(askedPrefix, revision + 1, signal))
-          for (const event of events) if (event.kind === "put") this.#answer(store, event.item);
+          for (const event of events) if (event.kind === "put") this.#receive(store, event.item);
       } catch {
         // The row `store` reports a lost store.
       }
@@ -90,6 +98,12 @@ export class AgentQuestions {
     return new Map(nodes.map((node) => [node, replies.get(node) ?? silence]));
   }
 
+  /** Passes the request to the agents of the other servers. @throws STORE_UNAVAILABLE */
+  async wantEmptyBlocks(request: EmptyBlocksRequest): Promise<void> {
+    const value = encode({ ...request, by: this.#id });
+    await this.#options.store?.txn({ success: [{ op: "put", key: emptyBlocksKey, value }] });
+  }
+
   async #collect(nodes: readonly string[], json: string, replies: Map<string, Reply>, done: AbortSignal) {
     const { store } = this.#options;
     const elsewhere: string[] = [];
@@ -121,6 +135,12 @@ export class AgentQuestions {
       const isOlder = isUnreached || isFabricError(error, "CONTROL_PROTOCOL");
       return { reason: isOlder ? "its agent runs an earlier release; upgrade the agent" : messageOf(error) };
     }
+  }
+
+  #receive(store: Store, item: StoreItem): void {
+    const request = item.key === emptyBlocksKey ? decode(emptyBlocksShape, item) : undefined;
+    if (!request) this.#answer(store, item);
+    else if (request.by !== this.#id) this.#options.onEmptyBlocksWanted(request);
   }
 
   #answer(store: Store, item: StoreItem): void {

@@ -2,8 +2,11 @@
  * Two servers on etcd, each with one agent: the holders of addresses, a pool that runs full and gets a second one, and a
  * node that leaves. The tests build on each other.
  */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test } from "vitest";
 import type { AddressHolder, ContainerList, CountedPool, FabricNode } from "../../api/index.ts";
+import { announcedTable } from "../../overlay/index.ts";
 import { CniRuntime } from "../lab/cni-runtime.ts";
 import { waitFor } from "../lab/command.ts";
 import { current, type HostName, MixedFabric, type Workload } from "../lab/mixed-fabric.ts";
@@ -20,6 +23,16 @@ const who = (host: HostName, address = "") => ask<AddressHolder>(host, "ipam", "
 const pools = (network: string) => ask<{ pools: CountedPool[] }>("s2", "ipam", "show", network).pools;
 const pings = ({ container }: Workload, address = "") =>
   container.tryRun(["ping", "-c1", "-W1", address]).status === 0;
+
+function policy(app: string, ingress: readonly object[]): object {
+  const spec = { podSelector: { matchLabels: { app } }, ingress };
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: app, namespace: "grown" },
+    spec,
+  };
+}
 
 async function detach(name: HostName, { container }: Workload): Promise<void> {
   const { binDir, confDir, enter } = fabric.host(name);
@@ -84,7 +97,19 @@ test("network show and node show list containers by name, and every server count
 });
 
 test("a node says that its pool is full, until containers elsewhere have released their addresses", async () => {
-  fabric.heddle("s1", "network", "create", "tiny", "--pool", "10.60.0.0/30", "--backend", "direct");
+  // The only block stays with h1 as its spare one, so h2 must ask for it through the other server.
+  fabric.heddle(
+    "s1",
+    "network",
+    "create",
+    "tiny",
+    "--pool",
+    "10.60.0.0/30",
+    "--block-prefix",
+    "30",
+    "--backend",
+    "direct",
+  );
   const first = await waitFor("h1 to know the network", () => fabric.attach("h1", "tiny"));
   const second = await fabric.attach("h1", "tiny");
   await expect(fabric.attach("h2", "tiny")).rejects.toThrow("heddle network update tiny --pool");
@@ -102,16 +127,22 @@ test("an added pool works on running agents, also on one of the previous release
     node: "h1",
     reason: expect.stringContaining("earlier release"),
   });
-  fabric.heddle("s1", "network", "create", "grown", "--pool", "10.61.0.0/30", "--backend", "direct");
-  const old = await waitFor("h2 to know the network", () => fabric.attach("h2", "grown"));
-  await fabric.attach("h2", "grown");
+  fabric.heddle("s1", "network", "create", "grown", "--pool", "10.61.0.0/30", "--backend", "bgp");
+  fabric.heddle("s1", "bgp", "peer", "add", "mesh", "--mesh");
+  const file = join(fabric.host("s1").dataDir, "policies.json");
+  const items = [policy("open", [{ from: [{ podSelector: {} }] }]), policy("closed", [])];
+  writeFileSync(file, JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  fabric.heddle("s1", "policy", "apply", file);
+  const old = await waitFor("h2 to know the network", () => fabric.attach("h2", "grown", "app=open"));
+  const closed = await fabric.attach("h2", "grown", "app=closed");
   await expect(fabric.attach("h2", "grown")).rejects.toThrow("is full");
   fabric.heddle("h2", "network", "update", "grown", "--pool", "10.62.0.0/24");
   await expect.poll(() => fabric.component("h2", "ipam")?.state, poll).toBe("ok");
   for (const name of fabric.agents) {
     const added = await waitFor(`${name} to know the pool`, () => fabric.attach(name, "grown"));
     expect(added.addresses).toEqual([expect.stringMatching(/^10\.62\./)]);
-    await waitFor("the old container to reach the new one", () => pings(old, added.addresses[0]));
+    await waitFor("the new container to reach the old one", () => pings(added, old.addresses[0]));
+    expect(pings(added, closed.addresses[0]), "policy").toBe(false);
     // The server's host has no route to the pool, so this needs NAT.
     await waitFor("the new container to reach the outside", () => pings(added, fabric.host("s1").address));
     expect(pings(added, db.addresses[0]), "isolation").toBe(false);
@@ -124,12 +155,16 @@ test("a node leaves only without containers or by force, and joins again at its 
     status: 1,
     stderr: expect.stringMatching(/4 containers are attached \(db, /),
   });
+  const announced = () =>
+    fabric.host("h2").tryRun(["ip", "route", "show", "table", `${announcedTable}`]).stdout;
+  expect(announced()).toContain("10.62.");
   const overTcp = ["curl", "-s", "-XPOST", "127.0.0.1:8500/v1/heddle/leave?force"];
   expect(fabric.host("h2").run(overTcp)).toContain("API_SOCKET_ONLY");
   const { stdout, stderr } = await fabric
     .host("h2")
     .runAsync(fabric.host("h2").heddle("node", "leave", "--force"));
   expect(stdout + stderr).toContain("node h2 has left the fabric");
+  expect(announced()).toBe("");
   expect(db.container.run(["ip", "-br", "link"])).not.toContain("eth0");
   expect(ask<FabricNode[]>("s1", "node", "ls").map(({ name }) => name)).not.toContain("h2");
   expect(who("s1", db.addresses[0])).toMatchObject({ kind: "free", services: [] });

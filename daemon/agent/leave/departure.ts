@@ -2,7 +2,7 @@
  * Takes this node out of the fabric, in an order that frees no address while it is in use:
  *
  * 1. All checks, while a refusal still changes nothing.
- * 2. The session ends, and the node drops its leases and detaches its endpoints.
+ * 2. The session ends, and the node drops its leases, its endpoints and its routes.
  * 3. A server frees the blocks and removes the node from the catalog.
  *
  * A repeated request continues after a failure. The agent stays without a session until it is stopped. Its next start
@@ -20,7 +20,7 @@ export interface DepartureOptions {
   readonly client: Pick<ControlClient, "node" | "state" | "close">;
   readonly servers: readonly string[];
   readonly trust: AgentTrust | undefined;
-  readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "apply">;
+  readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "republish">;
   readonly names: Pick<ContainerNames, "leases">;
   readonly hasServer: boolean;
   readonly log: Log;
@@ -47,7 +47,8 @@ export class Departure {
       await Promise.all([dataplane.ipam.fence(0), client.close({ goodbye: true })]);
       const errors = await dataplane.endpoints.detachVoid();
       if (errors.length > 0) throw errors[0];
-      dataplane.apply();
+      // BIRD outlives the agent, and must not announce a block that another node gets.
+      await dataplane.republish();
       await reportDeparture({ node: left.node, epoch, servers: [client.state.address, ...servers], trust });
     } catch (cause) {
       throw new FabricError(

@@ -16,7 +16,12 @@ afterEach(() => {
 function server(store: MemoryStore | undefined, agents: Readonly<Record<string, () => Promise<string>>>) {
   const absent = new FabricError("CONTROL_NODE_UNREACHED", "absent", { details: { reason: "absent" } });
   const askHere = (node: string) => agents[node]?.() ?? Promise.reject(absent);
-  const questions = new AgentQuestions({ store, clock, askHere, onEmptyBlocksWanted: ({ network }) => wanted.push(network) });
+  const questions = new AgentQuestions({
+    store,
+    clock,
+    askHere,
+    onEmptyBlocksWanted: ({ network }) => wanted.push(network),
+  });
   void questions.serve();
   running.push(questions);
   return questions;

@@ -15,7 +15,9 @@ export const questionsPart = serverPart({
       clock,
       askHere: (node, json) =>
         sessions()?.askNode?.(node, json) ??
-        Promise.reject(new FabricError("CONTROL_CLOSED", `ask node "${node}": the server is starting; try again`)),
+        Promise.reject(
+          new FabricError("CONTROL_CLOSED", `ask node "${node}": the server is starting; try again`),
+        ),
       onEmptyBlocksWanted: (request) => void sessions()?.askForEmptyBlocks?.(request),
     });
     teardown.add("questions", () => questions.close());

@@ -9,12 +9,14 @@ import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";
 import type { ControlClientOptions } from "./client-contract.ts";
 import type { ControlClient } from "./control-client.ts";
-import { withOwnChannel } from "./own-channel.ts";
+import { SharedChannels } from "./own-channel.ts";
 
 export interface NodeQuestion {
   readonly target: string;
   readonly json: string;
 }
+
+const channelsByClient = new WeakMap<object, SharedChannels>();
 
 /** @throws CONTROL_NODE_UNREACHED, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the other agent's error */
 export async function askOtherNode(
@@ -30,9 +32,11 @@ export async function askOtherNode(
   } catch (error) {
     const others = servers.filter((server) => server !== address);
     if (!isAbsent(error) || others.length === 0) throw explained(error, target);
+    const channels = channelsByClient.get(client) ?? new SharedChannels();
+    channelsByClient.set(client, channels);
     for (const server of others) {
       try {
-        return (await withOwnChannel(server, trust, (channel) => channel.call("askNode", request, options)))
+        return (await channels.use(server, trust, (channel) => channel.call("askNode", request, options)))
           .json;
       } catch (cause) {
         // A server that is away says nothing about the node.

@@ -16,7 +16,15 @@ const fabricRows = [
   "paths",
   "relay",
 ];
-const workloadRows = ["cni", "service addresses", "private addresses", "policies", "flows", "docker-driver"];
+const workloadRows = [
+  "cni",
+  "service addresses",
+  "private addresses",
+  "policies",
+  "flows",
+  "flow log",
+  "docker-driver",
+];
 const catalogRows = ["dns", "names", "catalog-sync", "registrations", "definitions"];
 const hostRows = ["journal", "descriptors", "docker", "bridge filter", "bgp", "releases", "host"];
 const agentRows = [...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];

@@ -1,6 +1,7 @@
 /**
  * `GET /v1/heddle/flows` on a server without an agent. Servers do not connect to each other, so one of this server's agents
- * passes on a question for a node that is connected to another server.
+ * passes on a question for a node of another server. Only a server without agents asks through the store, because a
+ * follower would write to it every second.
  */
 import type { LocalBackend } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -8,10 +9,12 @@ import { FabricError } from "../../base/errors/index.ts";
 import { type ControlServer, offers, releaseOfNode } from "../../control/index.ts";
 import type { NodeRecord } from "../../registry/index.ts";
 import { lazyCollector } from "../process/flows/lazy-collector.ts";
+import type { AgentQuestions } from "./addresses/agent-questions.ts";
 
 export function serverFlows(
   control: Pick<ControlServer, "askNode" | "isConnected">,
   registry: { nodes(): readonly NodeRecord[]; isLive(node: string): boolean },
+  questions: Pick<AgentQuestions, "ask">,
   clock: Clock,
 ): NonNullable<LocalBackend["flows"]> {
   const canRelay = ({ name, fabric }: NodeRecord) =>
@@ -29,10 +32,9 @@ export function serverFlows(
           relay.name,
           JSON.stringify({ kind: "flows-relay", target, question: JSON.parse(json) }),
         );
-      throw new FabricError(
-        "CONTROL_NODE_UNREACHED",
-        `ask node "${target}": no agent of this server can reach it; ask an agent or another server`,
-      );
+      const reply = (await questions.ask([target], json)).get(target) ?? { reason: "no answer" };
+      if ("json" in reply) return reply.json;
+      throw new FabricError("CONTROL_NODE_UNREACHED", `ask node "${target}": ${reply.reason}`);
     },
   });
 }

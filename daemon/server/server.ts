@@ -10,6 +10,7 @@ import { requestFailureLog } from "../process/request-failure-log.ts";
 import { inStatusOrder } from "../process/status-order.ts";
 import { startOrUnwind, type Teardown } from "../process/teardown.ts";
 import { version } from "../process/version.ts";
+import { questionsPart } from "./addresses/part.ts";
 import { serverFlows } from "./flows.ts";
 import type { LocalServer } from "./local-server.ts";
 import { backendsPart, issuerPart } from "./parts/backends.ts";
@@ -40,7 +41,7 @@ export async function runServer(
     announce: parts.get(presencePart),
     status: () => parts.status(),
     metrics: () => parts.metrics(),
-    flows: serverFlows(parts.get(controlPart).control, api.registry, systemClock),
+    flows: serverFlows(parts.get(controlPart).control, api.registry, parts.get(questionsPart), systemClock),
   };
 }
 

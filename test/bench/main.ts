@@ -87,6 +87,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "a search for stale flows among 100 and 100,000 tracked ones",
     measure: async () => (await import("./flows.ts")).measureFlows(),
   },
+  "flow-log": {
+    title: "packets without a watcher, and DNS and the API in a flood of refused ones, beside release 0.3.0",
+    options: { rounds: "41" },
+    measure: async ({ rounds = "41" }) => (await import("./flow-log.ts")).measureFlowLog(Number(rounds)),
+  },
   federation: {
     title: "reads of a linked datacenter beside local ones, and failover",
     measure: async () => (await import("./federation.ts")).measureFederation(),

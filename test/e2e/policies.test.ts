@@ -5,6 +5,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import type { Flows } from "../../api/index.ts";
 import { type Background, waitFor } from "../lab/command.ts";
 import type { Container } from "../lab/container.ts";
 import type { Host } from "../lab/host.ts";
@@ -109,6 +110,21 @@ test("service show names the container at the address of an instance", async () 
   await expect
     .poll(() => h2.tryRun(h2.heddle("service", "show", "db")).stdout)
     .toMatch(/^ +container +\S+-h1-c0$/m);
+});
+
+test("`heddle flows` on the other host shows the refused container, and only as refused", async () => {
+  const { flows, unobserved } = cluster.fabric.ask(h2, "flows", "--to", database.ip, "--node", "h2") as Flows;
+  const shown = flows.map(({ verdict, from, node, policy }) => ({
+    verdict,
+    from: from.container,
+    node,
+    policy,
+  }));
+  expect(unobserved).toEqual([]);
+  expect(shown.toSorted((a, b) => a.verdict.localeCompare(b.verdict))).toEqual([
+    { verdict: "allowed", from: expect.stringMatching(/c2$/), node: "h1", policy: "demo/db" },
+    { verdict: "refused", from: expect.stringMatching(/c4$/), node: "h1", policy: "demo/db" },
+  ]);
 });
 
 /** Lets the agents do something meanwhile, and fails if a packet of an admitted container is lost or another one gets through. */

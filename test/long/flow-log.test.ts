@@ -264,6 +264,16 @@ describe("with two servers", () => {
       });
   });
 
+  test("a server without agents reaches them too, and no server logs the questions", async () => {
+    await fabric.down("h2");
+    expect(flowsAt("s2")).toMatchObject({
+      flows: [{ to: { container: "db-1" } }],
+      unobserved: [{ node: "h2" }],
+    });
+    expect(fabric.logs()).not.toContain("callFailed");
+    await fabric.start("h2");
+  });
+
   test("a node of the previous release is named as unobserved, and keeps no rule of this one", async () => {
     await fabric.install("h1", earlierReleases.previous, "--rollback", "0.3.0");
     expect(flowsAt("h2").unobserved).toEqual([

@@ -20,7 +20,10 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
     const method = controlService[name] as ServedMethod<UnaryInput<Name>, UnaryOutput<Name>>;
     const answer = unary(
       (request: UnaryInput<Name>, { signal }) => works[name](request, signal),
-      (error) => log(name, error),
+      (error) => {
+        // The asking node reports a target that is away or older, and may ask every second.
+        if (name !== "askNode") log(name, error);
+      },
     );
     grpc.serve(method, answer);
   };

@@ -101,7 +101,7 @@ export class FlowLog {
   /** @throws CONTROL_PROTOCOL, CONTROL_LIMIT */
   async answerFlows(json: string): Promise<string> {
     const { filter, limit, follower: asking } = readMessage(flowsQuestion, json);
-    const wantsAllowed = filter.verdict !== "refused" && limit > 0;
+    const wantsAllowed = filter.verdict !== "refused";
     const follower = asking && this.#followers.advance(asking.id, asking.round, wantsAllowed);
     const batch = follower?.answered ?? new FlowBatch();
     const isRecent = limit > 0 && (asking?.round ?? 0) === 0;

@@ -5,15 +5,9 @@
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import { hasSegment, type PolicyEndpoint } from "../../../overlay/index.ts";
-import {
-  decide,
-  matchesLabels,
-  type NetworkPolicy,
-  nodesLabel,
-  type PolicyEnd,
-  peerGroupsOf,
-} from "../../../policy/index.ts";
+import { type NetworkPolicy, nodesLabel, type PolicyEnd } from "../../../policy/index.ts";
 import { bridgeNetfilterOff, hasBridgeNetfilter } from "../policy/bridge-netfilter.ts";
+import { LocalDecisions } from "../policy/local-decisions.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
 
 export interface LabelPolicies {
@@ -28,12 +22,14 @@ export interface LabelPolicies {
 
 export function byLabels(read: () => LabelPolicies): PolicyJudge {
   return ({ side, from, to, port }) => {
-    const { policies, endpoints, remoteMembers, problem } = read();
+    const facts = read();
+    const { policies, problem } = facts;
+    const decisions = new LocalDecisions(facts);
     const [own, other] = side === "sender" ? [from, to] : [to, from];
-    const endpoint = endpoints.find(({ ips }) => ips.includes(own.ip));
+    const endpoint = decisions.endpoint(own.ip);
     // A container and its own node always reach each other.
     if (!endpoint || (other.kind === "node" && other.node === own.node)) return undefined;
-    const { network, networkLabels, labels = {} } = endpoint;
+    const { network } = endpoint;
     const direction = side === "sender" ? "egress" : "ingress";
     const selectsByLabels = (policy: NetworkPolicy) =>
       policy.network === network && policy[direction] && policy.endpoints.length > 0;
@@ -42,18 +38,9 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
         rule: `${own.ip} is closed until its labels are known`,
         fix: "see the row docker of `heddle status`",
       };
-    const groups = policies
-      .filter((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
-      .flatMap(peerGroupsOf)
-      .filter(({ id }) => remoteMembers(id).includes(other.ip));
-    const ends = [
-      { ip: own.ip, network, networkLabels, labels },
-      peerOf(other, endpoints, new Set(groups.map(({ id }) => id))),
-    ] as const;
-    const [source, target] = side === "sender" ? ends : ends.toReversed();
     const protocol = port === undefined ? "other" : "tcp";
-    const connection = { from: source ?? ends[0], to: target ?? ends[1], protocol, port: port ?? 0 } as const;
-    const decision = decide(policies, connection, direction);
+    const connection = { from: endOf(from), to: endOf(to), protocol, port: port ?? 0 } as const;
+    const decision = decisions.decide(connection, direction);
     switch (decision.kind) {
       case "open":
         return problem === undefined
@@ -90,15 +77,8 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
   };
 }
 
-function peerOf(
-  { ip, network }: PolicyParty,
-  endpoints: readonly PolicyEndpoint[],
-  groups: ReadonlySet<string>,
-): PolicyEnd {
-  const here = endpoints.find(({ ips }) => ips.includes(ip));
-  if (here)
-    return { ip, network: here.network, networkLabels: here.networkLabels, labels: here.labels ?? {} };
-  return { ip, ...(network && { network: network.name, networkLabels: network.labels }), groups };
+function endOf({ ip, network }: PolicyParty): PolicyEnd {
+  return { ip, ...(network && { network: network.name, networkLabels: network.labels }) };
 }
 
 function nameOf({ network, name }: NetworkPolicy): string {

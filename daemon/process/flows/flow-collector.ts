@@ -5,7 +5,7 @@
  * Cost: one question per node, and one more per `endsPerQuestionMax` flows between two nodes.
  */
 import { randomBytes } from "node:crypto";
-import type * as z from "zod";
+import * as z from "zod";
 import {
   type Flow,
   type FlowEnd,
@@ -37,6 +37,7 @@ export interface FlowCollectorOptions {
 
 /** Delay before a node that answers too many questions is asked again. */
 const busyRetryMs = 100;
+const passingLimits: readonly unknown[] = ["questionsMax", "lookupsMax"];
 
 export class FlowCollector {
   readonly #options: FlowCollectorOptions;
@@ -167,7 +168,8 @@ export class FlowCollector {
         if (answer === undefined) break;
         return answer;
       } catch (error) {
-        if (!isFabricError(error, "CONTROL_LIMIT") || error.details["limit"] !== "questionsMax") throw error;
+        if (!isFabricError(error, "CONTROL_LIMIT") || !passingLimits.includes(error.details["limit"]))
+          throw error;
         await clock.sleep(busyRetryMs);
       }
     }
@@ -244,7 +246,7 @@ function notes(reasons: Iterable<readonly [string, string]>): Flows["unobserved"
 
 /** Release 0.3.0 takes every question for one of `heddle trace`, and refuses its format. */
 function reasonOf(error: unknown): string {
-  if (!isFabricError(error) || error.code === "CONTROL_PROTOCOL")
+  if (error instanceof z.ZodError || isFabricError(error, "CONTROL_PROTOCOL"))
     return "its agent runs a release without flows; upgrade the agent";
   return messageOf(error).replace(/^ask node "[^"]*": /, "");
 }

@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import type { Flow } from "../../api/index.ts";
+import { FlowLines, notesOf } from "./flows.ts";
+
+const flow: Flow = {
+  atMs: new Date(2026, 0, 1, 9, 14, 2).getTime(),
+  node: "h1",
+  verdict: "allowed",
+  protocol: "tcp",
+  port: 8080,
+  from: { kind: "container", address: "fd00::5", node: "h2", network: "shop", container: "web\u001b[2J" },
+  to: {
+    kind: "container",
+    address: "fd00::3",
+    node: "h1",
+    network: "shop",
+    container: "api-1",
+    service: "api",
+  },
+  via: { address: "fd01::9", port: 80, service: "api" },
+  policies: ["shop/api"],
+  count: 1200,
+  open: 2,
+};
+
+test("a table continues without its heading, and names stay text", () => {
+  const lines = new FlowLines();
+  const [heading = "", first = ""] = lines.of([flow]);
+  expect(first).toMatch(
+    /^09:14:02 +allowed +web\\\w+\[2J fd00::5 +api-1 \[api\] fd00::3 via \[fd01::9\]:80 +8080\/tcp +shop +h2 → h1 +1,200 \(2 open\) +shop\/api$/,
+  );
+  const later = lines.of([{ ...flow, from: { kind: "outside", address: "::9" } }]);
+  expect(later.map((line) => line.indexOf("api-1"))).toEqual([heading.indexOf("TO")]);
+});
+
+test("nodes that are missing for the same reason are one note", () => {
+  const unobserved = [..."abcdefg"].map((node) => ({ node, reason: "no answer" }));
+  expect(
+    notesOf({ flows: [], omitted: 0, refusals: [], unobserved, incomplete: [], unaskedNodes: 1 }),
+  ).toEqual([
+    "not observed: a, b, c, d, e and 2 other nodes: no answer",
+    "not asked: 1 node; choose one with --node",
+  ]);
+});

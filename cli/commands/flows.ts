@@ -127,7 +127,8 @@ function cellsOf({
   reason,
   ...flow
 }: Flow): string[] {
-  const both = (a?: string, b?: string) => (a === b ? (a ?? "-") : `${a ?? "-"} → ${b ?? "-"}`);
+  const both = (...names: readonly (string | undefined)[]) =>
+    [...new Set(names)].filter(Boolean).join(" → ") || "-";
   const dialled = via && `${via.address.includes(":") ? `[${via.address}]` : via.address}:${via.port}`;
   const viaService = via?.service === undefined || via.service === to.service ? "" : `${via.service} `;
   return [

@@ -1,4 +1,4 @@
-/** Finds the node and network of any address in one view of the fabric, in time that does not grow with the fabric. Pure. */
+/** Finds the node and network of any address in one view of the fabric, in time that does not grow with the fabric. */
 import type { FlowEnd } from "../../../api/index.ts";
 import {
   type Cidr,
@@ -9,12 +9,14 @@ import {
   familyOf,
   type Ip,
 } from "../../../base/addr/index.ts";
+import { flowLogLimits } from "../../process/flows/limits.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 
 export class AddressIndex {
   readonly view: FabricView;
   readonly #nodes = new Map<Ip, string>();
   readonly #claims = new Map<Cidr, { readonly node: string; readonly network: string }>();
+  readonly #cache = new Map<Ip, FlowEnd>();
   /** The longest first: a static address may lie in a block of another node. */
   readonly #lengths: Readonly<Record<4 | 6, readonly number[]>>;
 
@@ -33,6 +35,13 @@ export class AddressIndex {
 
   /** Any address that a node has claimed counts as a container. Only that node knows better. */
   endAt(address: Ip): FlowEnd {
+    if (this.#cache.size >= flowLogLimits.cachedEndsMax) this.#cache.clear();
+    const end = this.#cache.get(address) ?? this.#search(address);
+    this.#cache.set(address, end);
+    return end;
+  }
+
+  #search(address: Ip): FlowEnd {
     const node = this.#nodes.get(address);
     if (node !== undefined) return { kind: "node", address, node };
     for (const length of this.#lengths[familyOf(address)]) {

@@ -197,6 +197,12 @@ test("a port scan and forged sources displace only their own flows", async () =>
   expect(omitted).toBeLessThan(flowLogLimits.flowsKeptMax);
 });
 
+test("a filter finds one allowed flow among more than a node keeps", async () => {
+  const { h1, ask } = fabric();
+  for (let port = 1; port < 3 * flowLogLimits.flowsKeptMax; port++) h1.tracked.push(tcp(web, db, port));
+  expect(await ask({ filter: { port: 5 } })).toMatchObject({ flows: [{ port: 5 }], omitted: 0 });
+});
+
 test("the counts continue when the table is replaced, and end with their policy", async () => {
   const { clock, h1, ask } = fabric();
   h1.policies.push(dbPolicy);

@@ -25,7 +25,7 @@ import { LocalDecisions } from "../policy/local-decisions.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 import { AddressIndex } from "./address-index.ts";
 import { FlowNamer, type NodeKnowledge } from "./flow-namer.ts";
-import { type FlowRecord, FlowTable, type Refusal } from "./flow-table.ts";
+import { type FlowRecord, FlowTable, type Refusal, type Sieve } from "./flow-table.ts";
 import { FlowBatch, type Follower, Followers, isNewTo } from "./followers.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 
@@ -102,13 +102,15 @@ export class FlowLog {
   async answerFlows(json: string): Promise<string> {
     const { filter, limit, follower: asking } = readMessage(flowsQuestion, json);
     const wantsAllowed = filter.verdict !== "refused";
-    const follower = asking && this.#followers.advance(asking.id, asking.round, wantsAllowed);
-    const batch = follower?.answered ?? new FlowBatch();
+    const sieve: Sieve = (records) =>
+      Object.keys(filter).length === 0 ? records : [...this.#matching(records, filter).keys()];
+    const follower = asking && this.#followers.advance(asking.id, asking.round, { wantsAllowed, sieve });
+    const batch = follower?.answered ?? new FlowBatch(sieve);
     const isRecent = limit > 0 && (asking?.round ?? 0) === 0;
     this.#refused.forgetBefore(this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs);
     const refused = isRecent ? this.#refused.records() : [];
     if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);
-    const flows = this.#matching([...refused, ...batch.table.records()], filter);
+    const flows = [...this.#matching([...refused, ...batch.table.records()], filter).values()];
     const refusals = this.counts().filter(({ packets }) => packets > 0);
     const gaps = [...batch.gaps, ...[this.#options.problem() ?? []].flat()];
     for (let max = limit; ; max = Math.floor(max * 0.7)) {
@@ -132,16 +134,16 @@ export class FlowLog {
   }
 
   async #readConnections({ table, gaps }: FlowBatch, follower: Follower | undefined): Promise<void> {
-    let left = flowLogLimits.connectionsReadMax;
+    const { clock, traffic } = this.#options;
+    const endMs = clock.monotonicMs() + flowLogLimits.connectionsReadMs;
     try {
-      for await (const page of this.#options.traffic.connections()) {
+      for await (const page of traffic.connections()) {
         for (const connection of page) {
           const record = this.#allowed(connection);
           if (record && (!follower || isNewTo(follower, connection))) table.add(record);
         }
-        left -= page.length;
-        if (left > 0) continue;
-        gaps.add("it tracks more connections than connectionsReadMax; allowed flows are sampled");
+        if (clock.monotonicMs() < endMs) continue;
+        gaps.add("too many tracked connections; allowed flows are sampled");
         break;
       }
     } catch (error) {
@@ -177,14 +179,15 @@ export class FlowLog {
   }
 
   /** Keeps the flows that match, or may match once the node of the other end has added its facts. */
-  #matching(records: readonly FlowRecord[], filter: FlowFilter): readonly ReportedFlow[] {
-    if (records.length === 0) return [];
+  #matching(records: readonly FlowRecord[], filter: FlowFilter): ReadonlyMap<FlowRecord, ReportedFlow> {
+    const found = new Map<FlowRecord, ReportedFlow>();
+    if (records.length === 0) return found;
     const namer = this.#namer();
     const matches = flowMatcher(filter);
     const mayBeDialled = namer.isDialled(filter.to, filter.port);
-    return records.flatMap((record) => {
+    for (const record of records) {
       const flow = namer.flow(record);
-      if (!flow) return [];
+      if (!flow) continue;
       const isRemote = ({ node = flow.node }: ReportedFlow["from"]) => node !== flow.node;
       const from = isRemote(flow.from);
       const pending = {
@@ -193,8 +196,9 @@ export class FlowLog {
         via: from && mayBeDialled,
         policy: from && !record.refusal,
       };
-      return matches(flow, pending) ? flow : [];
-    });
+      if (matches(flow, pending)) found.set(record, flow);
+    }
+    return found;
   }
 
   #namer(): FlowNamer {

@@ -23,19 +23,32 @@ export interface FlowRecord {
   readonly isUnreplied?: boolean;
 }
 
+/** Returns the records that the reader of a table wants. It is too slow to run for each connection. */
+export type Sieve = (records: readonly FlowRecord[]) => readonly FlowRecord[];
+
 export class FlowTable {
   #records = new Map<string, FlowRecord>();
-  /** Number of flows that were dropped for lack of room. */
+  readonly #sieve: Sieve;
+  /** The records before this position have passed the sieve. */
+  #sieved = 0;
+  /** Number of wanted flows that were dropped for lack of room. */
   evicted = 0;
+
+  constructor(sieve: Sieve = (records) => records) {
+    this.#sieve = sieve;
+  }
 
   add(record: FlowRecord): void {
     const key = keyOf(record);
     const known = this.#records.get(key);
     this.#records.set(key, known ? merged(known, record) : record);
     if (this.#records.size <= flowLogLimits.flowsKeptMax) return;
+    const all = this.records();
+    const wanted = [...all.slice(0, this.#sieved), ...this.#sieve(all.slice(this.#sieved))];
     // A quarter at a time, so that a flood does not sort the table for each flow.
-    const kept = fairShare(this.records(), (flowLogLimits.flowsKeptMax * 3) / 4);
-    this.evicted += this.#records.size - kept.length;
+    const kept = fairShare(wanted, (flowLogLimits.flowsKeptMax * 3) / 4);
+    this.evicted += wanted.length - kept.length;
+    this.#sieved = kept.length;
     this.#records = new Map(kept.map((each) => [keyOf(each), each]));
   }
 

@@ -6,16 +6,24 @@ import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { TrackedConnection, Traffic } from "../../../kernel/index.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
-import { type FlowRecord, FlowTable } from "./flow-table.ts";
+import { type FlowRecord, FlowTable, type Sieve } from "./flow-table.ts";
 
 /** The flows of one answer, and why some are missing. */
 export class FlowBatch {
-  readonly table = new FlowTable();
+  readonly table: FlowTable;
   readonly gaps = new Set<string>();
+
+  constructor(sieve: Sieve) {
+    this.table = new FlowTable(sieve);
+  }
 }
 
-export interface Follower {
+export interface Interest {
   readonly wantsAllowed: boolean;
+  readonly sieve: Sieve;
+}
+
+export interface Follower extends Interest {
   round: number;
   /** Kept, because the client repeats a request whose response was lost. */
   answered: FlowBatch;
@@ -46,13 +54,13 @@ export class Followers {
   }
 
   /** Returns the follower with the flows of this round in `answered`. @throws CONTROL_LIMIT */
-  advance(id: string, round: number, wantsAllowed: boolean): Follower {
-    const follower = this.#byId.get(id) ?? this.#add(id, round, wantsAllowed);
+  advance(id: string, round: number, interest: Interest): Follower {
+    const follower = this.#byId.get(id) ?? this.#add(id, round, interest);
     if (round > follower.round) {
       Object.assign(follower, {
         round,
         answered: follower.pending,
-        pending: new FlowBatch(),
+        pending: new FlowBatch(follower.sieve),
         seen: undefined,
       });
     }
@@ -70,7 +78,7 @@ export class Followers {
     for (const id of this.#byId.keys()) this.#remove(id);
   }
 
-  #add(id: string, round: number, wantsAllowed: boolean): Follower {
+  #add(id: string, round: number, interest: Interest): Follower {
     const { followersMax: max } = flowLogLimits;
     if (this.#byId.size >= max)
       throw new FabricError(
@@ -81,10 +89,10 @@ export class Followers {
         },
       );
     const follower = {
-      wantsAllowed,
+      ...interest,
       round,
-      answered: new FlowBatch(),
-      pending: new FlowBatch(),
+      answered: new FlowBatch(interest.sieve),
+      pending: new FlowBatch(interest.sieve),
       seen: new Set<number>(),
     };
     if (round > 0) follower.answered.gaps.add("it follows only from now on; its earlier flows are missing");

@@ -12,8 +12,10 @@ export const flowLogLimits = {
   endedContainersMax: 512,
   /** Services that are named for one address. */
   endServicesMax: 8,
-  /** Entries of conntrack that a node reads for one request. */
-  connectionsReadMax: 100_000,
+  /** Time for which a node reads conntrack for one request. */
+  connectionsReadMs: 2500,
+  /** Addresses whose node and network an agent caches for its flows. */
+  cachedEndsMax: 4096,
   /** Followers per node. */
   followersMax: 32,
   /** A follower ends after this time without a request. */

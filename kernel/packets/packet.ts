@@ -19,6 +19,9 @@ const tcp: Transport = { protocol: 6, checksumAt: 16, hopLimit: 64, flags4: dont
 const ipHeaderBytes = { 4: 20, 6: 40 } as const;
 const udpHeaderBytes = 8;
 const tcpHeaderBytes = 20;
+/** Firewalls may drop a SYN without a maximum segment size. This option has 1,220 bytes. */
+const synOptions = Uint8Array.of(2, 4, 4, 196);
+const synHeaderBytes = tcpHeaderBytes + synOptions.length;
 const tcpFlag = { syn: 2, reset: 4 } as const;
 
 export function packetBytes({ source, destination, sourcePort, port, payload }: OutgoingPacket): Buffer {
@@ -35,10 +38,11 @@ export function synBytes({ source, destination, sourcePort, port, window, bytes,
   const segment = Buffer.alloc(bytes - ipHeaderBytes[familyOf(source)]);
   segment.writeUInt16BE(sourcePort, 0);
   segment.writeUInt16BE(port, 2);
-  segment.writeUInt32BE((ack - 1 - (segment.length - tcpHeaderBytes)) >>> 0, 4);
-  segment.writeUInt8((tcpHeaderBytes / 4) << 4, 12);
+  segment.writeUInt32BE((ack - 1 - (segment.length - synHeaderBytes)) >>> 0, 4);
+  segment.writeUInt8((synHeaderBytes / 4) << 4, 12);
   segment.writeUInt8(tcpFlag.syn, 13);
   segment.writeUInt16BE(window, 14);
+  segment.set(synOptions, tcpHeaderBytes);
   return withIpHeader(source, destination, tcp, segment);
 }
 

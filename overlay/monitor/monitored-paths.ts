@@ -31,6 +31,8 @@ export interface MonitoredFabric extends Pick<NodeDesired, "self" | "networks" |
 export interface MonitoredPath {
   /** Stays the same when `auto` or the mesh chooses another backend. */
   readonly key: string;
+  /** For IPv6 in a tunnel: the key of the IPv4 path, whose packets look the same to the underlay. */
+  readonly ipv4Key?: string;
   readonly remote: RemoteNode;
   readonly family: Family;
   /** The backend that carries the packets at present. */
@@ -88,6 +90,7 @@ export function monitoredPaths(fabric: MonitoredFabric): MonitoredPath[] {
       );
       paths.set(key, {
         key,
+        ...(family === 6 && carrier.overheadBytes > 0 && { ipv4Key: `${remote.name} 4 ${scope}` }),
         remote,
         family,
         ...carrier,

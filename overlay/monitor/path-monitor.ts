@@ -200,12 +200,19 @@ export class PathMonitor {
     check.end(check.hasWorked && path.ends ? missedTurnsMax : path.startTurns, this.#beganAtMs);
     if (check.missedTurns === 0) target.block++;
     const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
-    if (!isDoubtful) target.excuse = undefined;
-    else target.excuse = target.errno === "EPERM" ? outputFiltered : this.#options.excuse(path);
+    target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;
     // When the excuse ends, the path gets the time of a new one.
     if (target.excuse !== undefined) target.check = new PathCheck();
     this.#enqueue(target, true);
     if (target.check.fault?.cause !== before) this.#options.onChange(path.remote.name);
+  }
+
+  #excuseOf({ path, check, errno }: Target): string | undefined {
+    if (errno === "EPERM") return outputFiltered;
+    const ipv4 = this.#targets.get(path.ipv4Key ?? "")?.check;
+    // A node whose kernel has no IPv6 may still have a block of that family.
+    const lacksIpv6 = !check.hasWorked && ipv4?.hasWorked && ipv4.missedTurns < excuseAfterTurns;
+    return this.#options.excuse(path) ?? (lacksIpv6 ? "IPv6 is off on one of the two nodes" : undefined);
   }
 
   /** A target that stays in its queue keeps its place, unless it had its turn and is no suspect. */

@@ -1,11 +1,11 @@
 /**
  * Rules for the probes of monitor/. The kernel answers a probe with a TCP reset, so it also answers while no agent runs.
- * Probes and answers meet the source rules like containers' packets. They end before routing, so they reach no container
+ * A probe meets the source rules like a container's packet. Probes and answers end before routing, so they reach no container
  * and no policy, and their addresses need not be in use.
  */
 import type { NodeDesired } from "../desired.ts";
 import { answerLogGroup, probeBytesMax, probeMarks, probePorts } from "../path/index.ts";
-import { accept, chain, drop, field, match, type NftObject, protocols, rule } from "./syntax.ts";
+import { chain, drop, field, match, type NftObject, protocols, rule } from "./syntax.ts";
 
 /** After the chain `sources`, and before conntrack. */
 const priorities = { arriving: -80, leaving: -300 } as const;
@@ -14,7 +14,7 @@ const tcp = (name: string, value: unknown) => match("==", field("tcp", name), va
 const isProbe = [tcp("sport", probePorts.sourcePort), tcp("dport", probePorts.port)];
 const isAnswer = [tcp("sport", probePorts.port), tcp("dport", probePorts.sourcePort)];
 
-/** Uses the sets `pools…` of the node's table. */
+/** Uses the chain `antispoof` and the sets `pools…` of the node's table. */
 export function probeObjects({ pathProbes }: Pick<NodeDesired, "pathProbes">): NftObject[] {
   if (!pathProbes) return [];
   const { window, ackBase } = probeMarks(pathProbes.node);
@@ -23,15 +23,10 @@ export function probeObjects({ pathProbes }: Pick<NodeDesired, "pathProbes">): N
   const isOwn = tcp("ackseq", { range: [ackBase, ackBase + probeBytesMax] });
   return [
     chain("probes", "filter", "prerouting", priorities.arriving),
-    // All other packets leave the chain here.
-    rule(
-      "probes",
-      match("!=", field("tcp", "dport"), { range: [probePorts.port, probePorts.sourcePort] }),
-      accept,
-    ),
     ...fromPools.flatMap((fromPool) => [
       rule("probes", ...isProbe, tcp("window", window), fromPool, { reject: { type: "tcp reset" } }),
-      rule("probes", ...isAnswer, isOwn, fromPool, ...log, drop),
+      // Conntrack would call an answer invalid, and a host's firewall might drop it for that.
+      rule("antispoof", ...isAnswer, isOwn, fromPool, ...log, drop),
     ]),
     // Otherwise each probe would be a new connection for those who follow conntrack.
     chain("probes_output", "filter", "output", priorities.leaving),

@@ -155,10 +155,8 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     ] as const)
       await waitFor("the MTU", () => from.run(["ip", "route", "get", on(to).ipv4]).includes("mtu 1200"));
     expect(a2.run(["ip", "route", "get", on(b1).ipv6])).toContain("mtu 1280");
-    expect(fabric.component(a2, "paths")).toMatchObject({
-      state: "degraded",
-      summary: expect.stringMatching(/node b\d: the path drops packets of 1280 bytes/),
-    });
+    const narrow = /WireGuard path to node b\d drops packets above \d+ bytes, and containers send 1280/;
+    await waitFor("the status to name it", () => narrow.test(fabric.component(a2, "paths")?.summary ?? ""));
     on(b1).container.start(["busybox", "nc", "-l", "-p", "8999", "-e", "head", "-c", "100000", "/dev/zero"]);
     await waitFor("the listener", () => on(b1).container.run(["ss", "-ltn"]).includes(":8999"));
     const client = on(a2).container.start(["bash", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);
@@ -173,6 +171,8 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     fabric.clouds.internet.run(["nft", input]);
     await pathBecomes(a2, b2, { way: "relay", reason: expect.stringContaining("stopped responding") });
     await flows();
+    const allWork = /^\d+ working paths to [^;]*relay[^;]*$/;
+    await waitFor("probes to pass the relays", () => allWork.test(fabric.component(a2, "paths")?.summary ?? ""));
     fabric.clouds.internet.run(["nft", "delete table ip direct"]);
     await pathBecomes(a2, b2, { way: "wireguard" });
     await flows();
@@ -189,7 +189,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
 
     fabric.clouds.cut(fabric.c);
     await pathBecomes(a2, c2, { way: "silent" });
-    expect(fabric.component(a2, "paths")?.state).toBe("degraded");
+    await waitFor("the status to name the node", () => fabric.component(a2, "paths")?.summary.includes("c2"));
     await allPairsTalk([on(c1), on(c2)]);
     // Otherwise b1 would refuse the handshakes of c2 if the clock of c2 went back.
     const forgotten = `${wg(c2, "public-key")}\t0`;

@@ -9,11 +9,13 @@ import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import type { PathsDetails } from "../../daemon/index.ts";
 import { waitFor } from "../lab/command.ts";
 import type { Host } from "../lab/host.ts";
+import { earlierReleases, programOf } from "../lab/releases.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
 let [h1, h2, far]: [Host, Host, Host] = [] as never;
 let networks = 0;
+const detach = new Map<string, () => Promise<void>>();
 
 beforeAll(async () => {
   cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 }, agent: () => ["--wireguard-go"] });
@@ -47,9 +49,10 @@ async function addNetwork(backend: string, hosts: readonly Host[]): Promise<void
   cluster.fabric.ask(h1, "policy", "apply", file);
   for (const host of hosts) {
     const [plugin] = cluster.cni(host).list.plugins;
-    await cluster
-      .cniWith(host, { ...plugin, type: "heddle", network: backend })
-      .add(cluster.container(host).attachment);
+    const runtime = cluster.cniWith(host, { ...plugin, type: "heddle", network: backend });
+    const { attachment } = cluster.container(host);
+    await runtime.add(attachment);
+    detach.set(`${host.name} ${backend}`, () => runtime.del(attachment));
   }
 }
 
@@ -136,10 +139,12 @@ test("a narrow switch port is named with the size that passes, and the fix works
   for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1500"]);
 });
 
-test("a stopped agent, a node that is down and a drained node raise no alarm", async () => {
-  const before = alarms(h1).length;
+test("a stopped agent, a drained node, a node that is down and an earlier release raise no alarm", async () => {
+  const before = [h1, h2].flatMap(alarms);
   await cluster.fabric.agent(far).killHard();
   await cluster.http(h2, "PUT", "/v1/agent/maintenance?enable=true");
+  await detach.get("h2 bgp")?.();
+  await names(h1, [], ({ summary }) => summary.includes("not observed: h2 (the node is in maintenance"));
   await waitFor("far to be down", () => /^far +no /m.test(h1.run(h1.heddle("node", "ls"))) || undefined);
   expect((await names(h1, [])).details.nodes).toContainEqual(
     expect.objectContaining({ node: "far", state: "working" }),
@@ -147,10 +152,14 @@ test("a stopped agent, a node that is down and a drained node raise no alarm", a
   cluster.lab.cable(far, false);
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (the node is down)"));
   cluster.lab.cable(far, true);
-  await cluster.startAgent(far);
   await cluster.http(h2, "PUT", "/v1/agent/maintenance?enable=false");
+  const [, ...agent] = far.heddle("agent", "--node", "far", "--server", `${h1.address}:8502`, "--data-dir", far.dataDir);
+  const earlier = far.start([programOf(earlierReleases.previous), ...agent]);
+  await names(h1, [], ({ summary }) => summary.includes("not observed: far (its release answers no probes)"));
+  await earlier.killHard();
+  await cluster.startAgent(far);
   await allWork();
-  expect(alarms(h1)).toHaveLength(before);
+  expect([h1, h2].flatMap(alarms)).toEqual(before);
 });
 
 test("a node without a BGP route and an encrypted path are named", async () => {
@@ -169,4 +178,5 @@ test("a node without a BGP route and an encrypted path are named", async () => {
   expect(details.failing.find(({ node }) => node === "h2")?.summary).toBe(
     "the BGP path to node h2 is silent: no route to its addresses in network bgp",
   );
+  expect(h1.run(h1.heddle("bgp", "status"))).toContain("node h2 is silent: no route");
 });

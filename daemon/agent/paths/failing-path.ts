@@ -12,7 +12,7 @@ export interface FailingPath extends PathFault {
   readonly fix: string;
 }
 
-export const wireguardFix =
+const wireguardFix =
   "check that both nodes reach each other's WireGuard port, or that of a node with --public-address and --relay";
 
 const titles = {

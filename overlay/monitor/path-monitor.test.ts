@@ -1,0 +1,216 @@
+/** The monitor of one node, on a network in memory. */
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { type Cidr, cidrFirst, cidrNth, familyOf, parseCidr, parseIp, parseMac, parseVni, subnetAt } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
+import { longTest } from "../../test/suite.ts";
+import type { RemoteNode } from "../desired.ts";
+import { monitorLimits } from "./limits.ts";
+import { type MonitoredFabric, monitoredPaths } from "./monitored-paths.ts";
+import { PathMonitor } from "./path-monitor.ts";
+
+const { missedTurnsMax, newPathTurnsMax, workingPathsMax, doubtfulProbesMax } = monitorLimits;
+const [pool, pool6] = [parseCidr("10.0.0.0/8"), parseCidr("fd00::/64")];
+const host = { underlay: [parseIp("192.0.2.1")], vtepMac: parseMac("02:00:00:00:00:01"), vxlanPort: 4789, zone: "" };
+const blockOf = (number: number) => subnetAt(pool, 26, BigInt(number));
+const addressOf = (number: number) => cidrFirst(blockOf(number));
+
+function node(number: number, blocks: readonly Cidr[] = [blockOf(number)]): RemoteNode {
+  return { ...host, name: `n${number}`, answersProbes: true, prefixes: blocks.map((cidr) => ({ network: "shop", cidr })) };
+}
+
+function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): MonitoredFabric {
+  return {
+    self: { ...host, name: "n0", vni: parseVni(1), blocks: [blockOf(0), parseCidr("fd00::/122")] },
+    networks: [{ name: "shop", pools: [pool, pool6], backend, masquerade: true, policy: "open" }],
+    remotes,
+    proven: new Set(),
+    underlayMtu: 1500,
+    containerMtus: new Map([["shop", 1450]]),
+  };
+}
+
+class Rig {
+  passes = (_segment: SynSegment) => true;
+  excuse: string | undefined;
+  meshBytes = 1420;
+  /** The probes of the last turn. */
+  sent: SynSegment[] = [];
+  readonly changes: string[] = [];
+  readonly monitor = new PathMonitor({
+    node: "n0",
+    clock: { wallMs: () => this.#turns * 1000 },
+    socket: { send: (segment) => this.#send(segment), resets: () => this.#resets.splice(0) },
+    excuse: () => this.excuse,
+    meshBytes: () => this.meshBytes,
+    onChange: (name) => this.changes.push(name),
+  });
+  readonly #resets: ReceivedReset[] = [];
+  #turns = 0;
+
+  constructor(remotes: readonly RemoteNode[] = [node(1)], backend?: string) {
+    this.monitor.follow(fabricOf(remotes, backend));
+  }
+
+  /** Returns the observation of the first path. */
+  run(turns: number) {
+    for (let turn = 0; turn < turns; turn++) {
+      this.#turns++;
+      this.sent = [];
+      this.monitor.turn();
+    }
+    return this.monitor.observations().next().value;
+  }
+
+  #send(segment: SynSegment): void {
+    this.sent.push(segment);
+    if (this.passes(segment)) this.#resets.push({ source: segment.destination, ack: segment.ack });
+  }
+}
+
+function refuse(errnoName: string): never {
+  throw new FabricError("KERNEL_REFUSED", "send a packet: refused", { details: { errnoName } });
+}
+
+describe("a path", () => {
+  test("gets one probe of full size per turn, fails after six missed turns, and works after one answer", () => {
+    const rig = new Rig();
+    expect(rig.run(2)).toMatchObject({ state: "working" });
+    expect(rig.sent).toMatchObject([{ source: addressOf(0), destination: addressOf(1), bytes: 1450 }]);
+    rig.passes = () => false;
+    expect(rig.run(missedTurnsMax)).toMatchObject({ state: "working" });
+    expect(rig.run(1)).toMatchObject({ state: "failing", fault: { cause: "silent", sinceMs: 3000 } });
+    rig.passes = () => true;
+    expect(rig.run(2)).toMatchObject({ state: "working" });
+    expect(rig.changes).toEqual(["n1", "n1"]);
+  });
+
+  test("is named with the exact size that passes, and follows a limit that moves", () => {
+    const size = fc.integer({ min: 64, max: 1449 });
+    fc.assert(
+      fc.property(size, size, (first, second) => {
+        const rig = new Rig();
+        rig.run(2);
+        rig.passes = ({ bytes }) => bytes <= first;
+        expect(rig.run(missedTurnsMax + 1)).toMatchObject({ fault: { cause: "size", sizeBytes: first } });
+        rig.passes = ({ bytes }) => bytes <= second;
+        expect(rig.run(10)).toMatchObject({ fault: { cause: "size", sizeBytes: second } });
+        expect(rig.changes).toEqual(["n1"]);
+      }),
+    );
+  });
+
+  test("raises no alarm in ten hours in which every fifth probe is lost", () => {
+    const losses = fc.sample(fc.nat(4).map((n) => n === 0), { seed: 1, numRuns: 100_000, unbiased: true });
+    const rig = new Rig();
+    rig.passes = () => losses.pop() === false;
+    rig.run(36_000);
+    expect(rig.changes).toEqual([]);
+  });
+
+  test("gets more time when it is new, and again after the other node was down", () => {
+    const rig = new Rig();
+    rig.passes = () => false;
+    expect(rig.run(newPathTurnsMax)).toMatchObject({ state: "unprobed" });
+    expect(rig.run(1)).toMatchObject({ state: "failing" });
+    rig.excuse = "the node is down";
+    expect(rig.run(100)).toMatchObject({ state: "unprobed", reason: "the node is down" });
+    rig.excuse = undefined;
+    expect(rig.run(newPathTurnsMax - 1)).toMatchObject({ state: "unprobed" });
+    expect(rig.run(1)).toMatchObject({ state: "failing" });
+  });
+
+  test("fails if one of the other node's blocks has no route", () => {
+    const rig = new Rig([node(1, [blockOf(1), blockOf(2), blockOf(3)])], "bgp");
+    rig.passes = ({ destination }) => destination !== addressOf(3) || refuse("EHOSTUNREACH");
+    expect(rig.run(missedTurnsMax + 3)).toMatchObject({ state: "failing", hasRoute: false });
+  });
+
+  test("to an earlier release is not probed until its upgrade", () => {
+    const { answersProbes: _answers, ...earlier } = node(1);
+    const rig = new Rig([earlier]);
+    expect(rig.run(30)).toMatchObject({ state: "unprobed", reason: "its release answers no probes" });
+    expect(rig.monitor.probes).toBe(0);
+    rig.monitor.follow(fabricOf([node(1)]));
+    expect(rig.run(2)).toMatchObject({ state: "working" });
+  });
+
+  test("is unobserved if the host's own firewall drops the probes", () => {
+    const rig = new Rig();
+    rig.passes = () => refuse("EPERM");
+    expect(rig.run(30)).toMatchObject({ state: "unprobed", reason: expect.stringContaining("firewall") });
+  });
+
+  test("is unobserved if its tunnel carries IPv4, and IPv6 has never been answered", () => {
+    const rig = new Rig([node(1, [blockOf(1), parseCidr("fd00::40/122")])]);
+    rig.passes = ({ destination }) => familyOf(destination) === 4;
+    rig.run(30);
+    expect([...rig.monitor.observations()]).toMatchObject([{ state: "working" }, { reason: expect.stringContaining("IPv6 is off") }]);
+  });
+
+  test("through WireGuard follows the mesh while no container uses it", () => {
+    const rig = new Rig([{ ...node(1, []), tunnel: { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: false } }]);
+    expect(rig.run(2)).toMatchObject({ state: "working", path: { backend: "wireguard" } });
+    rig.meshBytes = 0;
+    expect(rig.run(monitorLimits.slowPathTurnsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
+  });
+
+  test("ends its alarm when the other node leaves", () => {
+    const rig = new Rig();
+    rig.passes = () => false;
+    rig.run(20);
+    rig.monitor.follow(fabricOf([]));
+    expect(rig.run(1)).toBeUndefined();
+    expect([rig.changes, rig.sent]).toEqual([["n1", "n1"], []]);
+  });
+});
+
+describe("monitoredPaths()", () => {
+  const tunnel = { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: true, mtu: 1380 };
+
+  test.each([
+    ["auto", {}, { backend: "vxlan", fullBytes: 1450 }],
+    ["auto", { tunnel }, { backend: "wireguard", fullBytes: 1380 }],
+    ["wireguard", { tunnel: { ...tunnel, mtu: 1200 } }, { backend: "wireguard", fullBytes: 1280 }],
+    ["direct", {}, { backend: "direct", overheadBytes: 0 }],
+    ["bridge", {}, { backend: "bridge", overheadBytes: 50 }],
+  ])("takes the backend and the size of %s %j", (backend, more, path) => {
+    expect(monitoredPaths(fabricOf([{ ...node(1), ...more }], backend))).toMatchObject([path]);
+  });
+
+  test("avoids an address of a block that is a static address on another node", () => {
+    const [path] = monitoredPaths(fabricOf([node(1), node(2, [parseCidr(`${addressOf(1)}/32`)])]));
+    expect(path?.ends?.destinations).toEqual([cidrNth(blockOf(1), 1)]);
+  });
+});
+
+describe("with 10,000 nodes", () => {
+  const remotes = Array.from({ length: 10_000 }, (_, i) => node(i + 1));
+  const failing = (rig: Rig) => [...rig.monitor.observations()].filter(({ state }) => state === "failing");
+
+  test("a busy path is named as fast as in a small fabric, and every idle one gets its turn", () => {
+    const rig = new Rig(remotes);
+    rig.monitor.prefer(new Set(["n9000"]));
+    rig.run(2);
+    expect(rig.sent).toHaveLength(workingPathsMax);
+    rig.passes = ({ destination }) => destination !== addressOf(9000);
+    rig.run(missedTurnsMax + 1);
+    expect(rig.changes).toEqual(["n9000"]);
+    rig.run(100);
+    expect([...rig.monitor.observations()].filter(({ state }) => state === "working")).toHaveLength(9999);
+  });
+
+  longTest("the rate stays bounded while half of them are cut off, and all of those are named", () => {
+    const rig = new Rig(remotes);
+    rig.run(101);
+    const cut = new Set(remotes.flatMap((_, i) => (i % 2 === 0 ? [addressOf(i + 1)] : [])));
+    rig.passes = ({ destination }) => !cut.has(destination);
+    for (let turn = 0; turn < 700; turn++) {
+      rig.run(1);
+      expect(rig.sent.length).toBeLessThanOrEqual(workingPathsMax + doubtfulProbesMax + 3);
+      if (turn === 10) expect(failing(rig).length).toBeGreaterThan(0);
+    }
+    expect(failing(rig)).toHaveLength(5000);
+  });
+});

@@ -8,10 +8,12 @@
 import { type Family, familyOf, type Ip, ipToBytes } from "../../base/addr/index.ts";
 import { netfilterProtocol } from "../conntrack/index.ts";
 import type { ReceivedReset, SynSocket } from "../kernel.ts";
-import { closeDescriptor, openSocket, receive, send, sendMessage, setSocketOption } from "../libc/index.ts";
+import { closeDescriptor, openSocket, receive, sendMessage, setSocketOption } from "../libc/index.ts";
 import { readAttributes, readMessages } from "../netlink/message-reader.ts";
-import { NetlinkSocket, openNetlinkDescriptor } from "../netlink/netlink-socket.ts";
+import { channelOf, NetlinkSocket, openNetlinkDescriptor } from "../netlink/netlink-socket.ts";
+import { nftHeaderLength } from "../netlink/nft-queries.ts";
 import { refusal } from "../refusal.ts";
+import { logMessageType, writeLogBinding } from "../traffic/index.ts";
 import { ignorePathMtu } from "./echo.ts";
 import { readReset, synBytes } from "./packet.ts";
 import { addressFamily, socketAddress } from "./socket-address.ts";
@@ -26,22 +28,17 @@ const sendBufferBytes = 8 * 1024 * 1024;
 const receiveBufferBytes = 2 * 1024 * 1024;
 const eAgain = 11;
 /** Maximum number of datagrams that one call of `resets` reads. */
-const datagramsMax = 2000;
-
-const logMessage = { packet: 0x400, config: 0x401 } as const;
-const logConfig = { command: 1, mode: 2, queueThreshold: 5 } as const;
-const logHeaderBytes = 4;
+const datagramsMax = 500;
+/** Twice the size of a datagram of nflog. */
+const readBytes = 16 * 1024;
+/** NFULA_PAYLOAD */
 const logPayload = 9;
-const bindCommand = 1;
-const copyPacket = 2;
-/** An IPv4 header with options, and a TCP header. */
-const copiedBytes = 80;
 
 /** `within` runs its action in the namespace. @throws KERNEL_REFUSED, also if another program reads the log group */
 export function openSynSocket(logGroup: number, within: <T>(action: () => T) => T): SynSocket {
   const log = within(() => openLog(logGroup));
   const senders = new Map<Family, number>();
-  const buffer = Buffer.alloc(1024);
+  const buffer = Buffer.alloc(readBytes);
   let isOpen = true;
   return {
     send(segment) {
@@ -71,7 +68,7 @@ export function openSynSocket(logGroup: number, within: <T>(action: () => T) => 
 
 function resetsIn(datagram: Buffer): ReceivedReset[] {
   return [...readMessages(datagram)].flatMap(({ type, body }) => {
-    const packet = type === logMessage.packet && readAttributes(body, logHeaderBytes).get(logPayload);
+    const packet = type === logMessageType.packet && readAttributes(body, nftHeaderLength).get(logPayload);
     return (packet && readReset(packet)) || [];
   });
 }
@@ -82,19 +79,8 @@ function openLog(group: number): number {
     typeFlags: nonBlocking,
   });
   try {
-    const socket = new NetlinkSocket({
-      send: (bytes) => send(fd, bytes, bytes.length),
-      receive: (buffer) => receive(fd, buffer),
-      close: () => closeDescriptor(fd),
-    });
-    socket.ask(`read nflog group ${group}`, logMessage.config, (writer) =>
-      writer
-        .zeros(2)
-        .u8(group >> 8)
-        .u8(group & 0xff)
-        .attributeU8(logConfig.command, bindCommand)
-        .attribute(logConfig.mode, Uint8Array.of(0, 0, 0, copiedBytes, copyPacket, 0))
-        .attribute(logConfig.queueThreshold, Uint8Array.of(0, 0, 0, 1)),
+    new NetlinkSocket(channelOf(fd)).ask(`read nflog group ${group}`, logMessageType.config, (writer) =>
+      writeLogBinding(writer, group),
     );
     return fd;
   } catch (error) {

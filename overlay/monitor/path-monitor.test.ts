@@ -1,7 +1,17 @@
 /** The monitor of one node, on a network in memory. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Cidr, cidrFirst, cidrNth, familyOf, parseCidr, parseIp, parseMac, parseVni, subnetAt } from "../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFirst,
+  cidrNth,
+  familyOf,
+  parseCidr,
+  parseIp,
+  parseMac,
+  parseVni,
+  subnetAt,
+} from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import type { ReceivedReset, SynSegment } from "../../kernel/index.ts";
 import { longTest } from "../../test/suite.ts";
@@ -12,12 +22,22 @@ import { PathMonitor } from "./path-monitor.ts";
 
 const { missedTurnsMax, newPathTurnsMax, workingPathsMax, doubtfulProbesMax } = monitorLimits;
 const [pool, pool6] = [parseCidr("10.0.0.0/8"), parseCidr("fd00::/64")];
-const host = { underlay: [parseIp("192.0.2.1")], vtepMac: parseMac("02:00:00:00:00:01"), vxlanPort: 4789, zone: "" };
+const host = {
+  underlay: [parseIp("192.0.2.1")],
+  vtepMac: parseMac("02:00:00:00:00:01"),
+  vxlanPort: 4789,
+  zone: "",
+};
 const blockOf = (number: number) => subnetAt(pool, 26, BigInt(number));
 const addressOf = (number: number) => cidrFirst(blockOf(number));
 
 function node(number: number, blocks: readonly Cidr[] = [blockOf(number)]): RemoteNode {
-  return { ...host, name: `n${number}`, answersProbes: true, prefixes: blocks.map((cidr) => ({ network: "shop", cidr })) };
+  return {
+    ...host,
+    name: `n${number}`,
+    answersProbes: true,
+    prefixes: blocks.map((cidr) => ({ network: "shop", cidr })),
+  };
 }
 
 function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): MonitoredFabric {
@@ -102,7 +122,10 @@ describe("a path", () => {
   });
 
   test("raises no alarm in ten hours in which every fifth probe is lost", () => {
-    const losses = fc.sample(fc.nat(4).map((n) => n === 0), { seed: 1, numRuns: 100_000, unbiased: true });
+    const losses = fc.sample(
+      fc.nat(4).map((n) => n === 0),
+      { seed: 1, numRuns: 100_000, unbiased: true },
+    );
     const rig = new Rig();
     rig.passes = () => losses.pop() === false;
     rig.run(36_000);
@@ -146,11 +169,16 @@ describe("a path", () => {
     const rig = new Rig([node(1, [blockOf(1), parseCidr("fd00::40/122")])]);
     rig.passes = ({ destination }) => familyOf(destination) === 4;
     rig.run(30);
-    expect([...rig.monitor.observations()]).toMatchObject([{ state: "working" }, { reason: expect.stringContaining("IPv6 is off") }]);
+    expect([...rig.monitor.observations()]).toMatchObject([
+      { state: "working" },
+      { reason: expect.stringContaining("IPv6 is off") },
+    ]);
   });
 
   test("through WireGuard follows the mesh while no container uses it", () => {
-    const rig = new Rig([{ ...node(1, []), tunnel: { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: false } }]);
+    const rig = new Rig([
+      { ...node(1, []), tunnel: { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: false } },
+    ]);
     expect(rig.run(2)).toMatchObject({ state: "working", path: { backend: "wireguard" } });
     rig.meshBytes = 0;
     expect(rig.run(monitorLimits.slowPathTurnsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
@@ -189,9 +217,14 @@ describe("with 10,000 nodes", () => {
   const remotes = Array.from({ length: 10_000 }, (_, i) => node(i + 1));
   const failing = (rig: Rig) => [...rig.monitor.observations()].filter(({ state }) => state === "failing");
 
-  test("a busy path is named as fast as in a small fabric, and every idle one gets its turn", () => {
+  test("a busy path is named as fast as in a small fabric, and every idle one gets its turn", async () => {
     const rig = new Rig(remotes);
-    rig.monitor.prefer(new Set(["n9000"]));
+    const ends = { source: addressOf(0), sourcePort: 1, destination: addressOf(9000), destinationPort: 80 };
+    await rig.monitor.readTraffic({
+      async *connections() {
+        yield [{ ...ends, protocol: "tcp", id: 1, isReplied: true, isOpen: true, idleMs: 0 }];
+      },
+    });
     rig.run(2);
     expect(rig.sent).toHaveLength(workingPathsMax);
     rig.passes = ({ destination }) => destination !== addressOf(9000);

@@ -12,8 +12,9 @@
  */
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
-import { refusedErrno, type SynSocket } from "../../kernel/index.ts";
+import { refusedErrno, type SynSocket, type Traffic } from "../../kernel/index.ts";
 import { probeMarks, probePorts } from "../path/index.ts";
+import { busyNodes } from "./busy-nodes.ts";
 import { monitorLimits } from "./limits.ts";
 import {
   type MonitoredFabric,
@@ -72,6 +73,7 @@ export class PathMonitor {
     busy: new Set(),
     idle: new Set(),
   };
+  #remotes: MonitoredFabric["remotes"] = [];
   #busyNodes: ReadonlySet<string> = new Set();
   /** The targets of the current turn, and those with an address by that address. */
   #probed: Target[] = [];
@@ -87,11 +89,6 @@ export class PathMonitor {
   /** Probes since the start. */
   get probes(): number {
     return this.#probes;
-  }
-
-  /** True if not all paths fit into one turn, so that `prefer` has an effect. */
-  get isCrowded(): boolean {
-    return this.#targets.size > workingPathsMax;
   }
 
   *observations(): Generator<PathObservation> {
@@ -110,6 +107,7 @@ export class PathMonitor {
 
   /** Replaces the paths. Those that remain keep their state and their place. */
   follow(fabric: MonitoredFabric): void {
+    this.#remotes = fabric.remotes;
     const gone = this.#targets;
     this.#targets = new Map();
     for (const path of monitoredPaths(fabric)) {
@@ -130,9 +128,10 @@ export class PathMonitor {
     for (const [ip, target] of this.#awaited) if (!isCurrent(target)) this.#awaited.delete(ip);
   }
 
-  /** Sets the nodes with which this one exchanges traffic. */
-  prefer(nodes: ReadonlySet<string>): void {
-    this.#busyNodes = nodes;
+  /** Finds the busy paths, unless all paths fit into one turn. @throws KERNEL_REFUSED */
+  async readTraffic(traffic: Pick<Traffic, "connections">): Promise<void> {
+    if (this.#targets.size <= workingPathsMax) return;
+    this.#busyNodes = await busyNodes(traffic.connections(), this.#remotes);
     const { busy, idle } = this.#queues;
     for (const target of [...busy, ...idle]) this.#enqueue(target);
   }

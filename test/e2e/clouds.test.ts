@@ -172,7 +172,9 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await pathBecomes(a2, b2, { way: "relay", reason: expect.stringContaining("stopped responding") });
     await flows();
     const allWork = /^\d+ working paths to [^;]*relay[^;]*$/;
-    await waitFor("probes to pass the relays", () => allWork.test(fabric.component(a2, "paths")?.summary ?? ""));
+    await waitFor("probes to pass the relays", () =>
+      allWork.test(fabric.component(a2, "paths")?.summary ?? ""),
+    );
     fabric.clouds.internet.run(["nft", "delete table ip direct"]);
     await pathBecomes(a2, b2, { way: "wireguard" });
     await flows();

@@ -127,13 +127,13 @@ test("both nodes name a path that loses the packets of one direction", async () 
 });
 
 test("a narrow switch port is named with the size that passes, and the fix works", async () => {
-  switchPort(h1, 1400);
+  switchPort(h1, 1300);
   // A veth accepts four more bytes, for a VLAN tag.
-  const row = await names(h1, ["far vxlan 1354", "far bridge 1354", "h2 direct 1404", "h2 bgp 1404"]);
+  const row = await names(h1, ["far vxlan 1254", "far bridge 1254", "h2 direct 1304", "h2 bgp 1304"]);
   expect(row.details.failing.find(({ node }) => node === "far")?.fix).toBe(
-    "raise the MTU between the two nodes to 1500, or lower it to 1404 on their underlay interfaces",
+    "raise the MTU between the two nodes to 1500, or lower it to 1304 on their underlay interfaces",
   );
-  for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1404"]);
+  for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1304"]);
   await allWork();
   switchPort(h1, 1500);
   for (const host of cluster.hosts) host.run(["ip", "link", "set", "eth0", "mtu", "1500"]);
@@ -153,7 +153,15 @@ test("a stopped agent, a drained node, a node that is down and an earlier releas
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (the node is down)"));
   cluster.lab.cable(far, true);
   await cluster.http(h2, "PUT", "/v1/agent/maintenance?enable=false");
-  const [, ...agent] = far.heddle("agent", "--node", "far", "--server", `${h1.address}:8502`, "--data-dir", far.dataDir);
+  const [, ...agent] = far.heddle(
+    "agent",
+    "--node",
+    "far",
+    "--server",
+    `${h1.address}:8502`,
+    "--data-dir",
+    far.dataDir,
+  );
   const earlier = far.start([programOf(earlierReleases.previous), ...agent]);
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (its release answers no probes)"));
   await earlier.killHard();
@@ -164,7 +172,7 @@ test("a stopped agent, a drained node, a node that is down and an earlier releas
 
 test("a node without a BGP route and an encrypted path are named", async () => {
   await addNetwork("wireguard", [h1, far]);
-  await names(h1, [], ({ summary, details }) => summary.includes(" wireguard") && details.unprobed === 0);
+  await names(h1, [], ({ summary, details }) => summary.includes("3 wireguard") && details.unprobed === 0);
   cluster.fabric.ask(h1, "bgp", "peer", "rm", "mesh");
   cluster.lab.router.run([
     "nft",

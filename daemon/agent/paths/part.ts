@@ -27,6 +27,7 @@ export const pathsPart = agentPart({
       new PathWatch({
         node: node.name,
         socket,
+        traffic: kernel.traffic,
         clock,
         log,
         mesh: () => wireguard.paths,

@@ -4,7 +4,7 @@
  */
 import type { ComponentStatus, Metric } from "../../../api/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import type { SynSocket } from "../../../kernel/index.ts";
+import type { SynSocket, Traffic } from "../../../kernel/index.ts";
 import {
   type MeshPath,
   type MonitoredFabric,
@@ -22,6 +22,7 @@ import { pathsComponent, pathsMetrics } from "./paths-component.ts";
 export interface PathWatchOptions {
   readonly node: string;
   readonly socket: SynSocket;
+  readonly traffic: Pick<Traffic, "connections">;
   readonly clock: Clock;
   readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly describe: (state: NodeDesired) => Promise<MonitoredFabric>;
@@ -36,6 +37,7 @@ export class PathWatch {
   #news: NodeDesired | undefined;
   #timer: Timer | undefined;
   #turning: Promise<void> | undefined;
+  #turns = 0;
   #isClosed = false;
   /** The mesh's paths by node, for one turn. */
   #mesh: ReadonlyMap<string, MeshPath> | undefined;
@@ -93,6 +95,8 @@ export class PathWatch {
     this.#monitor.turn();
     this.#mesh = undefined;
     if (this.#changed.size > 0) this.#logChanges();
+    if (this.#turns++ % monitorLimits.trafficTurns === 0)
+      await this.#monitor.readTraffic(this.#options.traffic);
   }
 
   #meshBytes(node: string): number {

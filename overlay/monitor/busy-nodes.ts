@@ -1,0 +1,37 @@
+/**
+ * Finds the nodes with which this one exchanges traffic, from conntrack. That costs packets nothing. Of a large table only
+ * the start is read, which is a fair sample because its order is that of a hash.
+ */
+import { type Cidr, cidrFamily, cidrFromIp, cidrPrefix, familyOf } from "../../base/addr/index.ts";
+import type { TrackedConnection } from "../../kernel/index.ts";
+import type { RemoteNode } from "../desired.ts";
+import { monitorLimits } from "./limits.ts";
+
+type Pages = AsyncIterable<readonly Pick<TrackedConnection, "source" | "destination" | "idleMs">[]>;
+
+/** @throws KERNEL_REFUSED */
+export async function busyNodes(
+  pages: Pages,
+  remotes: readonly Pick<RemoteNode, "name" | "prefixes">[],
+): Promise<Set<string>> {
+  const owners = new Map<Cidr, string>();
+  const lengths = { 4: new Set<number>(), 6: new Set<number>() };
+  for (const { name, prefixes } of remotes)
+    for (const { cidr } of prefixes) {
+      owners.set(cidr, name);
+      lengths[cidrFamily(cidr)].add(cidrPrefix(cidr));
+    }
+  const busy = new Set<string>();
+  let read = 0;
+  for await (const page of pages) {
+    const recent = page.filter(({ idleMs }) => idleMs < monitorLimits.busyMs);
+    for (const ip of new Set(recent.flatMap(({ source, destination }) => [source, destination])))
+      for (const length of lengths[familyOf(ip)]) {
+        const owner = owners.get(cidrFromIp(ip, length));
+        if (owner !== undefined) busy.add(owner);
+      }
+    read += page.length;
+    if (read >= monitorLimits.trafficConnectionsMax) break;
+  }
+  return busy;
+}

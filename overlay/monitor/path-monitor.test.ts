@@ -21,7 +21,8 @@ import { type MonitoredFabric, monitoredPaths } from "./monitored-paths.ts";
 import { PathMonitor } from "./path-monitor.ts";
 
 const { missedTurnsMax, newPathTurnsMax, workingPathsMax, doubtfulProbesMax } = monitorLimits;
-const [pool, pool6] = [parseCidr("10.0.0.0/8"), parseCidr("fd00::/64")];
+const pool = parseCidr("10.0.0.0/8");
+const pool6 = parseCidr("fd00::/64");
 const host = {
   underlay: [parseIp("192.0.2.1")],
   vtepMac: parseMac("02:00:00:00:00:01"),

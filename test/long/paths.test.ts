@@ -13,7 +13,9 @@ import { earlierReleases, programOf } from "../lab/releases.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
 let cluster: TestCluster;
-let [h1, h2, far]: [Host, Host, Host] = [] as never;
+let h1: Host;
+let h2: Host;
+let far: Host;
 let networks = 0;
 const detach = new Map<string, () => Promise<void>>();
 

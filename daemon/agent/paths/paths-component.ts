@@ -1,9 +1,8 @@
 /** The row `paths` of `heddle status`, and its metrics. Pure. */
 import { type ComponentStatus, counter, gauge, type Metric } from "../../../api/index.ts";
-import { count, formatNumber } from "../../../base/text/index.ts";
+import { count, formatNumber, someOf } from "../../../base/text/index.ts";
 import type { MeshPath, PathObservation } from "../../../overlay/index.ts";
 import { nodePathsMax } from "../dataplane/node-paths.ts";
-import { someOf } from "../service-addresses/unreachable-nodes.ts";
 import { type FailingPath, failingPath } from "./failing-path.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */

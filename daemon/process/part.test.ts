@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { gauge } from "../../api/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
+import { fabricStatusLimits } from "./limits.ts";
 import type { Log } from "./log.ts";
 import { type OpenPart, type Part, Parts, type ProcessContext } from "./part.ts";
 import { inStatusOrder } from "./status-order.ts";
@@ -27,9 +28,9 @@ function process() {
       };
     },
   });
-  const run = (...list: TestPart[]) =>
-    startOrUnwind((teardown) => Parts.run(list, { clock: new ManualClock(), log, teardown }));
-  return { events, part, run };
+  const clock = new ManualClock();
+  const run = (...list: TestPart[]) => startOrUnwind((teardown) => Parts.run(list, { clock, log, teardown }));
+  return { events, part, run, clock };
 }
 
 const fail = () => Promise.reject(new Error("broken"));
@@ -74,6 +75,25 @@ test("a part that fails to report hides neither the status nor the metrics of th
   ]);
   expect((await parts.metrics()).map(({ name }) => name)).toEqual(["a", "c"]);
   expect(events.slice(-2)).toEqual(["log b", "log b"]);
+});
+
+test("a part that fails to measure is in the status until it measures again", async () => {
+  const { part, run } = process();
+  let isBroken = true;
+  const parts = await run(part("a", { metrics: () => (isBroken ? fail() : []) }));
+  await parts.metrics();
+  const row = { name: "metrics", state: "degraded", summary: expect.stringContaining("a (broken)") };
+  expect(await parts.status()).toMatchObject([{ name: "a" }, row]);
+  isBroken = false;
+  await parts.metrics();
+  expect(await parts.status()).toMatchObject([{ name: "a" }]);
+});
+
+test("a part whose status hangs counts as failed", async () => {
+  const { part, run, clock } = process();
+  const status = (await run(part("a"), part("b", { status: () => new Promise(() => undefined) }))).status();
+  await clock.advance(fabricStatusLimits.partWaitMs);
+  expect(await status).toMatchObject([{ state: "ok" }, { name: "b", state: "failed" }]);
 });
 
 test.each([

@@ -88,6 +88,11 @@ async function storedMetrics({ fabric, authorities, clock }: MeasuredServer): Pr
       "Addresses of a pool that no node has claimed",
       byPool(({ size, addressesClaimed }) => BigInt(size) - BigInt(addressesClaimed)),
     ),
+    gauge(
+      "heddle.pool.addresses.used",
+      "Addresses of a pool that the nodes report as in use",
+      byPool(({ used }) => BigInt(used)),
+    ),
     gauge("consul.mesh.active-root-ca.expiry", "Seconds until the fabric's CA certificate expires", expiries),
   ];
 }

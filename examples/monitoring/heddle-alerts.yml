@@ -18,6 +18,54 @@ groups:
           summary: "{{ $labels.instance }} is not connected to a server"
           description: "`heddle status` shows the reason in the part `server`."
 
+      - alert: HeddleServerMissing
+        expr: max(heddle_fabric_servers{state="missing"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} of the expected servers are missing"
+          description: "Start them. `heddle server forget` retires one."
+
+      - alert: HeddleStoreMemberLost
+        expr: max(sum by (instance) (heddle_fabric_store_members{state=~"silent|leaderless"})) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} members of the store do not work"
+          description: "`heddle status --fabric` names each, with its fix."
+
+      - alert: HeddleNodeDown
+        expr: min(heddle_fabric_nodes{state="down"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} nodes are down outside of maintenance"
+          description: "`heddle status --fabric` names each, with its fix."
+
+      - alert: HeddlePacketsLost
+        expr: max by (kind) (heddle_fabric_problems{kind=~"path|mtu|bgp"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} problems of kind {{ $labels.kind }} cut nodes off from each other"
+          description: "`heddle status --fabric` names each, with its fix."
+
+      - alert: HeddlePoolFull
+        expr: max by (kind) (heddle_fabric_problems{kind=~"pool"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} networks have no address left for new containers"
+          description: "Add a pool with `heddle network update NAME --pool CIDR`."
+
+      - alert: HeddleFabricDegraded
+        expr: max by (kind) (heddle_fabric_problems{kind=~"store|certificate|link|names|component"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The fabric has {{ $value }} problems of kind {{ $labels.kind }}"
+          description: "`heddle status --fabric` names each, with its fix."
+
       - alert: HeddleViewsOld
         expr: heddle_views_age_seconds > 300
         labels: { severity: critical }
@@ -135,9 +183,9 @@ groups:
           description: "Run `heddle ca rotate` on a server."
 
       - alert: HeddleChecksCritical
-        expr: max(heddle_catalog_checks_critical) > 0
+        expr: max(heddle_fabric_checks_failing) > 0
         for: 15m
         labels: { severity: info }
         annotations:
-          summary: "{{ $value }} health checks are critical"
-          description: "`/v1/health/state/critical` lists them, with the nodes that are down."
+          summary: "{{ $value }} health checks are failing"
+          description: "`heddle status --fabric` lists them with their output."

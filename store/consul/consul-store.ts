@@ -45,7 +45,7 @@ import { type ConsulLimits, consulLimits } from "./limits.ts";
 import type { Command } from "./log-entry.ts";
 import { LogKeys } from "./log-keys.ts";
 import { followLog } from "./log-tail.ts";
-import { probeMembers } from "./member-probe.ts";
+import { MemberProbe } from "./member-probe.ts";
 import type { Repeat } from "./repeat.ts";
 import { loadSnapshot, Replica, type ReplicaState } from "./replica.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -81,6 +81,7 @@ export class ConsulStore implements Store {
   readonly #judge: Repeat;
   readonly #leases: LeaseKeys;
   readonly #holds: HoldWatch;
+  readonly #members: MemberProbe;
   #isRolledBack = false;
   #closing: Promise<void> | undefined;
 
@@ -88,6 +89,7 @@ export class ConsulStore implements Store {
     const { api, keys, clock, limits, consulLimits: times, newId } = parts;
     this.id = id;
     this.#parts = parts;
+    this.#members = new MemberProbe(api.agents);
     this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#replica.current.state.leases.size);
     this.#hub = new WatchHub(limits, initial.state.revision, initial.state.revision === emptyState.revision);
     this.#snapshots = new Snapshots({ ...parts, limits: times });
@@ -241,7 +243,7 @@ export class ConsulStore implements Store {
   }
 
   members(timeoutMs: number): Promise<readonly StoreMember[]> {
-    return probeMembers(this.#parts.api.agents, timeoutMs);
+    return this.#members.members(timeoutMs);
   }
 
   close(): Promise<void> {

@@ -2,6 +2,8 @@
  * Asks each configured agent of Consul for its leader. If Consul has more servers than there are addresses, such as
  * behind a local client agent, the members are its servers instead. Their state is then that of the service `consul`,
  * which the store's token may be unable to read.
+ *
+ * Consul's autopilot removes a dead server within seconds. It stays expected here until another one replaces it.
  */
 import type Consul from "consul";
 import type { StoreMember } from "../store.ts";
@@ -12,24 +14,43 @@ interface ServerInstance {
   readonly Checks: readonly { readonly CheckID: string; readonly Status: string }[];
 }
 
-export async function probeMembers(
-  agents: readonly ConsulAgent[],
-  timeout: number,
-): Promise<readonly StoreMember[]> {
-  const stateOf = ({ client }: ConsulAgent): Promise<StoreMember["state"]> =>
-    client.status.leader({ timeout } as never).then(
-      (leader) => (leader ? "answering" : "leaderless"),
-      (error: { readonly isResponse?: boolean }) => (error.isResponse ? "leaderless" : "silent"),
+export class MemberProbe {
+  readonly #agents: readonly Pick<ConsulAgent, "address" | "client">[];
+  /** Consul's servers, including those that it removed without a replacement. */
+  #expected: readonly string[] = [];
+
+  constructor(agents: readonly Pick<ConsulAgent, "address" | "client">[]) {
+    this.#agents = agents;
+  }
+
+  async members(timeout: number): Promise<readonly StoreMember[]> {
+    const agents = this.#agents;
+    const probed = await Promise.all(
+      agents.map(async ({ address, client }) => ({ address, state: await agentState(client, timeout) })),
     );
-  const probed = await Promise.all(
-    agents.map(async (agent) => ({ address: agent.address, state: await stateOf(agent) })),
+    const client = agents.find((_, at) => probed[at]?.state === "answering")?.client;
+    const peers = await client?.status.peers({ timeout } as never).catch(() => undefined);
+    if (!client || !peers) return probed;
+    const missing = Math.max(0, this.#expected.length - peers.length);
+    const removed = this.#expected.filter((peer) => !peers.includes(peer)).slice(0, missing);
+    this.#expected = [...peers, ...removed];
+    if (this.#expected.length <= agents.length) return probed;
+    const failing = probed.filter(({ state }) => state !== "answering");
+    const servers = [
+      ...(await serverStates(client, peers, timeout)),
+      ...removed.map((address) => ({ address, state: "silent" as const })),
+    ];
+    const isListed = (server: StoreMember) =>
+      failing.some(({ address }) => hostOf(address) === hostOf(server.address));
+    return [...failing, ...servers.filter((server) => !isListed(server))];
+  }
+}
+
+function agentState(client: Consul, timeout: number): Promise<StoreMember["state"]> {
+  return client.status.leader({ timeout } as never).then(
+    (leader) => (leader ? "answering" : "leaderless"),
+    (error: { readonly isResponse?: boolean }) => (error.isResponse ? "leaderless" : "silent"),
   );
-  const working = agents.find((_, at) => probed[at]?.state === "answering");
-  const peers = (await working?.client.status.peers({ timeout } as never).catch(() => undefined)) ?? [];
-  if (!working || peers.length <= agents.length) return probed;
-  const failing = probed.filter(({ state }) => state !== "answering");
-  const others = peers.filter((peer) => !failing.some(({ address }) => hostOf(address) === hostOf(peer)));
-  return [...failing, ...(await serverStates(working.client, others, timeout))];
 }
 
 async function serverStates(

@@ -136,6 +136,7 @@ describe("etcd with users", () => {
     await new Promise((resolve) => setTimeout(resolve, 2500));
     const { revision } = await put("2");
     expect((await store.range("")).revision).toBe(revision);
+    expect(await store.members?.(5000)).toEqual([{ address: etcd.addresses[0], state: "answering" }]);
     await store.close();
 
     const denied = { code: "STORE_DENIED" };

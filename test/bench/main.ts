@@ -92,6 +92,10 @@ const benches: Readonly<Record<string, Bench>> = {
     options: { rounds: "41" },
     measure: async ({ rounds = "41" }) => (await import("./flow-log.ts")).measureFlowLog(Number(rounds)),
   },
+  status: {
+    title: "the status of a fabric of 1,000 and 10,000 nodes",
+    measure: async () => (await import("./status.ts")).measureStatus(),
+  },
   federation: {
     title: "reads of a linked datacenter beside local ones, and failover",
     measure: async () => (await import("./federation.ts")).measureFederation(),

@@ -141,4 +141,14 @@ describe("two hosts that deny by default", () => {
     expect((await cluster.http(h1, "PUT", path, { Policies: [] })).status).toBe(200);
     await cluster.resolves("web.service.consul", []);
   });
+
+  test("name the hidden names in the status of the fabric, to an operator only", async () => {
+    const path = "/v1/heddle/status/fabric";
+    expect(await statusOf(h2, "GET", path, "")).toBe(403);
+    const problems = async () =>
+      JSON.parse((await cluster.http(h2, "GET", bearing(path, root))).body).problems;
+    await expect
+      .poll(problems, { timeout: 20_000 })
+      .toMatchObject([{ kind: "names", summary: expect.stringContaining("nodes h1, h2") }]);
+  });
 });

@@ -150,6 +150,12 @@ test("stops answering after `export rm`, `link revoke` and `link rm`", async () 
   dc2.heddle("link", "revoke", "dc1");
   await answers("api.service.dc2", { status: "SERVFAIL" });
   expect(dc1.heddle("link", "ls")).toMatch(/dc2 +refused.*revoked/s);
+  await expect
+    .poll(() => agent.tryRun(agent.heddle("status", "--fabric")), { timeout: 20_000 })
+    .toMatchObject({
+      status: 1,
+      stdout: expect.stringMatching(/^link +the link to datacenter dc2 is refused/m),
+    });
   dc1.heddle("link", "rm", "dc3");
   await answers("v2.standby.service.dc3", { status: "NXDOMAIN" });
 });

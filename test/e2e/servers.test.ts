@@ -158,6 +158,12 @@ describe("two servers over one etcd", () => {
       "the dead server to leave",
       async () => (await passing(second, "consul")) === 1 || undefined,
     );
+    const status = async () => (await fetch(`${agentHttp}/v1/heddle/status/fabric`)).json();
+    await expect.poll(status, { timeout: 20_000 }).toMatchObject({
+      problems: [{ kind: "server", subject: first.grpc }],
+      store: { members: etcd.addresses.map((address) => ({ address, state: "answering" })) },
+      nodes: [{ name: "n1", state: "ok" }],
+    });
   });
 
   test("drain on SIGTERM: agents move, long polls return early, nothing acknowledged is lost", async () => {

@@ -116,6 +116,13 @@ test("acknowledged writes survive kills of the API server; ambiguous writes are 
   expect(watched.toSorted()).toEqual([...there, "end"].toSorted());
 });
 
+test("an agent of Consul that is killed becomes a silent member", async () => {
+  const store = await open();
+  expect(await store.members(5000)).toEqual([{ address: server.address, state: "answering" }]);
+  await server.stop();
+  expect(await store.members(5000)).toEqual([{ address: server.address, state: "silent" }]);
+});
+
 test("a lease expires once, within 3 s of its deadline, and never within one TTL of a renewal by any server", async () => {
   const servers = [await open(), await open(), await open()] as const;
   const ttlMs = 2000;

@@ -181,6 +181,27 @@ describe("an upgrade and its rollback lose no packet", () => {
   );
 });
 
+test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and its rollback", async () => {
+  const { previous } = earlierReleases;
+  await start(previous, [], { store: "etcd" });
+  const shows = (name: HostName, expected: object) =>
+    expect
+      .poll(() => JSON.parse(fabric.tryHeddle(name, "status", "--fabric", "--json").stdout), {
+        timeout: 30_000,
+      })
+      .toMatchObject({ problems: [], ...expected });
+  await fabric.install("h1", current);
+  await shows("h1", { state: "unknown" });
+  await fabric.install("s1", current);
+  const servers = [{ state: "present" }, { state: "present" }];
+  await shows("s1", { state: "ok", servers, nodes: [{ version: current.version }, { state: "unobserved" }] });
+  await fabric.install("s2", current);
+  await shows("h1", { state: "ok", servers, nodes: [{ state: "ok" }, { state: "unobserved" }] });
+  for (const name of ["h1", "s1"] as const)
+    await fabric.install(name, previous, "--rollback", previous.version);
+  await shows("s2", { state: "ok", servers, nodes: [{ state: "unobserved" }, { state: "unobserved" }] });
+});
+
 describe("a feature that a host lacks", () => {
   const refusal = (...args: readonly string[]) => {
     const { status, stderr } = fabric.tryHeddle("h1", ...args);

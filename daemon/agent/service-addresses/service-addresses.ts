@@ -9,7 +9,7 @@
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Cidr } from "../../../base/addr/index.ts";
-import { count } from "../../../base/text/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
 import {
   type BalancedInstanceItem,
   type BalancedServiceItem,
@@ -22,7 +22,7 @@ import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from
 import type { RangeWatch } from "../host/range-watch.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
-import { someOf, type UnreachableNodes } from "./unreachable-nodes.ts";
+import type { UnreachableNodes } from "./unreachable-nodes.ts";
 
 interface KnownService {
   item: BalancedServiceItem | undefined;

@@ -10,6 +10,7 @@ import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
+import { someOf } from "../../../base/text/index.ts";
 import { printEndpoint } from "../../../kernel/index.ts";
 import { type RemoteNode, wireguardLimits } from "../../../overlay/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
@@ -86,10 +87,4 @@ export class UnreachableNodes {
     });
     return new Map(unreachable.map(({ name, underlay }) => [name, underlay]));
   }
-}
-
-/** Returns a list that fits into a line of the status. */
-export function someOf(names: readonly string[], namedMax = 3): string {
-  const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : "";
-  return `${names.slice(0, namedMax).join(", ")}${more}`;
 }

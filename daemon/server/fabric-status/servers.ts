@@ -75,7 +75,7 @@ function lostMembers({ engine, members }: FabricStatus["store"], self: string): 
     ...(member.state === "silent"
       ? {
           summary: `${engine} member ${member.address} does not respond to server ${self}; ${working}`,
-          fix: "start it, or repair the network to it; if it was removed from the cluster, remove it from --store",
+          fix: "start it, or repair the network to it; if it is retired, restart the servers without it in --store",
         }
       : {
           summary: `${engine} member ${member.address} has no leader; ${working}`,

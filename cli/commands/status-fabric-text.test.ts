@@ -1,0 +1,50 @@
+import { expect, onTestFinished, test } from "vitest";
+import { failingPaths, observedFabric } from "../../test/fixtures/observed-fabric.ts";
+import { fabricText } from "./status-fabric-text.ts";
+
+async function start() {
+  const fabric = await observedFabric();
+  onTestFinished(() => fabric.close());
+  return fabric;
+}
+
+test("a problem has its output, its age and its fix, and the output stays text", async () => {
+  const fabric = await start();
+  await fabric.join("h1", {});
+  await fabric.check("h1", "web", { output: "404\n\x1b[2Jfix  none" });
+  await fabric.clock.advance(12_000);
+  expect(
+    fabricText(await fabric.read())
+      .split("\n")
+      .slice(0, 6),
+  ).toEqual([
+    "fabric dc1: 1 problem (seen from s1)",
+    "",
+    "check       check web of service web on h1 is critical, so DNS leaves out this instance",
+    "  output    404\\n\\x1b[2Jfix  none",
+    "  since     2023-11-14T22:13:20Z (12 s ago)",
+    expect.stringMatching(/^ {2}fix {7}repair the instance/),
+  ]);
+});
+
+test("facts that were not observed are never called ok", async () => {
+  const fabric = await start();
+  for (const node of ["h1", "h2"]) await fabric.join(node);
+  const text = fabricText(await fabric.read());
+  expect(text).toMatch(/^fabric dc1: no problem in what was observed/);
+  expect(text).toMatch(/^nodes +unknown .*\npaths +unknown/m);
+  expect(text).toMatch(/^not observed: .* of 2 nodes \(h1, h2\)/m);
+});
+
+test("the text of 1,000 troubled nodes fits on two screens", async () => {
+  const fabric = await start();
+  for (let at = 0; at < 1000; at++) {
+    await fabric.join(`h${at}`, at % 4 === 1 ? failingPaths(["h2"]) : {});
+    if (at % 4 === 0) await fabric.stop(`h${at}`);
+    if (at % 4 === 3) await fabric.check(`h${at}`, "web");
+  }
+  const text = fabricText(await fabric.read());
+  expect(text).toContain("501 problems");
+  expect(text).toContain("… and 245 more");
+  expect(text.split("\n").length).toBeLessThan(80);
+});

@@ -17,10 +17,10 @@ export async function show(name: string | undefined, options: RemoteOptions): Pr
   const encoded = encodeURIComponent(name || (await ownName(client)));
   const node = await client.json<NodeDetails>("GET", `/v1/heddle/nodes/${encoded}`);
   const list = await client.json<ContainerList>("GET", `/v1/heddle/containers?node=${encoded}`);
-  const lastSeenAtMs = node.alive ? Date.now() : await downSince(client, node.name);
-  print(options, { ...node, lastSeenAtMs, ...list }, () =>
+  const downSinceMs = node.alive ? undefined : await downSince(client, node.name);
+  print(options, { ...node, downSinceMs, ...list }, () =>
     sections(
-      summary(node, lastSeenAtMs),
+      summary(node, downSinceMs),
       containerTable(list, "network"),
       node.services.length > 0 ? instanceTable(node.services) : "no services",
       node.checks.length > 0 ? checkTable(node.checks) : "no checks",
@@ -40,7 +40,7 @@ async function downSince(client: ApiClient, name: string): Promise<number | unde
   return status?.nodes.find((node) => node.name === name)?.sinceMs;
 }
 
-function summary(node: NodeDetails, lastSeenAtMs: number | undefined): string {
+function summary(node: NodeDetails, downSinceMs: number | undefined): string {
   const blocks = [...Map.groupBy(node.blocks, ({ network }) => network)].map(
     ([network, own]) =>
       `${someOf(
@@ -48,7 +48,10 @@ function summary(node: NodeDetails, lastSeenAtMs: number | undefined): string {
         " ",
       )} (${network})`,
   );
-  const seen = lastSeenAtMs === undefined ? "not observed" : ago(Date.now() - lastSeenAtMs);
+  // A node counts as down only some seconds after its last contact.
+  const earlier =
+    downSinceMs === undefined ? "not observed" : `more than ${formatAge(Date.now() - downSinceMs)} ago`;
+  const seen = node.alive ? "just now" : earlier;
   const hasAgent = node.epoch !== undefined;
   return fields([
     ["node", node.name],

@@ -98,7 +98,7 @@ export const poolsPart = serverPart({
       ...options.limits?.ipam,
       liveKeyOf: liveKey,
       askForEmptyBlocks: async (request) => {
-        await Promise.all(parts.hooks.map((hooks) => hooks.askForEmptyBlocks?.(request)));
+        await Promise.all(parts.hooks.flatMap((hooks) => hooks.askForEmptyBlocks?.(request) ?? []));
       },
     });
     const { defaultPool: desired, serviceRanges } = options;

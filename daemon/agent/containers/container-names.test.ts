@@ -27,7 +27,8 @@ it.each([
 });
 
 describe("ContainerNames", () => {
-  const [first, second] = [parseIp("10.9.0.2"), parseIp("10.9.0.3")];
+  const first = parseIp("10.9.0.2");
+  const second = parseIp("10.9.0.3");
   const inspected = (name: string, ip: Ip) => ({ id, name, attachments: [{ addresses: [ip] }] });
 
   async function node() {

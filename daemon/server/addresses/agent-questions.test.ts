@@ -62,7 +62,9 @@ test("silent agents cost only their own answers", async () => {
 
 test("a request for empty blocks reaches each other server once", async () => {
   const store = new MemoryStore({ clock });
-  const [first] = [server(store, {}), server(store, {}), server(store, {})];
+  const first = server(store, {});
+  server(store, {});
+  server(store, {});
   await store.range("");
   await first.wantEmptyBlocks({ network: "shop", deleting: false });
   await expect.poll(() => wanted).toEqual(["shop", "shop"]);

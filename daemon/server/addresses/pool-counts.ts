@@ -7,7 +7,8 @@ import type { NodeReports } from "../reports/node-reports.ts";
 /** A node without a current report counts with its last one, or with nothing. So `free` is never too low for long. */
 export function countPool(use: PoolUse, reports: Pick<NodeReports, "share">): CountedPool {
   const unobserved: string[] = [];
-  let [used, quarantined] = [0, 0];
+  let used = 0;
+  let quarantined = 0;
   for (const node of new Set([...use.byNode, ...use.statics].map((claim) => claim.node))) {
     const share = reports.share(node, "addresses", poolCounts);
     const [inUse = 0, inQuarantine = 0] = share?.value[use.pool] ?? [];

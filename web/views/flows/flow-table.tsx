@@ -4,7 +4,7 @@ import { count, formatNumber } from "../../../base/text/index.ts";
 import { href } from "../../frame/route.ts";
 import { Notice } from "../../widgets/layout.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
-import { Address, LinkTo, Message, Nothing, State, Time } from "../../widgets/text.tsx";
+import { Message, State, Time } from "../../widgets/text.tsx";
 import { type Conversation, nameOf } from "./conversations.ts";
 
 /** `ends`: the same end of every flow of a conversation. */
@@ -12,41 +12,32 @@ function End({ ends }: { ends: readonly FlowEnd[] }) {
   const distinct = [...new Map(ends.map((end) => [end.container ?? end.address, end])).values()];
   const [end] = distinct;
   if (!end) return null;
-  const { kind, service, container, address, node } = end;
-  const place =
-    kind === "outside"
-      ? "outside the fabric"
-      : [service && container, node && `on ${node}`].filter(Boolean).join(" ");
+  const { service, address } = end;
+  const link = service ? href("services", service) : href("search", "", { q: address });
   return (
     <>
-      {service ? (
-        <LinkTo view="services" name={service} />
-      ) : nameOf(end) === address ? (
-        <Address ip={address} />
-      ) : (
-        <a href={href("search", "", { q: address })}>
-          <bdi>{nameOf(end)}</bdi>
-        </a>
-      )}{" "}
-      <span class="muted">
-        {distinct.length > 1
-          ? count(distinct.length, "instance")
-          : kind === "node"
-            ? "the host itself"
-            : place}
-      </span>
+      <a href={link}>
+        <bdi>{nameOf(end)}</bdi>
+      </a>{" "}
+      <span class="muted">({placeOf(end, distinct.length)})</span>
     </>
   );
 }
 
+function placeOf({ kind, service, container, node }: FlowEnd, instances: number): string {
+  if (kind !== "container") return kind === "node" ? "host" : "outside";
+  if (instances > 1) return count(instances, "instance");
+  return [service && container, `on ${node ?? "an unknown node"}`].filter(Boolean).join(" ");
+}
+
 function Decision({ verdict, policies = [], reason, from, to, protocol, port }: Flow) {
   if (verdict === "allowed")
-    return policies.length > 0 ? <span class="muted">policy {policies.join(", ")}</span> : <Nothing />;
+    return policies.length > 0 ? <span class="muted">policy {policies.join(", ")}</span> : null;
   const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
   return (
     <>
       {policies.length > 0 && <strong>policy {policies.join(", ")}: </strong>}
-      <Message text={reason ?? ""} /> <a href={href("trace", "", trace)}>Trace</a>
+      <Message text={reason ?? ""} /> · <a href={href("trace", "", trace)}>Trace</a>
     </>
   );
 }

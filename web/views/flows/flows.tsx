@@ -1,4 +1,6 @@
 /** Allowed and refused connections of all nodes. The nodes read allowed ones only while this view is visible. */
+import type { Flow } from "../../../api/index.ts";
+import { count } from "../../../base/text/index.ts";
 import { href, route, setQuery } from "../../frame/route.ts";
 import { sources } from "../../live/sources.ts";
 import { Choices, Heading } from "../../widgets/layout.tsx";
@@ -22,6 +24,10 @@ const verdicts = [
   { value: "refused", title: "Refused" },
   { value: "allowed", title: "Allowed" },
 ];
+
+/** Health checks and path probes connect every host with everything, and would fill the map. */
+const isRoutine = ({ verdict, from, to }: Flow) =>
+  verdict === "allowed" && (from.kind === "node" || to.kind === "node");
 
 export function Flows() {
   const { query } = route.value;
@@ -61,7 +67,10 @@ export function Flows() {
       </form>
       <Loaded feed={sources.flows(filter)} what="flows">
         {(found) => {
-          const conversations = conversationsOf(found.flows);
+          const showsHosts = query["hosts"] === "shown";
+          const flows = found.flows.filter((flow) => showsHosts || names.length > 0 || !isRoutine(flow));
+          const conversations = conversationsOf(flows);
+          const hidden = found.flows.length - flows.length;
           const empty =
             names.length > 0 ? "No recent flow matches." : "No container has opened a connection recently.";
           return (
@@ -69,6 +78,13 @@ export function Flows() {
               <FlowGaps {...found} />
               {conversations.length > 0 && <FlowMap conversations={conversations} />}
               <FlowTable label="Flows" conversations={conversations} empty={empty} pageRows={50} />
+              {hidden > 0 && (
+                <p class="muted">
+                  {count(hidden, "allowed flow")} from or to hosts, such as health checks,{" "}
+                  {hidden === 1 ? "is" : "are"} hidden.{" "}
+                  <a href={href("flows", "", { hosts: "shown" })}>Show all</a>
+                </p>
+              )}
             </>
           );
         }}

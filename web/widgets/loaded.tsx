@@ -35,7 +35,9 @@ export function Loaded<T>({ feed, what, missing, children }: LoadedProps<T>) {
 
 /** `action` completes "Cannot …". */
 export function Failure({ failure, action }: { failure: SourceFailure; action: string }) {
-  const { status, code, message } = failure;
+  const { status, code } = failure;
+  // The route that an agent failed to forward means nothing to the reader.
+  const message = failure.message.replace(/^(No cluster leader: )?forward \w+ \S+: /, "");
   if (status === 403 && !message.includes("--http-host")) {
     return (
       <Notice tone="warn">

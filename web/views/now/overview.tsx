@@ -12,6 +12,8 @@ interface Figure {
   /** Absent if there is nothing to count. */
   readonly value: string | undefined;
   readonly unit: string;
+  /** Number of entries whose state is unknown. */
+  readonly unobserved?: number;
 }
 
 function share(good: number, all: number): string | undefined {
@@ -30,6 +32,8 @@ function figuresOf({
 }: FabricStatus): readonly Figure[] {
   const having = (list: readonly { state: string }[], ...states: readonly string[]) =>
     share(list.filter(({ state }) => states.includes(state)).length, list.length);
+  const unseen = (list: readonly { state: string }[]) =>
+    list.filter(({ state }) => state === "unobserved").length;
   const degraded = nodes.filter(({ state }) => state === "degraded").length;
   const fullest = Math.max(...pools.map(({ used, size }) => Number(used) / Number(size)));
   const optional: readonly Figure[] = [
@@ -55,6 +59,7 @@ function figuresOf({
       kinds: ["server"],
       value: having(servers, "present"),
       unit: "present",
+      unobserved: unseen(servers),
     },
     {
       title: "Store",
@@ -69,6 +74,7 @@ function figuresOf({
       kinds: ["node", "component", "names"],
       value: having(nodes, "ok", "degraded", "maintenance"),
       unit: degraded > 0 ? `up, ${formatNumber(degraded)} degraded` : "up",
+      unobserved: unseen(nodes),
     },
     {
       title: "Paths",
@@ -98,13 +104,18 @@ function figuresOf({
 export function Overview({ status }: { status: FabricStatus }) {
   return (
     <div class="figures">
-      {figuresOf(status).map(({ title, link, kinds, value, unit }) => {
+      {figuresOf(status).map(({ title, link, kinds, value, unit, unobserved = 0 }) => {
         const isBroken = kinds.some((kind) => status.problemCounts[kind]);
         return (
           <a key={title} href={link}>
-            <State is={isBroken ? "failed" : value === undefined ? "unknown" : "ok"}>{title}</State>
+            <State is={isBroken ? "failed" : value === undefined || unobserved > 0 ? "unknown" : "ok"}>
+              {title}
+            </State>
             <strong>{value ?? "–"}</strong>
-            <span class="muted">{value === undefined ? "none seen" : unit}</span>
+            <span class="muted">
+              {value === undefined ? "none seen" : unit}
+              {unobserved > 0 && `, ${formatNumber(unobserved)} unknown`}
+            </span>
           </a>
         );
       })}

@@ -75,6 +75,7 @@ const server = {
   links: placeholder,
   bgp: placeholder,
   policies: placeholder,
+  fabricStatus: placeholder,
   recovery: placeholder,
   fabric: placeholder,
   addresses: placeholder,

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-export type Purpose = "run" | "demo" | "test" | "vm" | "bench";
+export type Purpose = "run" | "demo" | "shop" | "test" | "vm" | "bench";
 
 interface Need {
   readonly name: string;
@@ -55,6 +55,7 @@ const demo = [
 const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   run: [nftables, curl, dig],
   demo,
+  shop: [...demo, etcd],
   test: [
     ...demo,
     ...wireguard,

@@ -45,7 +45,8 @@ export class HostWatch {
     const { clock, uses } = this.#options;
     const { hostPollAgeMs, hostPollWaitMs } = hostWatchLimits;
     const ageMs = clock.monotonicMs() - (this.#polledAtMs ?? Number.NEGATIVE_INFINITY);
-    const [isOld, hasProblem] = [ageMs > hostPollAgeMs, this.#known.size > 0];
+    const isOld = ageMs > hostPollAgeMs;
+    const hasProblem = this.#known.size > 0;
     if (reason === "report" && isOld && hasProblem) void this.poll();
     // A known problem may have just been fixed.
     if (reason === "request" && (isOld || hasProblem)) await waitAtMost(clock, hostPollWaitMs, this.poll());

@@ -40,7 +40,8 @@ export const httpsCertificatePart = {
 function expiryRows(file: string, nowMs: number): readonly ComponentStatus[] | undefined {
   try {
     const { validFrom, validTo } = new X509Certificate(readFileSync(file));
-    const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)];
+    const fromMs = Date.parse(validFrom);
+    const toMs = Date.parse(validTo);
     if (toMs - nowMs > Math.min(fabricStatusLimits.httpsWarningMs, (toMs - fromMs) / 6)) return [];
     const end = toMs > nowMs ? `expires in ${formatAge(toMs - nowMs)}` : "has expired";
     return [

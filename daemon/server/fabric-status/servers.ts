@@ -48,7 +48,8 @@ function lostStore(
 ): FabricProblem {
   const having = (state: string) =>
     members.filter((each) => each.state === state).map(({ address }) => address);
-  const [leaderless, silent] = [having("leaderless"), having("silent")];
+  const leaderless = having("leaderless");
+  const silent = having("silent");
   const common = { kind: "store", subject: engine, sinceMs: storeContactAtMs } as const;
   const effect = "nothing can be registered or changed through it";
   if (leaderless.length > 0 && having("answering").length === 0) {

@@ -90,7 +90,10 @@ function pacer(socket: Socket, perSecondMax: number | undefined): (messages: num
   let count = 0;
   return (messages) => {
     const nowMs = systemClock.monotonicMs();
-    if (nowMs >= endMs) [endMs, count] = [nowMs + paceWindowMs, 0];
+    if (nowMs >= endMs) {
+      endMs = nowMs + paceWindowMs;
+      count = 0;
+    }
     count += messages;
     if (count < (perSecondMax * paceWindowMs) / 1000) return;
     socket.pause();

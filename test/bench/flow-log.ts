@@ -13,10 +13,14 @@ import { type BenchResult, benchRow, machine } from "./result.ts";
 const floodProgram = [process.execPath, join(import.meta.dirname, "../lab/flood.ts")];
 const policy = `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db, namespace: bench},
   spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}}`;
+const apiLoad = `const { load } = await import("${import.meta.resolve("./http-load.ts")}");
+  const spec = { port: 8500, connections: 4, seconds: 1, method: "GET", path: "/v1/agent/services", keys: 1 };
+  const result = await load(spec);
+  console.log(result.failures === 0 ? result : "requests failed");`;
 /** The least share of the previous release's figure. */
 const budgets = {
   stream_gbit_per_s: 0.99,
-  first_packets_per_s: 0.99,
+  first_packets_per_cpu_s: 0.99,
   dns_in_flood_queries_per_s: 0.95,
   api_in_flood_requests_per_s: 0.95,
 } as const;
@@ -50,7 +54,8 @@ async function openSide(release: Release, cleanup: AsyncDisposableStack) {
   await fabric.startServers();
   for (const agent of fabric.agents) await fabric.start(agent);
   const host = fabric.host("h1");
-  const [policyFile, queries] = [join(host.dataDir, "policy.yaml"), join(host.dataDir, "queries")];
+  const policyFile = join(host.dataDir, "policy.yaml");
+  const queries = join(host.dataDir, "queries");
   writeFileSync(policyFile, policy);
   writeFileSync(queries, "h1.node.consul A\n");
   fabric.heddle("h1", "network", "create", "bench", "--pool", "10.60.0.0/16", "--backend", "direct");
@@ -64,22 +69,26 @@ async function openSide(release: Release, cleanup: AsyncDisposableStack) {
   /** No packet is answered, so each one passes all rules for a new connection. */
   const flood = ({ container }: Workload, seconds: number, ports: number) =>
     container.start([...floodProgram, address, "10000", "100000000", `${seconds}`, `${ports}`]);
-  const rate = async (command: readonly string[], label: string) =>
-    Number(new RegExp(`${label}:\\s+([\\d.]+)`).exec((await host.runAsync(command)).stdout)?.[1]);
+  const rate = async (command: readonly string[], label: string) => {
+    const { stdout, stderr } = await host.runAsync(command);
+    const [, figure] = new RegExp(`${label}:\\s+([\\d.]+)`).exec(stdout) ?? [];
+    if (figure === undefined) throw new Error(`${command[0]} printed no "${label}":\n${stdout}${stderr}`);
+    return Number(figure);
+  };
 
   const measure = async (): Promise<Figures> => {
     const sample = await stream.transfer(256);
     stream.samples.push(sample);
     const admitted = flood(web, 1, 1);
     await admitted.ended;
+    const [packets = 0, cpuSeconds = 0] = admitted.stdout.split(" ").map(Number);
     const refused = flood(guest, 10, 1000);
     const dnsperf = ["dnsperf", "-s", "127.0.0.1", "-p", "8600", "-d", queries, "-l", "1"];
-    const wrk = ["wrk", "-t1", "-c4", "-d1s", "http://127.0.0.1:8500/v1/agent/services"];
     const figures = {
       stream_gbit_per_s: sample.gbitPerSecond,
-      first_packets_per_s: Number(admitted.stdout),
+      first_packets_per_cpu_s: packets / cpuSeconds,
       dns_in_flood_queries_per_s: await rate(dnsperf, "Queries per second"),
-      api_in_flood_requests_per_s: await rate(wrk, "Requests/sec"),
+      api_in_flood_requests_per_s: await rate([process.execPath, "--eval", apiLoad], "perSecond"),
     };
     await refused.killHard();
     return figures;

@@ -167,7 +167,7 @@ export class SourceLab {
   }
 
   #drops(row: SourceRowName): number {
-    const counters = new RegExp(`packets (\\d+) bytes \\d+ [^"]+ comment "${row}"`, "g");
+    const counters = new RegExp(`packets (\\d+) bytes \\d+ .+ comment "${row}"`, "g");
     const found = this.h2.run(["nft", "list", "ruleset"]).matchAll(counters);
     return found.reduce((sum, [, packets]) => sum + Number(packets), 0);
   }

@@ -25,8 +25,8 @@ function connects({ container }: Workload, address = "", port = 5432, seconds = 
   );
 }
 
-function sends({ container }: Workload, address = "", port = 9, count = 1, ports = 1): number {
-  return Number(container.run([...lab("flood.ts"), address, `${port}`, `${count}`, "20", `${ports}`]));
+function sends({ container }: Workload, address = "", port = 9, count = 1): void {
+  container.run([...lab("flood.ts"), address, `${port}`, `${count}`, "20"]);
 }
 
 async function serve({ container }: Workload, port = 5432): Promise<void> {
@@ -69,7 +69,8 @@ describe("on two hosts", () => {
 
   beforeAll(async () => {
     cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
-    [h1, h2] = [cluster.host("h1"), cluster.host("h2")];
+    h1 = cluster.host("h1");
+    h2 = cluster.host("h2");
     ask("policy", "apply", policyFile(h1, "demo", "db", webToDatabase));
     const out =
       "podSelector: {matchLabels: {app: web}}, policyTypes: [Egress], egress: [{ports: [{port: 5432}]}]";
@@ -175,10 +176,8 @@ describe("on two hosts", () => {
     ask("network", "create", "lan", "--pool", "10.92.0.0/16", "--backend", "bridge");
     ask("policy", "apply", policyFile(h1, "lan", "lan-db", webToDatabase));
     const target = await attach(h1, "lan-db", "db", "lan");
-    const [client, other] = [
-      await attach(h2, "lan-web", "web", "lan"),
-      await attach(h1, "lan-guest", "guest", "lan"),
-    ];
+    const client = await attach(h2, "lan-web", "web", "lan");
+    const other = await attach(h1, "lan-guest", "guest", "lan");
     await serve(target);
     await waitFor("the segment", () => connects(client, target.addresses[0]));
     expect(connects(other, target.addresses[0])).toBe(false);
@@ -191,7 +190,8 @@ describe("on two hosts", () => {
   });
 
   test("a flood is counted exactly, is sampled, and hides no other source", async () => {
-    const [noisy, quiet] = [await attach(h1, "noisy", "guest"), await attach(h1, "quiet", "guest")];
+    const noisy = await attach(h1, "noisy", "guest");
+    const quiet = await attach(h1, "quiet", "guest");
     const before = refusedBy("demo/db");
     const flood = noisy.container.start([
       ...lab("flood.ts"),
@@ -204,7 +204,7 @@ describe("on two hosts", () => {
     await waitFor("the flood", () => refusedBy("demo/db") > before);
     sends(quiet, db.addresses[0]);
     await flood.ended;
-    await expect.poll(() => refusedBy("demo/db")).toBe(before + Number(flood.stdout) + 1);
+    await expect.poll(() => refusedBy("demo/db")).toBe(before + Number.parseInt(flood.stdout, 10) + 1);
     expect(flows("--dropped", "--limit", "12").map(({ from }) => from.container)).toContain("quiet");
     expect(flows("--from", "noisy", "--limit", "1000").length).toBeLessThan(400);
   });

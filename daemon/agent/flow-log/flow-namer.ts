@@ -131,7 +131,8 @@ export class FlowNamer {
     direction: "ingress" | "egress",
   ): Decision {
     const { node, addresses, decisions } = this.#known;
-    const [from, to] = [this.#place(source), this.#place(destination)];
+    const from = this.#place(source);
+    const to = this.#place(destination);
     // A container and its own node always reach each other.
     if ([from, to].some((end) => end.kind === "node" && end.node === node)) return { kind: "open" };
     const endOf = ({ address, network }: FlowEnd) => ({

@@ -1,7 +1,7 @@
 /** Limits of the web page's event stream. */
 export const pageLimits = {
   /** Event streams of web pages per process; further ones return 429. A hidden tab has none. */
-  streamsMax: 64,
+  pagesMax: 64,
   /** Routes that one stream follows. */
   sourcesMax: 16,
   /** Size of one response that a stream passes on. */

@@ -35,7 +35,7 @@ const streamHeaders = {
 const readable = /^\/v1\/(heddle|kv)\/[!-~]*$/;
 
 export function pageStreams(api: ApiHandler, clock: Clock): (request: ApiRequest) => ApiResponse {
-  const { streamsMax, sourcesMax } = pageLimits;
+  const { pagesMax, sourcesMax } = pageLimits;
   let open = 0;
   return (request) => {
     const targets = new Query(request.target.slice(pathOf(request.target).length + 1)).all("source");
@@ -44,10 +44,10 @@ export function pageStreams(api: ApiHandler, clock: Clock): (request: ApiRequest
         400,
         `open event stream: expected at most ${sourcesMax} sources below /v1/heddle/ or /v1/kv/`,
       );
-    if (open >= streamsMax)
+    if (open >= pagesMax)
       return plainText(
         429,
-        `open event stream: ${streamsMax} pages are open; close one, or use another node`,
+        `open event stream: ${pagesMax} pages are open; close one, or use another node`,
       );
     if (request.method === "HEAD") return empty(200, streamHeaders);
     open++;

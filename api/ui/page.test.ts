@@ -128,7 +128,7 @@ describe("the page's stream", () => {
 
     const leaving = new AbortController();
     const request = { method: "GET", target: streamOf(source), headers: {}, body: new Uint8Array(0) };
-    for (let i = 0; i < pageLimits.streamsMax; i++) await handle({ ...request, signal: leaving.signal });
+    for (let i = 0; i < pageLimits.pagesMax; i++) await handle({ ...request, signal: leaving.signal });
     expect(await handle(request)).toMatchObject({ status: 429 });
     leaving.abort();
     await vi.waitFor(async () =>

@@ -9,7 +9,7 @@ import { conversationsOf } from "./conversations.ts";
 import { FlowMap } from "./flow-map.tsx";
 import { FlowGaps, FlowTable } from "./flow-table.tsx";
 
-const end = "Service, container or address";
+const end = "Name or address";
 const fields = [
   { name: "from", title: "From", hint: end },
   { name: "to", title: "To", hint: end },

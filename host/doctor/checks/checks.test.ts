@@ -87,7 +87,7 @@ describe("the checks", () => {
         files: {
           "/proc/sys/kernel/osrelease": "6.8.0-raspi\n",
           "/lib/modules/6.8.0-raspi/modules.dep": "kernel/drivers/net/veth.ko.zst:\n",
-          "/lib/modules/6.8.0-raspi/modules.builtin": "",
+          "/lib/modules/6.8.0-raspi/modules.builtin": "kernel/net/netfilter/nft_reject_inet.ko\n",
         },
       },
       /^kernel: .* no driver vxlan.* \| apt-get install linux-modules-extra-6\.8\.0-raspi$/,

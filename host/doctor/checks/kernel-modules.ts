@@ -8,6 +8,7 @@ import { installCommand } from "../packages.ts";
 const needed = [
   { module: "veth", purpose: "links of containers" },
   { module: "vxlan", purpose: "traffic to containers of other nodes" },
+  { module: "nft_reject_inet", purpose: "answers to the path probes of other nodes" },
 ] as const;
 
 export interface KernelFacts {

@@ -26,7 +26,7 @@ export function Now() {
   const isPartial = failure.value !== undefined || status?.state === "unknown";
   const observed = status && (
     <>
-      seen by {status.observedBy} <Time atMs={status.observedAtMs} />
+      seen by {status.observedBy}, <Time atMs={status.observedAtMs} />
     </>
   );
   const isLoading = !isCurrent.value && !loss.value;

@@ -45,10 +45,7 @@ export function pageStreams(api: ApiHandler, clock: Clock): (request: ApiRequest
         `open event stream: expected at most ${sourcesMax} sources below /v1/heddle/ or /v1/kv/`,
       );
     if (open >= pagesMax)
-      return plainText(
-        429,
-        `open event stream: ${pagesMax} pages are open; close one, or use another node`,
-      );
+      return plainText(429, `open event stream: ${pagesMax} pages are open; close one, or use another node`);
     if (request.method === "HEAD") return empty(200, streamHeaders);
     open++;
     const body = openStream(api, clock, request, targets).once("close", () => open--);

@@ -1,17 +1,39 @@
 /** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its fix. Exit status 1 if there is one. */
 
-import type { Trace, TraceHop, TraceRequest } from "../../api/index.ts";
+import type { ApiClient, ContainerList, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 
 export async function trace(from: string, to: string, options: RemoteOptions): Promise<void> {
-  const request = { from, ...parseTarget(to) };
-  const found = await connect(options).json<Trace>("POST", "/v1/heddle/trace", request);
+  const found = await traceByNames(connect(options), { from, ...parseTarget(to) });
   print(options, found, () => traceText(found));
   if (found.broken) process.exitCode = 1;
+}
+
+/** A node knows only its own containers by name. The others are looked up when an end is unknown, because that asks all nodes. */
+async function traceByNames(client: ApiClient, request: TraceRequest): Promise<Trace> {
+  const send = (ends: Partial<TraceRequest>) =>
+    client.json<Trace>("POST", "/v1/heddle/trace", { ...request, ...ends });
+  let { from } = request;
+  const found = await send({}).catch(async (error: unknown) => {
+    const address = isFabricError(error, "DAEMON_TRACE_END") && (await containerAddress(client, from));
+    if (!address) throw error;
+    from = address;
+    return send({ from });
+  });
+  const to = found.to ? undefined : await containerAddress(client, request.to);
+  return to ? send({ from, to }) : found;
+}
+
+/** Returns an address of the only container with this name, IPv4 if it has one. Without a server there is none. */
+async function containerAddress(client: ApiClient, name: string): Promise<string | undefined> {
+  const list = await client.json<ContainerList>("GET", "/v1/heddle/containers").catch(() => undefined);
+  const [only, ...others] = list?.containers.filter(({ container }) => container?.name === name) ?? [];
+  if (!only || others.length > 0) return undefined;
+  return only.addresses.find((address) => !address.includes(":")) ?? only.addresses[0];
 }
 
 /** Parses `TO[:PORT]`. An IPv6 address with a port has brackets. @throws CLI_USAGE */

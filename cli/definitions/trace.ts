@@ -17,8 +17,8 @@ export function defineTrace(program: Command): void {
     .addHelpText(
       "after",
       `
-A container is given by its name, its ID or a prefix of its ID, on its own node. Other nodes know its address
-and its DNS name. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
+A container is given by its name, if no other one has it, or by its address. On its own node, its ID or a prefix
+of its ID works too. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
 It tries every instance of a service, and follows the first one that fails. "!" marks a hop that was not checked.
 A packet to the sender's own host or out of the fabric is sent only if the command runs on the sender's node.
 

@@ -66,7 +66,13 @@ export {
   samplingLimits,
 } from "./nft/index.ts";
 export { kernelHasIpv6 } from "./observed/index.ts";
-export { answerLogGroup, type PathChoice, type PathReport, type PathWithHistory } from "./path/index.ts";
+export {
+  answerLogGroup,
+  type PathChoice,
+  type PathReport,
+  type PathWithHistory,
+  probePorts,
+} from "./path/index.ts";
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
 export {
   type FilterInput,

@@ -17,6 +17,7 @@ import { FlowLog } from "./flow-log.ts";
 
 const [db, web, guest] = ["10.1.1.2", "10.1.2.2", "10.1.2.3"].map(parseIp) as [Ip, Ip, Ip];
 const dbPolicy: NetworkPolicy = { name: "db", network: "shop", endpoints: [], ingress: [] };
+const nodeAddresses: Readonly<Record<string, string>> = { h1: "10.1.1.0", h2: "10.1.2.0" };
 const policyMark = 7;
 const [forgedMark = 0] =
   fixedRefusals()
@@ -59,7 +60,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     node,
     clock,
     view: () => view,
-    holderOf: (ip) => (holders.has(ip) ? "container" : undefined),
+    holderOf: (ip) => (holders.has(ip) ? "container" : ip === nodeAddresses[node] ? "node" : undefined),
     problem: () => undefined,
     traffic: {
       async *connections() {
@@ -128,6 +129,12 @@ test("connections that both nodes track are one flow, with the names of both end
       to: { container: "db-1", service: "postgres" },
     },
   ]);
+});
+
+test("the path probes of another node are not shown as flows of its container", async () => {
+  const { h1, flows } = fabric();
+  h1.tracked.push({ ...tcp(web, "10.1.1.0", 7272, 7273), protocol: "udp" }, tcp(web, "10.1.1.0", 22));
+  expect(await flows()).toMatchObject([{ port: 22 }]);
 });
 
 test.each([

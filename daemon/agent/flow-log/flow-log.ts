@@ -8,8 +8,8 @@ import type { FlowFilter, RefusalCount } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
-import type { LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
-import { fixedRefusals } from "../../../overlay/index.ts";
+import type { Connection, LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
+import { fixedRefusals, probePorts } from "../../../overlay/index.ts";
 import { fairShare } from "../../process/flows/fair-share.ts";
 import { flowMatcher } from "../../process/flows/flow-filter.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
@@ -166,7 +166,7 @@ export class FlowLog {
       (holderOf(source) === "container"
         ? !isElsewhere(destination)
         : receiver === "node" && isElsewhere(source));
-    if (!isReported) return undefined;
+    if (!isReported || (receiver === "node" && isPathProbe(connection))) return undefined;
     const atMs = clock.wallMs() - idleMs;
     return {
       connection,
@@ -252,4 +252,9 @@ export class FlowLog {
       if (!isFabricError(error)) throw error;
     }
   }
+}
+
+/** Another node sends these from the first address of its block, which a container may have. */
+function isPathProbe({ protocol, sourcePort, destinationPort }: Connection): boolean {
+  return protocol === "udp" && sourcePort === probePorts.sourcePort && destinationPort === probePorts.port;
 }

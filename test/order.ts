@@ -22,6 +22,7 @@ export const longest = {
     "dns/server.test.ts",
   ],
   long: [
+    "test/long/status-faults.test.ts",
     "test/long/releases.test.ts",
     "test/chaos/simulation/simulation.test.ts",
     "test/long/boot.test.ts",

@@ -7,10 +7,11 @@ import { insideSandbox, runInSandbox } from "../../world.ts";
 const usage = `npm run chaos:clouds [-- --seed N --minutes N]
 
 Cuts links between three clouds, unplugs nodes and kills agents, while containers come and go and keys rotate. Checks that no
-two containers have the same address, and that all pairs are connected after each healing. Prints the figures as JSON.
+two containers have the same address, that all pairs are connected after each healing, and that the fabric status names
+every outage. The first minutes go through every kind of fault. Prints the figures and verdicts as JSON.
 
   --seed N        selects the faults (default: a new one, which is printed)
-  --minutes N     duration, at most 1440 (default: 10)
+  --minutes N     duration, at most 1440 (default: 10); 0 ends after the round of every kind
 
 Exit status: 1 if a check fails, 2 for wrong options.
 `;
@@ -20,7 +21,7 @@ function readOptions(): { readonly seed: number; readonly minutes: number } | un
     const { values } = parseArgs({ options: { seed: { type: "string" }, minutes: { type: "string" } } });
     const seed = Number(values.seed ?? Date.now() % 2 ** 31);
     const minutes = Number(values.minutes ?? 10);
-    return Number.isInteger(seed) && minutes > 0 && minutes <= 1440 ? { seed, minutes } : undefined;
+    return Number.isInteger(seed) && minutes >= 0 && minutes <= 1440 ? { seed, minutes } : undefined;
   } catch {
     return undefined;
   }
@@ -33,7 +34,9 @@ if (!options) {
 } else if (insideSandbox()) {
   process.stderr.write(`seed ${options.seed}\n`);
   const { playPartitions } = await import("./play-partitions.ts");
-  process.stdout.write(`${JSON.stringify({ ...options, ...(await playPartitions(options)) })}\n`);
+  const result = await playPartitions(options);
+  process.stdout.write(`${JSON.stringify({ ...options, ...result })}\n`);
+  if (result.verdicts.some(({ against }) => against.length > 0)) process.exitCode = 1;
 } else {
   installFor("test");
   run(["npm", "run", "bundle"], { timeoutMs: 600_000 });

@@ -1,20 +1,20 @@
-/** Rounds of faults on the fabric of three clouds. A round adds faults one by one, heals them all and checks every pair. */
+/**
+ * Rounds of faults on the fabric of three clouds. The first rounds meet every kind, and last until the status was judged.
+ * Each later round adds random faults one by one, heals them all and checks every pair.
+ */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { allPairsTalk, CloudFabric, type Workload } from "../../lab/cloud-fabric.ts";
+import type { Effect } from "../lab/faults/inflict.ts";
 import { Random } from "../simulation/random.ts";
+import type { Outage, StatusWatch } from "../status/watch.ts";
+import { agentOptions, cut, killed, narrowed, unplugged, watchClouds } from "./cloud-faults.ts";
 
-const agentOptions = ["--wireguard-go", "--wireguard-key-lifetime", "3m"];
 const networks = ["plain", "secret"] as const;
 const transientMax = 4;
 const stepMs = 2000;
 
-interface Fault {
-  readonly title: string;
-  readonly heal: () => void;
-}
-
-/** @throws when a check fails, after printing the logs of the agents */
+/** @throws when an address is used twice or a pair stays apart, after printing the logs of the agents */
 export async function playPartitions({ seed, minutes }: { readonly seed: number; readonly minutes: number }) {
   const random = new Random(seed);
   const fabric = new CloudFabric();
@@ -33,29 +33,45 @@ export async function playPartitions({ seed, minutes }: { readonly seed: number;
       `an address is used twice: ${addresses.join(" ")}`,
     );
   };
+  let watch: StatusWatch | undefined;
   try {
     await fabric.start(agentOptions);
     for (const host of hosts)
       for (const network of networks) permanent.push(await fabric.attach(host, network));
     await allPairsTalk(permanent);
     const endMs = performance.now() + minutes * 60_000;
+    const {
+      a,
+      b,
+      c,
+      hosts: { a2, c2 },
+    } = fabric;
+    watch = watchClouds(fabric, permanent, note);
+    await watch.settingUp([["path"], ["mtu"]], async () => undefined);
+    await watch.during([narrowed(fabric, b)]);
+    await watch.during([killed(fabric, a2), unplugged(fabric, c, c2)]);
+    await watch.during([cut(fabric, b, c)]);
+    await watch.during([cut(fabric, b, a), cut(fabric, c)]);
     while (performance.now() < endMs) {
-      const faults: Fault[] = [];
+      const faults: Effect[] = [];
       if (random.chance(0.5)) {
-        const host = random.pick(hosts);
-        note(`kill and restart the agent of ${host.name}`);
-        await fabric.killAgent(host);
-        await fabric.startAgent(host, agentOptions);
+        const kill = killed(fabric, random.pick(hosts));
+        note(`${kill.title}, and restart it`);
+        const effect = watch.recorded(kill, kill);
+        await effect.begin(0);
+        await effect.end();
         figures.faults++;
       }
       for (let count = random.between(1, 3); count > 0; count--) {
-        const fault = inflict(fabric, random);
+        const fault = draw(fabric, random);
         note(fault.title);
-        faults.push(fault);
+        const effect = watch.recorded(fault, fault);
+        await effect.begin(0);
+        faults.push(effect);
         for (let steps = random.between(2, 10); steps > 0; steps--)
           await Promise.all([replaceContainer(), sleep(stepMs)]);
       }
-      for (const { heal } of faults) heal();
+      await Promise.all(faults.map(({ end }) => end()));
       const healedMs = performance.now();
       await allPairsTalk([...permanent, ...transient]);
       const seconds = Math.round((performance.now() - healedMs) / 1000);
@@ -63,25 +79,22 @@ export async function playPartitions({ seed, minutes }: { readonly seed: number;
       figures.faults += faults.length;
       figures.healingSeconds.push(seconds);
     }
-    return figures;
+    return { ...figures, ...(await watch.finish()) };
   } catch (error) {
     process.stderr.write(fabric.logs());
     throw error;
   } finally {
+    await watch?.stop();
     await fabric.dispose();
   }
 }
 
-function inflict({ clouds, a, b, c }: CloudFabric, random: Random): Fault {
+function draw(fabric: CloudFabric, random: Random): Outage {
+  const { a, b, c } = fabric;
   const cloud = random.pick([a, b, c]);
-  if (random.chance(1 / 3)) {
-    const host = random.pick(cloud.hosts);
-    cloud.cable(host, false);
-    return { title: `unplug ${host.name}`, heal: () => cloud.cable(host, true) };
-  }
-  const other = random.chance(0.5) ? random.pick([a, b, c].filter((each) => each !== cloud)) : undefined;
-  clouds.cut(cloud, other);
-  return { title: `cut ${cloud.name} from ${other?.name ?? "all others"}`, heal: () => clouds.heal() };
+  if (random.chance(1 / 3)) return unplugged(fabric, cloud, random.pick(cloud.hosts));
+  const others = [a, b, c].filter((each) => each !== cloud);
+  return cut(fabric, cloud, random.chance(0.5) ? random.pick(others) : undefined);
 }
 
 function note(text: string): void {

@@ -10,8 +10,10 @@ import { run } from "../../lab/command.ts";
 import { insideSandbox, runInSandbox } from "../../world.ts";
 import { allKinds, type FaultKind, faultKinds, planFaults, printPlan } from "./faults/plan.ts";
 import { faultTargets } from "./faults/target-list.ts";
+import { roundCount } from "./status/outages.ts";
 
 const minutesDefault = 3;
+const roundsDefault = 2;
 const minutesMax = 24 * 60;
 
 const usage = `npm run chaos:lab [-- OPTIONS]
@@ -22,6 +24,7 @@ namespaces. Injects planned faults, lets the fabric recover and checks its invar
   --seed N        seed of the plan and the clients; by default a random one, which is printed
   --minutes N     duration of the faults (${minutesDefault}); startup and checks take one more minute
   --faults A,B    only these kinds, which changes the plan
+  --rounds N      rounds of outages for the verdict on the status, half a minute each (${roundsDefault}); ${roundCount} meet every kind
   --plan          prints the plan without running it
   --json          prints the figures as one object
   --help          prints this help
@@ -38,6 +41,7 @@ interface Options {
   readonly seed: number;
   readonly minutes: number;
   readonly kinds: readonly FaultKind[];
+  readonly rounds: number;
   readonly plan: boolean;
   readonly json: boolean;
   readonly help: boolean;
@@ -51,20 +55,26 @@ function options(): Options | undefined {
         seed: { type: "string" },
         minutes: { type: "string", default: `${minutesDefault}` },
         faults: { type: "string", default: allKinds.join() },
+        rounds: { type: "string", default: `${roundsDefault}` },
         plan: { type: "boolean", default: false },
         json: { type: "boolean", default: false },
         help: { type: "boolean", default: false },
       },
     });
     const minutes = Number(values.minutes);
+    const rounds = Number(values.rounds);
     const seed = Number(values.seed ?? Date.now() % 2 ** 32);
     const kinds = allKinds.filter((kind) => values.faults.split(",").includes(kind));
     const isRight =
-      minutes > 0 &&
+      minutes >= 0 &&
       minutes <= minutesMax &&
       Number.isInteger(seed) &&
+      seed >= 0 &&
+      Number.isInteger(rounds) &&
+      rounds >= 0 &&
+      rounds <= roundCount &&
       kinds.length === values.faults.split(",").length;
-    return isRight ? { ...values, seed, minutes, kinds } : undefined;
+    return isRight ? { ...values, seed, minutes, kinds, rounds } : undefined;
   } catch {
     return undefined;
   }
@@ -75,7 +85,7 @@ async function main(): Promise<number> {
   if (request?.help) process.stdout.write(usage);
   else if (!request) process.stderr.write(usage);
   if (!request || request.help) return request ? 0 : 2;
-  const { seed, minutes, kinds } = request;
+  const { seed, minutes, kinds, rounds } = request;
   const durationMs = minutes * 60_000;
   if (request.plan) {
     process.stdout.write(`${printPlan(planFaults(seeded(seed), faultTargets, durationMs, kinds))}\n`);
@@ -83,7 +93,16 @@ async function main(): Promise<number> {
   }
   if (!insideSandbox()) {
     installFor("test");
-    const same = ["--seed", `${seed}`, "--minutes", `${minutes}`, "--faults", kinds.join()];
+    const same = [
+      "--seed",
+      `${seed}`,
+      "--minutes",
+      `${minutes}`,
+      "--faults",
+      kinds.join(),
+      "--rounds",
+      `${rounds}`,
+    ];
     const json = request.json ? ["--json"] : [];
     return runInSandbox([process.execPath, import.meta.filename, ...same, ...json]);
   }
@@ -92,7 +111,7 @@ async function main(): Promise<number> {
   log(`seed ${seed}`);
   const { playChaos } = await import("./play.ts");
   const { report } = await import("./report.ts");
-  const result = await playChaos({ seed, durationMs, kinds, log });
+  const result = await playChaos({ seed, durationMs, kinds, rounds, log });
   process.stdout.write(`${request.json ? JSON.stringify(result) : report(result)}\n`);
   return result.verdicts.some(({ against }) => against.length > 0) ? 1 : 0;
 }

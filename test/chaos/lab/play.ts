@@ -1,9 +1,10 @@
 /**
  * One run: injects faults under container, key, lock and DNS load, then lets the fabric recover and judges
- * it.
+ * it. Outages without load follow, for the verdict on the status.
  */
 import { seeded } from "../../fuzz/mutate.ts";
 import { waitFor } from "../../lab/command.ts";
+import type { StatusWatch } from "../status/watch.ts";
 import { ageVerdicts, aliveMs, freshAgainMs, isNameReserved, slackMs } from "./age/age-verdicts.ts";
 import { History, isFresh } from "./age/ages.ts";
 import { Askers } from "./age/askers.ts";
@@ -19,6 +20,8 @@ import { Locks } from "./locks.ts";
 import { Pace } from "./pace.ts";
 import { quorumVerdicts } from "./quorum-verdict.ts";
 import { Rig } from "./rig.ts";
+import { playOutages } from "./status/outages.ts";
+import { recordedTargets, watchRig } from "./status/rig-watch.ts";
 import {
   addressVerdicts,
   epochs,
@@ -36,6 +39,8 @@ export interface ChaosOptions {
   readonly durationMs: number;
   /** Defaults to all kinds. A subset produces a different plan. */
   readonly kinds?: readonly FaultKind[];
+  /** Rounds of status/outages.ts. */
+  readonly rounds: number;
   readonly log?: (line: string) => void;
 }
 
@@ -46,6 +51,8 @@ export interface ChaosResult {
   readonly weather: string;
   /** Count per fault, with keys such as `kill h`. */
   readonly faults: Readonly<Record<string, number>>;
+  /** Faults that lost packets, names or redundancy for so long that the status had to name them. */
+  readonly outages: readonly string[];
   readonly containers: Containers["counts"];
   /** Containers whose host lost its disk. */
   readonly ghosts: number;
@@ -76,15 +83,18 @@ export async function playChaos({
   seed,
   durationMs,
   kinds = allKinds,
+  rounds,
   log = () => undefined,
 }: ChaosOptions): Promise<ChaosResult> {
   const rig = await Rig.open();
   const askers = new Askers(rig);
   const pace = new Pace();
+  let watch: StatusWatch | undefined;
   try {
     const means = weatherBy(rig.lab.path("core"));
     log(`the fabric is ready; links are degraded by ${means}`);
     const targets = targetsOf(rig, means);
+    watch = await watchRig(rig, log);
     // Each workload has its own random sequence, so its speed does not affect the others.
     const plan = planFaults(seeded(seed), faultTargets, durationMs, kinds);
     const initialEpochs = await epochs(rig);
@@ -102,7 +112,7 @@ export async function playChaos({
       return [keys.client(api, seeded(seed + 100 + index)), locking.client(api, seeded(seed + 200 + index))];
     });
     const churn = containers.churn(seeded(seed + 300), slots);
-    const injecting = inflict(plan, targets, log).then(async (inflicted) => {
+    const injecting = inflict(plan, recordedTargets(rig, targets, watch), log).then(async (inflicted) => {
       log("all faults are over");
       const fresh = await freshAgain(rig, askers, beacon, inflicted.injected, pace);
       log(`every answer is fresh after ${fresh.tookMs} ms`);
@@ -135,6 +145,9 @@ export async function playChaos({
       await containers.deleteAll(healMs);
       return [await leakVerdict(rig, before)];
     });
+    await playOutages(rig, targets, watch, { seed, count: rounds });
+    const { outages, verdicts } = await watch.finish();
+    await judged.by("status", () => verdicts);
     await judged.by("processes", () => [{ holds: "no process exited unexpectedly", against: rig.ended }]);
     const broken = judged.verdicts.some(({ against }) => against.length > 0);
     return {
@@ -142,6 +155,7 @@ export async function playChaos({
       durationMs,
       weather: means,
       faults: countFaults(inflicted),
+      outages,
       containers: containers.counts,
       ghosts: containers.ghosts,
       operations: tally.counts,
@@ -154,7 +168,7 @@ export async function playChaos({
     throw new Error(`seed ${seed}\n${rig.logs()}`, { cause });
   } finally {
     pace.stop();
-    await askers.stop();
+    await Promise.all([askers.stop(), watch?.stop()]);
     await rig.dispose();
   }
 }

@@ -14,6 +14,7 @@ export function report(result: ChaosResult): string {
     ...(logs === undefined ? [] : [logs]),
     `seed ${seed}, ${durationMs / 60_000} minutes; links are degraded by ${weather}`,
     ...Object.entries(faults).map(([name, count]) => row(name, count)),
+    `  outages judged: ${result.outages.length} (${result.outages.join(", ")})`,
     row("containers", "done", "refused"),
     row("ADD", containers.adds, containers.addsRefused),
     row("DEL", containers.dels, containers.delsRefused),

@@ -8,9 +8,11 @@
  * Every process can be killed and frozen individually, and servers and agents have a small disk each. The
  * other faults are in faults/.
  */
-import { mkdirSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ApiClient } from "../../../api/index.ts";
+import { birdPid } from "../../../bgp/index.ts";
 import { apiSockets } from "../../../daemon/index.ts";
 import { CniRuntime } from "../../lab/cni-runtime.ts";
 import { Background, run, tryRun, waitFor } from "../../lab/command.ts";
@@ -26,7 +28,7 @@ const readyMs = 60_000;
 const restartMs = 300;
 /** Maximum output kept from a process that exited unexpectedly. */
 const outputTailMax = 1500;
-const grpcPort = 8502;
+export const grpcPort = 8502;
 const httpPort = 8510;
 /** First group ID of the server processes. Their connections are told apart by group. */
 const firstGroup = 7001;
@@ -44,6 +46,9 @@ export class Rig {
   readonly etcd: EtcdCluster;
   readonly hosts: readonly Host[];
   readonly servers: readonly Server[];
+  /** Has all rights while the servers run with ACLs. */
+  readonly aclToken = randomUUID();
+  #aclOptions: readonly string[] = [];
   readonly #disks = new Map<string, SmallDisk>();
   readonly #processes = new Map<string, Background>();
   /** Processes that should be running. One that exits is restarted, as by a service manager. */
@@ -111,6 +116,18 @@ export class Rig {
     });
   }
 
+  /** Restarts one after the other, with or without `--acl deny`. */
+  async restartServers({ hasAcls }: { readonly hasAcls: boolean }): Promise<void> {
+    const file = join(this.lab.directory, "acl-token");
+    writeFileSync(file, this.aclToken, { mode: 0o600 });
+    this.#aclOptions = hasAcls ? ["--acl", "deny", "--acl-initial-token-file", file] : [];
+    for (const { name } of this.servers) {
+      await this.kill(name);
+      this.start(name);
+      await this.#ready(name);
+    }
+  }
+
   signal(name: string, signal: "SIGSTOP" | "SIGCONT"): void {
     this.#processes.get(name)?.kill(signal);
   }
@@ -125,9 +142,9 @@ export class Rig {
   }
 
   /** Returns the API of a host's agent on its Unix socket, which link faults do not affect. */
-  api(host: Host, timeoutMs?: number): ApiClient {
+  api(host: Host, timeoutMs?: number, token?: string): ApiClient {
     const address = { kind: "unix", path: join(host.runDir, apiSockets.agent) } as const;
-    return new ApiClient(address, timeoutMs === undefined ? {} : { timeoutMs });
+    return new ApiClient(address, { ...(timeoutMs && { timeoutMs }), ...(token && { token }) });
   }
 
   cni(host: Host): CniRuntime {
@@ -175,6 +192,9 @@ export class Rig {
       process.kill("SIGCONT");
       await process.killHard();
     }
+    // BIRD outlives its agent.
+    for (const pid of this.hosts.map(({ runDir }) => birdPid(runDir)))
+      if (pid !== undefined) process.kill(pid, "SIGKILL");
     for (const disk of this.#disks.values()) disk.dispose();
     await this.lab.dispose();
     await this.etcd.dispose();
@@ -243,6 +263,7 @@ export class Rig {
       `${group}`,
       "--keep-groups",
       ...this.#heddle(name, "server", "--store", `etcd:${this.etcd.urls}`, ...listen, ...places, "--json"),
+      ...this.#aclOptions,
     ]);
   }
 

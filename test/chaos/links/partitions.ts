@@ -1,6 +1,7 @@
 /**
  * Three linked datacenters under random partitions. In each, `web` gets a new address twice a second and sometimes
- * disappears. Every answer by HTTP and DNS is compared with that history.
+ * disappears. Every answer by HTTP and DNS is compared with that history. The first two partitions cut one pair and one
+ * whole datacenter, and last until the status was judged.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { linkLimits } from "../../../control/index.ts";
@@ -8,7 +9,9 @@ import { failbackLimits } from "../../../registry/index.ts";
 import type { Clouds } from "../../lab/clouds.ts";
 import { Datacenter, dig } from "../../lab/datacenters.ts";
 import { Random } from "../simulation/random.ts";
+import type { Outage, StatusResult, StatusWatch } from "../status/watch.ts";
 import { History } from "./history.ts";
+import { partitionOf, watchLinks } from "./link-status.ts";
 
 /** Time for a server's update to reach the DNS of its agent. Ages in HTTP get no such allowance. */
 const deliveryMs = 1000;
@@ -36,26 +39,38 @@ export class Partitions {
     ageMaxMs: 0,
   };
   readonly wrong: string[] = [];
+  status: StatusResult = { outages: [], verdicts: [] };
   readonly #clouds: Clouds;
   readonly #sites: readonly Site[];
   readonly #endMs: number;
   /** Pair of datacenters → its last period of partitions without time to recover in between. */
   readonly #outages = new Map<string, { readonly fromMs: number; untilMs: number }>();
 
-  static async run(clouds: Clouds, seed: number, durationMs: number): Promise<Partitions> {
+  static async run(
+    clouds: Clouds,
+    seed: number,
+    durationMs: number,
+    log: (line: string) => void,
+  ): Promise<Partitions> {
     const all = await Datacenter.three(clouds);
     for (const dc of all) {
       dc.heddle("export", "add", "web");
       for (const other of all) if (other !== dc) dc.link(other);
     }
     const sites = all.map((dc) => ({ dc, history: new History() }));
+    const watch = await watchLinks(all, log);
     const run = new Partitions(clouds, sites, Date.now() + durationMs);
     const loops = sites.flatMap((site, at) => [
       run.#write(site, at + 1, new Random(seed + at + 1)),
       run.#read(site),
     ]);
-    await Promise.all([run.#partition(new Random(seed)), ...loops]);
-    return run;
+    try {
+      await Promise.all([run.#partition(new Random(seed), watch), ...loops]);
+      run.status = await watch.finish();
+      return run;
+    } finally {
+      await watch.stop();
+    }
   }
 
   private constructor(clouds: Clouds, sites: readonly Site[], endMs: number) {
@@ -64,26 +79,46 @@ export class Partitions {
     this.#endMs = endMs;
   }
 
-  async #partition(random: Random): Promise<void> {
+  async #partition(random: Random, watch: StatusWatch): Promise<void> {
+    const [first, second, third] = this.#sites as [Site, Site, Site];
+    await watch.during([this.#outage(first, [second])]);
+    await watch.during([this.#outage(third, [first, second])]);
     // The run ends with working links.
     const leftMs = () => this.#endMs - 2 * recoveryMs - Date.now();
     while (leftMs() > 0) {
       const site = random.pick(this.#sites);
       const others = this.#sites.filter((each) => each !== site);
-      const outages = (random.chance(0.5) ? others : [random.pick(others)]).map((other) =>
-        this.#cut(site, other),
-      );
-      const outlastsCopy = ++this.counts.partitions % 10 === 3;
+      const outage = this.#outage(site, random.chance(0.5) ? others : [random.pick(others)]);
+      const effect = watch.recorded(outage, outage);
+      await effect.begin(0);
+      const outlastsCopy = this.counts.partitions % 10 === 3;
       await sleep(
         Math.max(
           0,
           Math.min(leftMs(), random.between(500, 15_000) + (outlastsCopy ? linkLimits.linkKeepMs : 0)),
         ),
       );
-      this.#clouds.heal();
-      for (const outage of outages) outage.untilMs = Date.now() + recoveryMs;
+      await effect.end();
       await sleep(random.between(500, 12_000));
     }
+  }
+
+  #outage(site: Site, others: readonly Site[]): Outage {
+    let periods: { untilMs: number }[] = [];
+    return {
+      ...partitionOf(
+        site.dc.name,
+        others.map(({ dc }) => dc.name),
+      ),
+      begin: () => {
+        this.counts.partitions++;
+        periods = others.map((other) => this.#cut(site, other));
+      },
+      end: () => {
+        this.#clouds.heal();
+        for (const period of periods) period.untilMs = Date.now() + recoveryMs;
+      },
+    };
   }
 
   #cut(a: Site, b: Site) {

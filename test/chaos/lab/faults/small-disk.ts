@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { run, tryRun } from "../../../lab/command.ts";
 import type { Effect } from "./inflict.ts";
 
-/** Several times the amount that a process writes during a run. */
-const sizeMib = 48;
+/** Several times the amount that a process writes during a run, plus the 64 MiB below which the status reports a full disk. */
+const sizeMib = 112;
 const ballast = "ballast";
 
 export class SmallDisk {

@@ -17,7 +17,7 @@ export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";
 export * from "./federation/index.ts";
-export { isSocket } from "./grpc/address.ts";
+export { isSocket, splitHostPort } from "./grpc/address.ts";
 export {
   type ByteStream,
   type ForwardedResponse,

@@ -22,11 +22,12 @@ interface DoctorOptions {
 }
 
 type Gap = Examination["unknown"][number];
+type Row = Pick<ComponentStatus, "name" | "state" | "summary">;
 
-/** The facts that the processes on this host report, and those that they did not. */
+/** The facts that a process on this host reports, or why it does not. */
 interface Reported {
-  readonly uses?: HostUses;
-  readonly controlPort?: number;
+  readonly facts?: { readonly uses: HostUses } | { readonly controlPort: number };
+  readonly rows?: readonly ComponentStatus[];
   readonly gap?: Gap;
 }
 
@@ -44,22 +45,30 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     );
   const processes = runningProcesses(runDir);
   const roles = processes.map(({ role }) => role);
-  const [{ gap: agentGap, ...agent }, { gap: serverGap, ...server }] = await Promise.all([
+  const [agent, server]: readonly [Reported, Reported] = await Promise.all([
     roles.some((role) => role !== "server") ? askAgent(runDir) : withoutAgent("no agent runs"),
-    roles.includes("server") ? askServer(runDir) : ({} as Reported),
+    roles.includes("server") ? askServer(runDir) : {},
   ]);
   const pids = processes.map(({ pid }) => pid);
-  const examined = await examineHost({ dataDir, fix, pids, ...agent, ...server });
-  const gaps = [agentGap, serverGap, fabricGap].filter((gap) => gap !== undefined);
-  const found = { ...examined, unknown: [...examined.unknown, ...gaps] };
-  print(options, found, () => describe(found));
+  const examined = await examineHost({ dataDir, fix, pids, ...agent.facts, ...server.facts });
+  const gaps = [agent.gap, server.gap, fabricGap].filter((gap) => gap !== undefined);
+  // The row `host` repeats the checks, as they were before the fixes.
+  const rows = [agent, server]
+    .flatMap((each) => each.rows ?? [])
+    .filter(({ name, state }) => state !== "ok" && name !== "host");
+  const degraded = [
+    ...new Map(rows.map(({ name, state, summary }) => [name, { name, state, summary }])).values(),
+  ];
+  const found = { ...examined, unknown: [...examined.unknown, ...gaps], degraded };
+  print(options, found, () => describe(found, degraded));
   if (found.obstacles.length > 0) process.exitCode = 1;
 }
 
 async function askAgent(runDir: string): Promise<Reported> {
   try {
-    const uses = (await detailsOf(runDir, "agent", "host"))?.["uses"] as HostUses | undefined;
-    return uses ? { uses } : withoutAgent("the agent does not report them");
+    const rows = await rowsOf(runDir, "agent");
+    const uses = rows.find(({ name }) => name === "host")?.details?.["uses"] as HostUses | undefined;
+    return { rows, ...(uses ? { facts: { uses } } : withoutAgent("the agent does not report them")) };
   } catch (error) {
     return withoutAgent(messageOf(error));
   }
@@ -72,26 +81,21 @@ function withoutAgent(reason: string): Reported {
 async function askServer(runDir: string): Promise<Reported> {
   const unknown = (reason: string) => ({ gap: { check: "the server's port", reason } });
   try {
-    const port = (await detailsOf(runDir, "server", "control"))?.["port"];
-    if (port === undefined) return unknown("the server has an earlier release; restart it");
-    return typeof port === "number" ? { controlPort: port } : {};
+    const rows = await rowsOf(runDir, "server");
+    const port = rows.find(({ name }) => name === "control")?.details?.["port"];
+    if (port === undefined) return { rows, ...unknown("the server runs an earlier release; restart it") };
+    return { rows, ...(typeof port === "number" && { facts: { controlPort: port } }) };
   } catch (error) {
     return unknown(messageOf(error));
   }
 }
 
 /** Names the socket, because Consul's environment variables may lead to another host. */
-async function detailsOf(
-  runDir: string,
-  role: "agent" | "server",
-  row: string,
-): Promise<ComponentStatus["details"]> {
-  const { components } = await connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}` }).status();
-  return components.find(({ name }) => name === row)?.details;
+async function rowsOf(runDir: string, role: "agent" | "server"): Promise<readonly ComponentStatus[]> {
+  return (await connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}` }).status()).components;
 }
 
-function describe({ obstacles, unknown, fixed }: Examination): string {
-  const notChecked = unknown.map(({ check, reason }) => `not checked: ${check} (${reason})`);
+function describe({ obstacles, unknown, fixed }: Examination, degraded: readonly Row[]): string {
   return [
     ...fixed.map(({ summary, done, undo, error }) =>
       error === undefined
@@ -99,8 +103,9 @@ function describe({ obstacles, unknown, fixed }: Examination): string {
         : `not fixed: ${summary}\n  ${error}\n`,
     ),
     ...obstacles.map(({ summary, cure }) => `${summary}\n  fix   ${cure}\n`),
-    ...notChecked,
+    ...unknown.map(({ check, reason }) => `not checked: ${check} (${reason})`),
     conclusion(obstacles),
+    ...degraded.map(({ name, state, summary }) => `In \`heddle status\`, ${name} is ${state}: ${summary}`),
   ].join("\n");
 }
 

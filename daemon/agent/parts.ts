@@ -24,6 +24,7 @@ import { policyPart } from "./policy/part.ts";
 import { registrationsPart } from "./registrations/part.ts";
 import { releasesPart } from "./releases/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
+import { standbyPart } from "./standby/part.ts";
 import { statusPart } from "./status/part.ts";
 import { tracePart } from "./trace/index.ts";
 import { wireguardKeyPart } from "./wireguard/key-part.ts";
@@ -60,6 +61,7 @@ export const agentParts: readonly AgentPart[] = [
   tracePart,
   flowLogPart,
   releasesPart,
+  standbyPart,
   statusPart,
   hostWatchPart,
   descriptorsPart,

@@ -18,6 +18,14 @@ export const reportLimits = {
   reportEveryMs: 2000,
   /** Delay of a report after a part announced a change; further changes are merged. */
   reportDelayMs: 200,
+  /** Interval at which agents probe the servers that they would fail over to. */
+  standbyTurnMs: 1500,
+  /** Such probes per server and turn, by all agents together. */
+  standbyProbesPerTurn: 6,
+  /** Time for such a server to accept the connection. */
+  standbyTimeoutMs: 1500,
+  /** Consecutive failed probes after which an agent reports the server. */
+  standbyMissesMax: 3,
   /** Interval at which a server writes changed reports to a shared store. */
   reportWriteMs: 500,
   /** Maximum number of transactions per interval. */

@@ -43,6 +43,15 @@ export const nodeStatusShape = z.object({
 
 export type NodeStatus = z.infer<typeof nodeStatusShape>;
 
+/** Name of the share with the servers that a node cannot fail over to; absent if there is none. */
+export const standbyShare = "standby";
+
+export const standbyShape = z.array(
+  z.object({ address: z.string(), reason: z.string(), sinceMs: z.number() }),
+);
+
+export type UnreachableServer = z.infer<typeof standbyShape>[number];
+
 /** The report of a server to its agents. */
 export const serverReportShape = z.object({
   /** The running servers. */

@@ -14,7 +14,7 @@ import { nodeMaintenanceCheck, type RegistryReads, type Rights } from "../../../
 import { fabricStatusLimits } from "../../process/limits.ts";
 import { rowProblem } from "../../process/status/row-problem.ts";
 import { failingRow } from "../../process/status/row-watch.ts";
-import { nodeStatusShape, statusShare } from "../../process/status/shares.ts";
+import { nodeStatusShape, standbyShape, standbyShare, statusShare } from "../../process/status/shares.ts";
 import { withProblems } from "../../process/status/verdict.ts";
 import type { NodeReports } from "../reports/node-reports.ts";
 import type { ServerWatch } from "../reports/server-watch.ts";
@@ -25,6 +25,7 @@ import { examineNodes, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, withoutConsequences } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { examineServers } from "./servers.ts";
+import { examineStandby } from "./standby.ts";
 
 export interface FabricObserverOptions {
   readonly registry: RegistryReads;
@@ -111,12 +112,13 @@ export class FabricObserver {
       store: watch.store(),
       storeContactAtMs: nowMs - lastContactMs,
     });
+    const ofStandby = examineStandby(servers, this.#unreachableServers(nodes));
     const ofNodes = examineNodes(nodes, following);
     const ofPaths = examinePaths(nodes);
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
     const ofCertificates = examineCertificates(certificates, nowMs);
-    const aspects = [ofServers, ofNodes, ofPaths, ofPools, ofBgp, ofLinks, ofCertificates];
+    const aspects = [ofServers, ofStandby, ofNodes, ofPaths, ofPools, ofBgp, ofLinks, ofCertificates];
     const status: FabricStatus = {
       state: "ok",
       observedAtMs: nowMs,
@@ -165,6 +167,13 @@ export class FabricObserver {
         ...(!isLive && watch.downNodes.of(name)),
         status: share?.isCurrent ? share.value : undefined,
       };
+    });
+  }
+
+  #unreachableServers(nodes: readonly NodeFacts[]) {
+    return nodes.flatMap(({ name: node }) => {
+      const share = this.#options.reports.share(node, standbyShare, standbyShape);
+      return share?.isCurrent ? share.value.map((server) => ({ ...server, node })) : [];
     });
   }
 

@@ -123,6 +123,12 @@ describe("judgeStatus()", () => {
     expect(at([])).toMatchObject({ unnamed: 1 });
   });
 
+  test("lets only the observer itself miss its session after a server's fault", () => {
+    const faults = [fault({ ...split, endsSessions: true }, 0, 5)];
+    expect(judged([answer(2, [down], { observer: "h3" })], faults, [])).toMatchObject({ unfounded: 0 });
+    expect(judged([answer(2, [down])], faults, [])).toMatchObject({ unfounded: 1 });
+  });
+
   test("judges a probe of one observer only by the answers of that one", () => {
     const losses = [loss({ ...packets, observer: "h2" }, 0, 30)];
     expect(judged([answer(20)], undefined, losses)).toMatchObject({ unnamed: 0 });

@@ -33,6 +33,8 @@ export interface Expectation {
   readonly entails: readonly Cause[];
   /** Observers that it stops or cuts off from the servers. They may say anything except "ok". */
   readonly isolates?: readonly string[];
+  /** It ends sessions, so an observer may report the lack of its own. */
+  readonly endsSessions?: true;
   /** No other fault can be observed while this one lasts. */
   readonly masksOthers?: true;
 }
@@ -157,7 +159,14 @@ function unfoundedIn(answer: Answer, recent: readonly Fault[]): (readonly [what:
   const { state, problems } = answer;
   if (isIsolated(answer, recent)) return [];
   if (problems.length === 0) return state === "ok" || recent.length > 0 ? [] : [["not ok", show(answer)]];
-  const entailed = recent.flatMap(({ expected }) => expected.entails);
+  const ownSession: Cause[] = [
+    ["node", answer.observer],
+    ["server", answer.observer],
+  ];
+  const entailed = recent.flatMap(({ expected }) => [
+    ...expected.entails,
+    ...(expected.endsSessions ? ownSession : []),
+  ]);
   const faults = recent.map(({ expected }) => expected.title).join(", ") || "none";
   return problems
     .filter((problem) => !entailed.some((cause) => isNamed(cause, problem)))

@@ -52,7 +52,7 @@ export class StatusWatch {
   readonly #history = { faults: [] as Fault[], losses: [] as Loss[], answers: [] as Answer[] };
   readonly #pace = new Pace();
   readonly #loops: Promise<void>[] = [];
-  /** The start of each probe's last attempt, if that passed. */
+  /** The start of each running probe's last attempt that passed. */
   readonly #passedMs = new Map<Probe, number | undefined>();
   readonly #observers: readonly string[];
   readonly #unjudged: string[] = [];
@@ -77,7 +77,7 @@ export class StatusWatch {
       const attempt = async () => {
         const startMs = nowMs();
         const works = await probe.works().catch(() => false);
-        if (this.#passedMs.has(probe)) this.#passedMs.set(probe, works ? startMs : undefined);
+        if (works && this.#passedMs.has(probe)) this.#passedMs.set(probe, startMs);
         if (works) loss = undefined;
         else if (loss) loss.untilMs = startMs;
         else {

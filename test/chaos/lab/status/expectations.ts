@@ -17,7 +17,7 @@ export function expectationOf(rig: Rig, kind: FaultKind, target: string): Expect
     const lost: Cause = ["server", server.address];
     // An orphan's agents may report the lost store until they have moved.
     const entails: Cause[] = kind === "orphan" ? [lost, ["store"]] : [lost];
-    return { title, causes: at(target, lost), entails };
+    return { title, causes: at(target, lost), entails, endsSessions: true };
   }
   if (kind === "weather") return { title, causes: () => [], entails: [["node"], ["server"]] };
   if (kind === "quorum")
@@ -25,6 +25,7 @@ export function expectationOf(rig: Rig, kind: FaultKind, target: string): Expect
       title,
       causes: (probe) => (probe.kind === "redundancy" ? [["store"]] : []),
       entails: [["store"], ["server"], ["component"]],
+      endsSessions: true,
       masksOthers: true,
     };
   const [address = ""] = rig.etcd.addresses[Number(target.at(-1)) - 1]?.split(":") ?? [];

@@ -135,21 +135,26 @@ class Outages {
         ? dropping(router, "bridge", `iifname ${ports} oifname ${ports}`)
         : dropping(router, "forward", ...routed)),
       causes: (probe) => (isPackets(probe, a.name, b.name) ? [path] : []),
-      entails: [path],
+      // The status joins the failing paths of one node.
+      entails: [
+        ["path", a.name],
+        ["path", b.name],
+      ],
     };
   }
 
-  #smallMtu({ name }: Host): Outage {
-    const setMtu = (bytes: number) =>
-      this.#rig.lab.router.run(["ip", "link", "set", `p-${name}`, "mtu", `${bytes}`]);
+  /** The switch drops the frames, and sends no ICMP error. */
+  #smallMtu({ name, address }: Host): Outage {
+    const setMtu = (link: string, bytes: number) =>
+      void this.#rig.lab.router.run(["ip", "link", "set", link, "mtu", `${bytes}`]);
     return {
       title: `small MTU at ${name}`,
-      begin: () => void setMtu(1400),
-      end: () => {
-        setMtu(1500);
-        // Linux remembers the smaller MTU for 10 minutes.
-        for (const host of this.#hosts) host.run(["ip", "route", "flush", "cache"]);
+      begin: () => {
+        // A bridge follows its smallest port until its own MTU has been changed.
+        for (const bytes of [1499, 1500]) setMtu(`s${address.split(".")[2]}`, bytes);
+        setMtu(`p-${name}`, 1400);
       },
+      end: () => setMtu(`p-${name}`, 1500),
       causes: ({ kind, ends }) => (kind === "large packets" && ends.includes(name) ? [["mtu", name]] : []),
       entails: [["mtu", name]],
     };
@@ -212,6 +217,7 @@ class Outages {
       end: () => this.#rig.restartServers({ hasAcls: false }),
       causes: ({ kind }) => (kind === "names" ? [["names"]] : []),
       entails: [["names"], ["server"]],
+      endsSessions: true,
     };
   }
 

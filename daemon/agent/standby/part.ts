@@ -1,0 +1,56 @@
+/** The part that reports the servers which this node could not fail over to. A node with one server sets no timer. */
+import { connect } from "node:net";
+import { every } from "../../../base/clock/index.ts";
+import { isSocket, splitHostPort } from "../../../control/index.ts";
+import { reportLimits } from "../../process/limits.ts";
+import { standbyShare } from "../../process/status/shares.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { type StandbyOptions, StandbyProbes } from "./standby-probes.ts";
+
+export const standbyPart = agentPart({
+  name: "standby servers",
+  needs: { connection: connectionPart, dataplane: dataplanePart },
+  open({ options: { servers }, clock, teardown }, { connection, dataplane }) {
+    if (servers.length < 2) return {};
+    const standby = new StandbyProbes({
+      probe,
+      nodeCount: () => dataplane.view.nodes.size,
+      random: Math.random,
+    });
+    const turn = async () => {
+      const { connected, address } = connection.client.state;
+      // Without a session, the node's own link is the likelier cause.
+      const others = connected ? servers.filter((server) => server !== address && !isSocket(server)) : [];
+      await standby.turn(others, clock.wallMs());
+      connection.reportChanged();
+    };
+    return {
+      serve() {
+        const timer = every(reportLimits.standbyTurnMs, clock, turn);
+        teardown.add("standby servers", () => timer.cancel());
+      },
+      report: () => (standby.unreachable.length > 0 ? { [standbyShare]: standby.unreachable } : {}),
+    };
+  },
+});
+
+/** Opens a TCP connection and closes it. Reports the resolved address, by which servers know each other. */
+function probe(server: string): ReturnType<StandbyOptions["probe"]> {
+  return new Promise((resolve) => {
+    const { host, port } = splitHostPort(server);
+    const socket = connect({ host, port, timeout: reportLimits.standbyTimeoutMs }).unref();
+    let address = server;
+    const end = (reason?: string) => {
+      socket.destroy();
+      resolve(reason === undefined ? undefined : { address, reason });
+    };
+    socket.once("connectionAttempt", (ip, _port, family) => {
+      address = family === 6 ? `[${ip}]:${port}` : `${ip}:${port}`;
+    });
+    socket.on("connect", () => end());
+    socket.on("timeout", () => end("no response"));
+    socket.on("error", (error: NodeJS.ErrnoException) => end(error.code ?? error.message));
+  });
+}

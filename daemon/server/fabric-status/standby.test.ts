@@ -1,0 +1,33 @@
+import { expect, test } from "vitest";
+import { examineStandby } from "./standby.ts";
+
+const server = {
+  id: "1",
+  name: "s2",
+  address: "192.0.2.2:8502",
+  version: "0.4.0",
+  state: "present",
+} as const;
+const miss = (node: string, sinceMs: number) => ({
+  node,
+  address: server.address,
+  reason: "no response",
+  sinceMs,
+});
+
+test("examineStandby() names a running server that nodes cannot reach, once", () => {
+  expect(examineStandby([server], [miss("h1", 7), miss("h2", 5)]).problems).toMatchObject([
+    { kind: "server", subject: server.address, summary: expect.stringContaining("nodes h1"), sinceMs: 5 },
+  ]);
+});
+
+test("examineStandby() raises no alarm for a missing server, or for an address of none", () => {
+  expect(examineStandby([{ ...server, state: "missing" }], [miss("h1", 7)])).toEqual({
+    problems: [],
+    unobserved: [],
+  });
+  expect(examineStandby([], [miss("h1", 7)])).toMatchObject({
+    problems: [],
+    unobserved: [{ subject: "the server at 192.0.2.2:8502" }],
+  });
+});

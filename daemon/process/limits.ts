@@ -50,6 +50,8 @@ export const fabricStatusLimits = {
   storeWaitMs: 1500,
   /** Maximum wait of an agent for its own server, and then for the others. */
   serverWaitMs: 3000,
+  /** Time for which an agent that replaces its session does not report that as a problem. */
+  reconnectGraceMs: 5000,
   /** Pause between two probes of the members of etcd or Consul. */
   memberProbeEveryMs: 1500,
   /** Timeout of such a probe. A member is lost after two failed probes. */

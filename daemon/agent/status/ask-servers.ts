@@ -43,7 +43,7 @@ export interface AskingNode {
 export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<ApiResponse> {
   const response = await firstResponse(node, request);
   if (response && response.status !== 404) {
-    if (response.status !== 200 || node.client.state.connected) return responseOf(response);
+    if (response.status !== 200 || !lacksSession(node)) return responseOf(response);
     const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;
     // Without the store no node can join, and the server names that cause.
     if (status.store.state === "lost") return responseOf(response);
@@ -90,6 +90,12 @@ function noSession(node: AskingNode): FabricProblem {
   const summary = `not connected: ${node.client.state.error?.message ?? "still joining"}`;
   const problem = rowProblem({ name: "server", summary, ...disconnectedSince(node) }, `node ${name}`, name);
   return { ...problem, kind: "node", subject: name };
+}
+
+/** A healthy node replaces its session at times, for example with each new WireGuard key. */
+function lacksSession({ client: { state }, clock }: AskingNode): boolean {
+  if (state.connected) return false;
+  return !state.welcome || clock.monotonicMs() - state.sinceMs > fabricStatusLimits.reconnectGraceMs;
 }
 
 function disconnectedSince({ client: { state }, clock }: AskingNode): { readonly sinceMs?: number } {

@@ -203,7 +203,8 @@ export class Tracer {
     else if (typeof (await this.#ask(sender, again)) !== "string") before.fill(undefined);
     const after = await read();
     return nodes.flatMap((node, index) => {
-      const [first, second] = [before[index], after[index]];
+      const first = before[index];
+      const second = after[index];
       const finding =
         first && second
           ? judgeSourceDrops(first, second)

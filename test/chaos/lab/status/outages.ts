@@ -120,7 +120,8 @@ class Outages {
       const [, , segment, number] = address.split(".");
       return { ip: address, ip6: `fd77:0:0:${segment}::${number}` };
     };
-    const [first, second] = [addressesOf(a), addressesOf(b)];
+    const first = addressesOf(a);
+    const second = addressesOf(b);
     const routed = (["ip", "ip6"] as const).map((ip) => {
       const both = `{ ${first[ip]}, ${second[ip]} }`;
       return `${ip} saddr ${both} ${ip} daddr ${both}`;
@@ -184,7 +185,7 @@ class Outages {
       },
       end: async () => void (await api.send("PUT", "/v1/agent/check/pass/web")),
       probes: [{ kind: "names", ends: ["web"], works }],
-      ...only("web", ["check", "web", host.name]),
+      ...affecting("web", ["check", "web", host.name]),
     };
   }
 
@@ -205,7 +206,7 @@ class Outages {
       begin,
       end: () => this.#heddle("network", "update", "small", "--pool", "10.93.0.0/24"),
       probes: [residents.newcomer(host)],
-      ...only("small", ["pool", "10.92.0.0/29"]),
+      ...affecting("small", ["pool", "10.92.0.0/29"]),
     };
   }
 
@@ -260,6 +261,6 @@ function isPackets({ kind, ends }: Probe, ...nodes: readonly string[]): boolean 
   return kind.endsWith("packets") && nodes.every((node) => ends.includes(node));
 }
 
-function only(end: string, cause: Cause): Pick<Expectation, "causes" | "entails"> {
+function affecting(end: string, cause: Cause): Pick<Expectation, "causes" | "entails"> {
   return { causes: at(end, cause), entails: [cause] };
 }

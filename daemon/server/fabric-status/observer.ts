@@ -102,10 +102,12 @@ export class FabricObserver {
       ),
     ];
     const ofLinks = examineLinks(links, nowMs);
-    // The row `links` of a server only counts the links that are broken.
+    // The row `links` of a server only counts the links that are broken, and lags behind this server's own links.
     const servers = watch.roster.list().map((server) => ({
       ...server,
-      rows: server.rows?.filter(({ name }) => name !== "links" || ofLinks.problems.length === 0),
+      rows: server.rows?.filter(
+        ({ name }) => name !== "links" || (!server.isSelf && ofLinks.problems.length === 0),
+      ),
     }));
     const ofServers = examineServers({
       servers,

@@ -13,7 +13,7 @@ import { type Federation, offers, releaseOfNode } from "../../../control/index.t
 import { nodeMaintenanceCheck, type RegistryReads, type Rights } from "../../../registry/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import { rowProblem } from "../../process/status/row-problem.ts";
-import { failingRow } from "../../process/status/row-watch.ts";
+import { failingRow, shortened } from "../../process/status/row-watch.ts";
 import { nodeStatusShape, standbyShape, standbyShare, statusShare } from "../../process/status/shares.ts";
 import { withProblems } from "../../process/status/verdict.ts";
 import type { NodeReports } from "../reports/node-reports.ts";
@@ -102,11 +102,14 @@ export class FabricObserver {
       ),
     ];
     const ofLinks = examineLinks(links, nowMs);
-    // The row `links` of a server only counts the links that are broken, and lags behind this server's own links.
+    // The row `links` repeats the broken links. This server's own row lags behind them, but may name other problems.
+    const linkStates = links.map(({ name, state }) => `${name} ${state}`).join(", ");
     const servers = watch.roster.list().map((server) => ({
       ...server,
       rows: server.rows?.filter(
-        ({ name }) => name !== "links" || (!server.isSelf && ofLinks.problems.length === 0),
+        ({ name, summary }) =>
+          name !== "links" ||
+          (ofLinks.problems.length === 0 && (!server.isSelf || summary.startsWith(shortened(linkStates)))),
       ),
     }));
     const ofServers = examineServers({

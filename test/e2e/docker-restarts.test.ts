@@ -23,6 +23,7 @@ restartMatrix(lab, {
   "killed server": {
     kill: () => lab.fabric.server.killHard(),
     start: async () => void (await lab.fabric.startServer()),
+    shortSteps: ["the endpoint is created"],
   },
 });
 

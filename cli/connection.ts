@@ -4,9 +4,9 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import {
+import { 
   type ApiAddress,
-  ApiClient,
+  ApiClient,type ApiClientOptions, clientTimeoutMs,
   type ApiClientOptions,
   type ClientTls,
   parseApiAddress,
@@ -27,7 +27,7 @@ export function connectServer(options: RemoteOptions): ApiClient {
   );
 }
 
-export function connect(options: RemoteOptions): ApiClient {
+export function connect(options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">): ApiClient {
   const { http = consulAddress(), runDir } = options;
   if (http !== undefined) return client(parseApiAddress(http), options);
   const server = join(runDir, apiSockets.server);
@@ -35,7 +35,7 @@ export function connect(options: RemoteOptions): ApiClient {
   return client({ kind: "unix", path: !existsSync(agent) && existsSync(server) ? server : agent }, options);
 }
 
-function client(address: ApiAddress, options: RemoteOptions): ApiClient {
+function client(address: ApiAddress, options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">): ApiClient {
   let isReported = false;
   // Otherwise missing rights would look like missing data, and an incomplete export would pass for a backup.
   const onFiltered = () => {
@@ -47,6 +47,7 @@ function client(address: ApiAddress, options: RemoteOptions): ApiClient {
   };
   return new ApiClient(address, {
     onFiltered,
+    timeoutMs: options.timeoutMs ?? clientTimeoutMs,
     stale: options.stale ?? false,
     ...token(),
     ...(address.kind === "tls" && { tls: tls(options) }),

@@ -2,7 +2,7 @@
  * The text of `heddle status --fabric`: the problems with their fixes, one row per aspect, and the facts that were not
  * observed. Pure. Its length does not grow with the fabric.
  */
-import type { FabricProblem, FabricStatus, ProblemKind } from "../../api/index.ts";
+import type { FabricProblem, FabricStatus, Flow, FlowEnd, ProblemKind } from "../../api/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { ago, count, formatAge, formatNumber, someOf } from "../../base/text/index.ts";
 import { table } from "../table.ts";
@@ -12,10 +12,11 @@ type Row = readonly [name: string, state: string, summary: string];
 /** Maximum number of problems per kind, of pools, and of servers. */
 const shownMax = 5;
 
-export function fabricText(status: FabricStatus): string {
+export function fabricText(status: FabricStatus, refused: readonly Flow[] = []): string {
   const { datacenter, observedBy, problems, problemCounts, unobserved } = status;
   const total = Object.values(problemCounts).reduce((sum, each) => sum + each, 0);
-  const calm = unobserved.length > 0 ? "no problem in what was observed" : "all is well";
+  const well = unobserved.length > 0 ? "no problem in what was observed" : "all is well";
+  const calm = refused.length > 0 ? "no fault, but connections are being refused" : well;
   const verdict = total > 0 ? count(total, "problem") : status.state === "ok" ? calm : "state unknown";
   const listed = [...Map.groupBy(problems, ({ kind }) => kind)].flatMap(([kind, all]) => {
     const more = (problemCounts[kind] ?? 0) - shownMax;
@@ -28,6 +29,7 @@ export function fabricText(status: FabricStatus): string {
   return [
     printable(`fabric ${datacenter}: ${verdict} (seen from ${observedBy})`),
     ...listed,
+    ...(refused.length > 0 ? [refusalsText(refused)] : []),
     ...(status.servers.length > 0 ? [table(["ASPECT", "STATE", "SUMMARY"], overview(status))] : []),
     ...(gaps.length > 0 ? [gaps.join("\n")] : []),
   ].join("\n\n");
@@ -36,10 +38,22 @@ export function fabricText(status: FabricStatus): string {
 function problemText({ kind, summary, sinceMs, output, fix }: FabricProblem, nowMs: number): string {
   return [
     field(kind, summary),
-    ...(output ? [field("  output", output)] : []),
+    ...(output ? [field("  output", output.trim().replaceAll(/\s*\n\s*/g, " "))] : []),
     ...(sinceMs === undefined ? [] : [field("  since", `${timeOf(sinceMs)} (${ago(nowMs - sinceMs)})`)]),
     field("  fix", fix),
   ].join("\n");
+}
+
+function refusalsText(refused: readonly Flow[]): string {
+  const name = ({ service, container, address }: FlowEnd) => service ?? container ?? address;
+  const lines = refused.map(({ from, to, protocol, port, policies = [], reason }) => {
+    const cause = [policies.length > 0 && `policy ${policies.join(", ")}`, reason].filter(Boolean).join(": ");
+    return field(
+      "refused",
+      `${name(from)} → ${name(to)} ${port === undefined ? "" : `${port}/`}${protocol}; ${cause}`,
+    );
+  });
+  return [...[...new Set(lines)].slice(0, shownMax), field("  see", "`heddle flows --dropped`")].join("\n");
 }
 
 function field(name: string, text: string): string {
@@ -121,7 +135,7 @@ function nodesText(nodes: FabricStatus["nodes"]): string {
     ([state, { length }]) => `${formatNumber(length)} ${state === "maintenance" ? "in maintenance" : state}`,
   );
   const versions = [...Map.groupBy(nodes, ({ version }) => version || "an unknown version")].map(
-    ([version, { length }]) => `${formatNumber(length)} of ${version}`,
+    ([version, { length }]) => `${formatNumber(length)} with ${version}`,
   );
   return `${states.sort().join(", ")}; ${someOf(versions)}`;
 }

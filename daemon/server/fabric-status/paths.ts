@@ -16,6 +16,9 @@ type Witness = NonNullable<NodeStatus["paths"]>["failing"][number] & { readonly 
 /** From this number of failing peers on, a node is the common cause. */
 const commonCausePeers = 2;
 
+const notProbed =
+  "new, or with an end that is down or runs an earlier release; `heddle node ls` has the reasons";
+
 /** Removes the paths and BGP sessions to nodes that are down, and the rows that have no other cause. */
 export function withoutConsequences(nodes: readonly NodeFacts[]): readonly NodeFacts[] {
   const down = new Set(nodes.flatMap(({ isLive, name, underlay }) => (isLive ? [] : [name, ...underlay])));
@@ -59,6 +62,8 @@ export function examinePaths(nodes: readonly NodeFacts[]): Findings<"paths"> {
         .map(({ node: to, summary: _, fix: __, ...path }) => ({ ...path, to })),
     },
     problems: [...byCause.values()].flatMap(mergedProblems),
+    unobserved:
+      total("unprobed") > 0 ? [{ subject: count(total("unprobed"), "path"), reason: notProbed }] : [],
   };
 }
 

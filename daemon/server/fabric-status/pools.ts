@@ -3,7 +3,8 @@
  * needs a block and other nodes hold them all. One full pool beside another with room is none.
  */
 import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
-import { formatNumber } from "../../../base/text/index.ts";
+import { formatDuration, formatNumber } from "../../../base/text/index.ts";
+import { quarantineDefaultMs } from "../../../ipam/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
@@ -48,12 +49,14 @@ function fullProblem(
   const use = `${formatNumber(sum("used"))} of ${formatNumber(sum("size"))} addresses are in use${held}`;
   const nodes = short.map(({ node }) => node);
   const effect = nodes.length > 0 ? `, and no block is left for ${nodesNamed(nodes)}` : "";
+  const other =
+    held === "" ? "stop containers" : `wait: a quarantine ends after ${formatDuration(quarantineDefaultMs)}`;
   return {
     kind: "pool",
     subject: cidrs,
     ...(nodes[0] !== undefined && { node: nodes[0] }),
     summary: `${full} full: ${use}${effect}`,
-    fix: `add a pool with \`heddle network update ${network} --pool CIDR\`, or stop containers`,
+    fix: `add a pool with \`heddle network update ${network} --pool CIDR\`, or ${other}`,
     ...earliest(short),
   };
 }

@@ -32,6 +32,10 @@ const outputCharsMax = 120;
 export async function list(options: RemoteOptions & Filter): Promise<void> {
   const client = connect(options);
   const found = (await datedChecks(client, options)) ?? (await undatedChecks(client, options));
+  if (found.length === 0 && (options.node ?? options.service) !== undefined && !options.json)
+    process.stderr.write(
+      "heddle: no check matches; `heddle node ls` and `heddle service ls` list the names\n",
+    );
   const checks = found.toSorted((a, b) => severity.indexOf(b.status) - severity.indexOf(a.status));
   print(options, checks, () =>
     table(

@@ -30,7 +30,11 @@ export async function flows(options: FlowsOptions): Promise<void> {
   const limit = wholeNumber("--limit", options.limit, flowsShownMax);
   const recent = await read({ limit, ...(options.follow && { follow: "true" }) });
   if (options.follow) return follow(recent, (cursor) => read({ limit: `${flowsShownMax}`, cursor }), options);
-  const nothing = `no ${filter["verdict"] ? `${filter["verdict"]} ` : ""}flows`;
+  const given = filters.flatMap((name) => (name in filter ? [`--${name} ${filter[name]}`] : []));
+  // A mistyped name also matches nothing.
+  const matching =
+    given.length > 0 ? printable(` match ${given.join(" ")}; check the spelling, or omit a filter`) : "";
+  const nothing = `no ${filter["verdict"] ? `${filter["verdict"]} ` : ""}flows${matching}`;
   print(options, recent, () => new FlowLines().of(recent.flows).join("\n") || nothing);
   if (!options.json) for (const note of notesOf(recent)) warn(note);
 }

@@ -17,10 +17,13 @@ export async function show(name: string | undefined, options: RemoteOptions): Pr
   const encoded = encodeURIComponent(name || (await ownName(client)));
   const node = await client.json<NodeDetails>("GET", `/v1/heddle/nodes/${encoded}`);
   const list = await client.json<ContainerList>("GET", `/v1/heddle/containers?node=${encoded}`);
-  const downSinceMs = node.alive ? undefined : await downSince(client, node.name);
-  print(options, { ...node, downSinceMs, ...list }, () =>
+  const status = await client.json<FabricStatus>("GET", "/v1/heddle/status/fabric").catch(() => undefined);
+  const observed = status?.nodes.find((each) => each.name === node.name);
+  const downSinceMs = node.alive ? undefined : observed?.sinceMs;
+  const isDegraded = observed?.state === "degraded";
+  print(options, { ...node, downSinceMs, isDegraded, ...list }, () =>
     sections(
-      summary(node, downSinceMs),
+      summary(node, downSinceMs, isDegraded),
       containerTable(list, "network"),
       node.services.length > 0 ? instanceTable(node.services) : "no services",
       node.checks.length > 0 ? checkTable(node.checks) : "no checks",
@@ -35,12 +38,7 @@ async function ownName(client: ApiClient): Promise<string> {
   throw new FabricError("CLI_USAGE", "show this node: no agent runs here; name a node of `heddle node ls`");
 }
 
-async function downSince(client: ApiClient, name: string): Promise<number | undefined> {
-  const status = await client.json<FabricStatus>("GET", "/v1/heddle/status/fabric").catch(() => undefined);
-  return status?.nodes.find((node) => node.name === name)?.sinceMs;
-}
-
-function summary(node: NodeDetails, downSinceMs: number | undefined): string {
+function summary(node: NodeDetails, downSinceMs: number | undefined, isDegraded: boolean): string {
   const blocks = [...Map.groupBy(node.blocks, ({ network }) => network)].map(
     ([network, own]) =>
       `${someOf(
@@ -52,11 +50,12 @@ function summary(node: NodeDetails, downSinceMs: number | undefined): string {
   const earlier =
     downSinceMs === undefined ? "not observed" : `more than ${formatAge(Date.now() - downSinceMs)} ago`;
   const seen = node.alive ? "just now" : earlier;
+  const alive = isDegraded ? "alive, but degraded; `heddle status --fabric` names the cause" : "alive";
   const hasAgent = node.epoch !== undefined;
   return fields([
     ["node", node.name],
     ["id", node.id],
-    ["state", hasAgent ? (node.alive ? "alive" : "down") : "in the catalog, without an agent"],
+    ["state", hasAgent ? (node.alive ? alive : "down") : "in the catalog, without an agent"],
     ["last seen", hasAgent ? seen : undefined],
     ["version", node.version],
     ["addresses", node.underlay.join(" ") || node.address],

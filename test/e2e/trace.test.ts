@@ -204,7 +204,7 @@ describe("the first broken hop is named when", () => {
     expect(refused.from).toMatchObject({ kind: "node", address: source });
     expect(refused.broken).toMatchObject({
       hop: "policy",
-      text: `no ingress rule allows ${source}; demo/db close ${db.ipv4}`,
+      text: `no ingress rule allows ${source}; ${db.ipv4} is selected by demo/db`,
       cure: expect.stringContaining("heddle.io/nodes"),
     });
     const namespaceSelector = { matchLabels: { "heddle.io/nodes": "true" } };

@@ -49,7 +49,7 @@ export class SessionTable<Session extends NodeSession> {
     if (existing?.kernel !== undefined && kernel !== undefined && existing.kernel !== kernel) {
       throw new FabricError(
         "CONTROL_NODE_NAME_TAKEN",
-        `join node "${name}": another machine uses the identity of this node; if this one is a copy, empty its data directory and join with a new token`,
+        `join node "${name}": another machine uses the identity of this node; after a reboot, wait until the old session expires; if this one is a copy, empty its data directory and join with a new token`,
         { details: { node: name, id } },
       );
     }

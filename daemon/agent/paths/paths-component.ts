@@ -100,7 +100,7 @@ function worstPerNode(worstFirst: readonly PathObservation[]): ProbedNode[] {
 
 function reasonOf(observation: PathObservation): string {
   if (observation.state === "failing") return failingPath(observation).summary;
-  if (observation.state === "working") return "probes of full size are answered";
+  if (observation.state === "working") return "it answers this node's probes of full size";
   return observation.reason === undefined ? "not probed yet" : `not observed: ${observation.reason}`;
 }
 

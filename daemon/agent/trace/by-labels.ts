@@ -53,11 +53,11 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
         };
       case "refused":
         return {
-          rule: `no ${direction} rule allows ${other.ip}; ${decision.policies.map(nameOf).join(", ")} close ${own.ip}`,
+          rule: `no ${direction} rule allows ${other.ip}; ${own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
           fix:
             other.kind === "node"
               ? `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"`
-              : `add a rule for ${other.ip} with \`heddle policy apply\``,
+              : `add a rule that selects ${other.ip} by its labels or address, with \`heddle policy apply\``,
         };
       default:
         return decision satisfies never;

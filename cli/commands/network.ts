@@ -38,6 +38,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
 interface UpdateOptions extends RemoteOptions, PoolOptions {
   readonly label?: readonly string[];
   readonly removeLabel?: readonly string[];
+  readonly force?: boolean;
 }
 
 export async function update(name: string, options: UpdateOptions): Promise<void> {
@@ -59,6 +60,8 @@ export async function update(name: string, options: UpdateOptions): Promise<void
   const known = pools.length > 0 ? (await client.networks()).flatMap((each) => each.pools) : [];
   const fresh = pools.map(({ cidr }) => cidr).filter((cidr) => !known.some((pool) => pool.cidr === cidr));
   const warnings = options.http === undefined ? poolWarnings(fresh) : [];
+  if (warnings.length > 0 && !options.force)
+    throw fail(`${warnings.join("; ")}; a pool cannot be removed, so confirm it with --force`);
   const network = await client.updateNetwork(name, {
     ...(hasLabels && { labels: { ...added, ...removed } }),
     ...(pools.length > 0 && { pools }),

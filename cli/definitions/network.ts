@@ -65,6 +65,7 @@ export function defineNetwork(program: Command): void {
     .option("--block-prefix <length...>", "prefix length of the blocks assigned to nodes, one per added pool")
     .option("--label <key=value...>", "labels to add or replace")
     .option("--remove-label <key...>", "labels to remove")
+    .option("--force", "add a pool although it overlaps an address or route of this host")
     .action(async (name, options) => (await import("../commands/network.ts")).update(name, options));
   remote(define(network, "ls", "list networks", "heddle network ls")).action(async (options) =>
     (await import("../commands/network.ts")).list(options),

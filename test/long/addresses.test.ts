@@ -136,6 +136,8 @@ test("an added pool works on running agents, also on one of the previous release
   const old = await waitFor("h2 to know the network", () => fabric.attach("h2", "grown", "app=open"));
   const closed = await fabric.attach("h2", "grown", "app=closed");
   await expect(fabric.attach("h2", "grown")).rejects.toThrow("is full");
+  const underlay = () => fabric.heddle("h2", "network", "update", "grown", "--pool", "10.77.0.0/16");
+  expect(underlay).toThrow("confirm it with --force");
   fabric.heddle("h2", "network", "update", "grown", "--pool", "10.62.0.0/24");
   await expect.poll(() => fabric.component("h2", "ipam")?.state, poll).toBe("ok");
   for (const name of fabric.agents) {

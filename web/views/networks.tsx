@@ -10,6 +10,7 @@ import { type Column, Table } from "../widgets/table.tsx";
 import { LinkTo, Nothing, pairsOf, State, Tags } from "../widgets/text.tsx";
 import { Containers } from "./containers.tsx";
 import { Problems } from "./now/problems.tsx";
+import { Policies } from "./policies.tsx";
 
 /** Never rounds to 0 % or 100 %. */
 export function percentOf(share: number): string {
@@ -155,6 +156,7 @@ function Network(network: NetworkRecord) {
       <Section title="Pools">
         <Table label="Pools" rows={poolRows([network])} columns={poolColumns} keyOf={keyOf} empty="" />
       </Section>
+      <Policies network={name} />
       <Containers network={name} />
       <Section title="Blocks by node">
         <Loaded feed={sources.pools(name)} what="blocks">

@@ -36,7 +36,11 @@ function Decision({ verdict, policies = [], reason, from, to, protocol, port }: 
   const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
   return (
     <>
-      {policies.length > 0 && <strong>policy {policies.join(", ")}: </strong>}
+      {policies[0] !== undefined && (
+        <strong>
+          policy <a href={href("networks", policies[0].split("/")[0])}>{policies.join(", ")}</a>:{" "}
+        </strong>
+      )}
       <Message text={reason ?? ""} /> · <a href={href("trace", "", trace)}>Trace</a>
     </>
   );

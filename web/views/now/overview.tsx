@@ -14,6 +14,8 @@ interface Figure {
   readonly unit: string;
   /** Number of entries whose state is unknown. */
   readonly unobserved?: number;
+  /** Set if another figure shows the cause. */
+  readonly isAffected?: boolean;
 }
 
 function share(good: number, all: number): string | undefined {
@@ -75,6 +77,7 @@ function figuresOf({
       value: having(nodes, "ok", "degraded", "maintenance"),
       unit: degraded > 0 ? `up, ${formatNumber(degraded)} degraded` : "up",
       unobserved: unseen(nodes),
+      isAffected: degraded > 0,
     },
     {
       title: "Paths",
@@ -104,13 +107,12 @@ function figuresOf({
 export function Overview({ status }: { status: FabricStatus }) {
   return (
     <div class="figures">
-      {figuresOf(status).map(({ title, link, kinds, value, unit, unobserved = 0 }) => {
+      {figuresOf(status).map(({ title, link, kinds, value, unit, unobserved = 0, isAffected }) => {
         const isBroken = kinds.some((kind) => status.problemCounts[kind]);
+        const unbroken = value === undefined || unobserved > 0 ? "unknown" : isAffected ? "warning" : "ok";
         return (
           <a key={title} href={link}>
-            <State is={isBroken ? "failed" : value === undefined || unobserved > 0 ? "unknown" : "ok"}>
-              {title}
-            </State>
+            <State is={isBroken ? "failed" : unbroken}>{title}</State>
             <strong>{value ?? "–"}</strong>
             <span class="muted">
               {value === undefined ? "none seen" : unit}

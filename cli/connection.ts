@@ -4,9 +4,9 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { 
+import {
   type ApiAddress,
-  ApiClient,type ApiClientOptions, clientTimeoutMs,
+  ApiClient,
   type ApiClientOptions,
   type ClientTls,
   parseApiAddress,
@@ -35,7 +35,10 @@ export function connect(options: RemoteOptions & Pick<ApiClientOptions, "timeout
   return client({ kind: "unix", path: !existsSync(agent) && existsSync(server) ? server : agent }, options);
 }
 
-function client(address: ApiAddress, options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">): ApiClient {
+function client(
+  address: ApiAddress,
+  options: RemoteOptions & Pick<ApiClientOptions, "timeoutMs">,
+): ApiClient {
   let isReported = false;
   // Otherwise missing rights would look like missing data, and an incomplete export would pass for a backup.
   const onFiltered = () => {
@@ -47,7 +50,7 @@ function client(address: ApiAddress, options: RemoteOptions & Pick<ApiClientOpti
   };
   return new ApiClient(address, {
     onFiltered,
-    timeoutMs: options.timeoutMs ?? clientTimeoutMs,
+    ...(options.timeoutMs !== undefined && { timeoutMs: options.timeoutMs }),
     stale: options.stale ?? false,
     ...token(),
     ...(address.kind === "tls" && { tls: tls(options) }),

@@ -170,6 +170,8 @@ test("the first view names each of six faults", async () => {
   ])
     await problems.filter({ hasText }).first().waitFor();
   await row(page, "Refused connections", /api.*db.*5432.*shop\/db/s);
+  await page.getByRole("link", { name: "shop/db" }).first().click();
+  await row(page, "Policies", /db.*app: web.*5432/s);
   for (const heal of heals) await heal();
 });
 

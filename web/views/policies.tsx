@@ -15,7 +15,7 @@ function compact(value: unknown): string {
 
 function Rules({ policy: { spec }, type }: { policy: KubernetesPolicy; type: "Ingress" | "Egress" }) {
   const rules: readonly unknown[] = (type === "Ingress" ? spec.ingress : spec.egress) ?? [];
-  if (!spec.policyTypes.includes(type)) return <span class="muted">not restricted</span>;
+  if (!spec.policyTypes?.includes(type)) return <span class="muted">not restricted</span>;
   if (rules.length === 0) return <>nothing</>;
   return <pre class="output">{rules.map(compact).join("\n")}</pre>;
 }

@@ -3,8 +3,7 @@
  * needs a block and other nodes hold them all. One full pool beside another with room is none.
  */
 import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
-import { formatDuration, formatNumber } from "../../../base/text/index.ts";
-import { quarantineDefaultMs } from "../../../ipam/index.ts";
+import { formatNumber } from "../../../base/text/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 import type { NodeFacts } from "./nodes.ts";
 
@@ -49,8 +48,7 @@ function fullProblem(
   const use = `${formatNumber(sum("used"))} of ${formatNumber(sum("size"))} addresses are in use${held}`;
   const nodes = short.map(({ node }) => node);
   const effect = nodes.length > 0 ? `, and no block is left for ${nodesNamed(nodes)}` : "";
-  const other =
-    held === "" ? "stop containers" : `wait: a quarantine ends after ${formatDuration(quarantineDefaultMs)}`;
+  const other = held === "" ? "stop containers" : "wait until the quarantine ends";
   return {
     kind: "pool",
     subject: cidrs,

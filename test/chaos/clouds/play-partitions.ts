@@ -71,7 +71,7 @@ export async function playPartitions({ seed, minutes }: { readonly seed: number;
         for (let steps = random.between(2, 10); steps > 0; steps--)
           await Promise.all([replaceContainer(), sleep(stepMs)]);
       }
-      await Promise.all(faults.map(({ end }) => end()));
+      await Promise.all(faults.map(async ({ end }) => end()));
       const healedMs = performance.now();
       await allPairsTalk([...permanent, ...transient]);
       const seconds = Math.round((performance.now() - healedMs) / 1000);

@@ -136,7 +136,7 @@ export class StatusWatch {
     await this.#until(() => unjudged().length === 0, lossMaxMs + this.#boundMs);
     this.#unjudged.push(...unjudged().map(({ title }) => `${title}: no loss of its own lasted long enough`));
     const endMs = nowMs();
-    await Promise.all(effects.map((effect) => effect.end()));
+    await Promise.all(effects.map(async (effect) => effect.end()));
     await this.#probesPass();
     const healedMs = nowMs();
     stop();

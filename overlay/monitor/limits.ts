@@ -14,8 +14,6 @@ export const monitorLimits = {
   missedTurnsMax: 6,
   /** The same for a path that has never answered. */
   newPathTurnsMax: 10,
-  /** The same for a new path that waits for BGP or WireGuard. */
-  slowPathTurnsMax: 20,
   /** Turns between two readings of conntrack, on a node with more than `workingPathsMax` paths. */
   trafficTurns: 10,
   /** Tracked connections per reading. */

@@ -18,7 +18,6 @@ import type { FabricNetwork, NodeDesired, RemoteNode } from "../desired.ts";
 import { pathKey, probeBytesMax } from "../path/index.ts";
 import { fabricMtu, mtuMin, vxlanOverheadBytes } from "../underlay.ts";
 import { wireguardOverheadBytes } from "../wireguard/index.ts";
-import { monitorLimits } from "./limits.ts";
 
 export interface MonitoredFabric extends Pick<NodeDesired, "self" | "networks" | "remotes"> {
   /** Direct paths that `auto` uses, with keys from `pathKey`. */
@@ -41,8 +40,6 @@ export interface MonitoredPath {
   readonly fullBytes: number;
   /** Bytes that the tunnel adds. */
   readonly overheadBytes: number;
-  /** Turns that the path may take to come up. */
-  readonly startTurns: number;
   /** Absent for a WireGuard path that no container uses. The probes of the mesh decide about it. */
   readonly ends?: PathEnds;
 }
@@ -95,7 +92,6 @@ export function monitoredPaths(fabric: MonitoredFabric): MonitoredPath[] {
         family,
         ...carrier,
         fullBytes: Math.min(mtu, containerMtu, probeBytesMax),
-        startTurns: usesBgp || remote.tunnel ? monitorLimits.slowPathTurnsMax : monitorLimits.newPathTurnsMax,
         ends: { network: network.name, source, destinations },
       });
     }
@@ -150,6 +146,5 @@ function meshPath(remote: RemoteNode): MonitoredPath {
     backend: "wireguard",
     fullBytes: mtuMin,
     overheadBytes: wireguardOverheadBytes,
-    startTurns: monitorLimits.slowPathTurnsMax,
   };
 }

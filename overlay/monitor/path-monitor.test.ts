@@ -182,7 +182,7 @@ describe("a path", () => {
     ]);
     expect(rig.run(2)).toMatchObject({ state: "working", path: { backend: "wireguard" } });
     rig.meshBytes = 0;
-    expect(rig.run(monitorLimits.slowPathTurnsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
+    expect(rig.run(newPathTurnsMax + 1)).toMatchObject({ fault: { cause: "silent" } });
   });
 
   test("ends its alarm when the other node leaves", () => {

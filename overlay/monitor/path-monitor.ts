@@ -196,7 +196,7 @@ export class PathMonitor {
     const { path, check } = target;
     const before = check.fault?.cause;
     // The mesh's probes stop while the other agent restarts.
-    check.end(check.hasWorked && path.ends ? missedTurnsMax : path.startTurns, this.#beganAtMs);
+    check.end(check.hasWorked && path.ends ? missedTurnsMax : monitorLimits.newPathTurnsMax, this.#beganAtMs);
     if (check.missedTurns === 0) target.block++;
     const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
     target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;

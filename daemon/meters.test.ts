@@ -64,10 +64,11 @@ function server(clock: MeasuredServer["clock"], poolUse: FabricBackend["poolUse"
 }
 
 test("serverMetrics() shows the catalog under Consul's names, and the addresses left per pool", async () => {
-  const use = { ...pool, size: "65534", addressesClaimed: "64" };
+  const use = { ...pool, size: "65534", addressesClaimed: "64", used: "5" };
   const metrics = await serverMetrics(server(systemClock, async () => [use] as never));
   expect(valuesOf(metrics, "consul.state.nodes")).toEqual([{ value: 4, labels: { datacenter: "dc1" } }]);
   expect(valuesOf(metrics, "heddle.pool.addresses.free")).toEqual([{ value: 65_470, labels: pool }]);
+  expect(valuesOf(metrics, "heddle.pool.addresses.used")).toEqual([{ value: 5, labels: pool }]);
 });
 
 test("while the store does not answer, the other metrics are still served", async () => {

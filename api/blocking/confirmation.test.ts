@@ -235,7 +235,7 @@ describe("without the store", () => {
   });
 });
 
-test("only the routes that describe the responding process, or serve names, skip the confirmation", async () => {
+test("only the routes that describe the responding process, diagnose outages or serve names skip the confirmation", async () => {
   const { options } = await guardedApi();
   const paths = routesOf(options).flatMap(({ path, isLocal }) =>
     isLocal ? [path.slice("/v1/".length)] : [],
@@ -247,10 +247,13 @@ test("only the routes that describe the responding process, or serve names, skip
     "coordinate/datacenters",
     "enumerate",
     "heddle/explain",
+    "heddle/flows",
     "heddle/leases",
+    "heddle/leave",
     "heddle/openapi.json",
     "heddle/purge-plan",
     "heddle/status",
+    "heddle/status/fabric",
     "heddle/trace",
     "hosts/*",
     "operator/autopilot/health",

@@ -14,7 +14,9 @@ function examplesIn(epilog: string): string[][] {
 }
 
 function withoutActions(command: Command): Command {
-  if (command.commands.length === 0) command.action(() => undefined);
+  // `server` has subcommands and also runs by itself.
+  if (command.commands.length === 0 || command.options.some(({ long }) => long === "--data-dir"))
+    command.action(() => undefined);
   command.commands.forEach(withoutActions);
   return command;
 }

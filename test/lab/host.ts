@@ -96,7 +96,7 @@ export class Host {
       ["sysctl", "net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"],
     ];
     return commands
-      .flatMap((command) => this.run(command).split("\n").map(withoutCounters))
+      .flatMap((command) => withoutRecords(this.run(command)).split("\n").map(withoutCounters))
       .filter((line) => line !== "")
       .toSorted();
   }
@@ -106,6 +106,11 @@ export class Host {
     for (const container of this.#containers) await container.dispose();
     this.#root?.dispose();
   }
+}
+
+/** Drops the elements of the nftables sets that record refused packets. */
+export function withoutRecords(ruleset: string): string {
+  return ruleset.replaceAll(/(set record_\w+ \{[^{}]*?)\s*elements = \{[^}]*\}/g, "$1");
 }
 
 /** Drops volatile values: lifetimes, timers, counters. */

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
+import { withoutRecords } from "../lab/host.ts";
 import { port, SourceLab } from "../lab/source-lab.ts";
 import { bySegment, byVxlan, sourceWalk } from "../lab/source-walk.ts";
 
@@ -104,8 +105,7 @@ describe("a ruleset that an administrator saved", () => {
   ];
   /** Sorted, because the order of tables, chains and elements depends on their history. */
   const words = () =>
-    lab.h2
-      .run(["nft", "--stateless", "list", "ruleset"])
+    withoutRecords(lab.h2.run(["nft", "--stateless", "list", "ruleset"]))
       .split(/[\s,]+/)
       .sort()
       .join(" ");

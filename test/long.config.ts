@@ -2,10 +2,16 @@
 import { defineConfig } from "vitest/config";
 import short, { files } from "../vitest.config.ts";
 
+/** Its three labs fill both cores, and it judges a promise in seconds. */
+const statusFaults = "test/long/status-faults.test.ts";
+
 export default defineConfig({
   test: {
     ...short.test,
-    projects: [{ test: { name: "long", include: files.long } }],
+    projects: [
+      { test: { name: "alone", include: [statusFaults], sequence: { groupOrder: 1 } } },
+      { test: { name: "long", include: files.long, exclude: [statusFaults], sequence: { groupOrder: 2 } } },
+    ],
     env: { HEDDLE_TEST_SUITE: "long" },
     // Many of these tests depend on real leases, elections and deadlines, so each worker has a core.
     maxWorkers: 2,

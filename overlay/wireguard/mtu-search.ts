@@ -2,8 +2,8 @@
  * Finds the largest packet that passes a path, with padded probes of a few sizes (compare RFC 8899). It does not depend on
  * ICMP, which many networks drop. Pure.
  *
- * A search lasts `proofTurns` turns, so one lost probe does not lower the result, and repeats every `mtuTurns`. If only
- * the unpadded probes were answered, the result is the smallest size.
+ * A search lasts `proofTurns` turns, so one lost probe does not lower the result, and repeats every `mtuTurns`. A narrow
+ * path loses packets, so its search repeats at once. If only the unpadded probes were answered, the result is the smallest size.
  */
 import { mtuMin } from "../underlay.ts";
 import { wireguardLimits } from "./limits.ts";
@@ -48,7 +48,7 @@ export class MtuSearch {
 
   /** Begins a turn. Returns the sizes to probe. `isUp`: the previous turn's unpadded probe was answered. */
   advance(bytesMax: number, isUp: boolean): readonly number[] {
-    if (this.#turn === mtuTurns) this.restart();
+    if (this.#turn >= (isNarrow(this.#mtu) ? proofTurns + 1 : mtuTurns)) this.restart();
     const turn = this.#turn++;
     if (turn > 0) this.#wasUp &&= isUp;
     if (turn === proofTurns && this.#largest > 0) this.#mtu = this.#largest;

@@ -104,13 +104,13 @@ describe("containers of two engines", () => {
   });
 
   longTest("get addresses of a pool that was added later, although Docker does not know it", async () => {
-    lab.createNetwork("grown", "--subnet", "10.95.0.0/30", "-o", "heddle.network=grown");
+    lab.createNetwork("grown", "--subnet", "10.85.0.0/30", "-o", "heddle.network=grown");
     const [first] = ["c1", "c2"].map((name) => lab.run(h1, "grown", name));
     expect(() => lab.run(h2, "grown", "c3")).toThrow("heddle network update grown --pool");
-    lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.96.0.0/24");
+    lab.fabric.ask(h2, "network", "update", "grown", "--pool", "10.86.0.0/24");
     await waitFor("the container to start", () => lab.docker(h2, "start", "c3"));
     const added = lab.inspect(h2, "grown", "c3");
-    expect(added.ipv4).toMatch(/^10\.96\./);
+    expect(added.ipv4).toMatch(/^10\.86\./);
     await lab.reaches(added, first?.ipv4 ?? "", h1.address);
     const { stdout } = h1.tryRun(h1.heddle("trace", "c1", added.ipv4, "--json"));
     expect(JSON.parse(stdout)).toMatchObject({ from: { container: "c1" }, to: { container: "c3" } });

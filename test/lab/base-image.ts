@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { pageSourcesFile } from "../../cli/bundle/page.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { run } from "./command.ts";
 
@@ -63,8 +64,8 @@ function librariesOf(path: string): readonly string[] {
 
 /** Copies the bundle's dependencies, the bundler and Node. */
 function copyPackages(root: string): void {
-  const sources: readonly string[] = JSON.parse(
-    readFileSync(join(projectRoot, "dist/current/sources.json"), "utf8"),
+  const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
+    JSON.parse(readFileSync(join(projectRoot, "dist/current", name), "utf8")),
   );
   const bundled = sources.flatMap((path) => /^node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []);
   const modules = realpathSync(join(projectRoot, "node_modules"));

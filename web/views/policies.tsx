@@ -15,14 +15,18 @@ function compact(value: unknown): string {
 
 function Rules({ policy: { spec }, type }: { policy: KubernetesPolicy; type: "Ingress" | "Egress" }) {
   const rules: readonly unknown[] = (type === "Ingress" ? spec.ingress : spec.egress) ?? [];
-  if (!spec.policyTypes?.includes(type)) return <span class="muted">not restricted</span>;
+  // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
+  const isRestricted = spec.policyTypes?.length
+    ? spec.policyTypes.includes(type)
+    : type === "Ingress" || rules.length > 0;
+  if (!isRestricted) return <span class="muted">not restricted</span>;
   if (rules.length === 0) return <>nothing</>;
   return <pre class="output">{rules.map(compact).join("\n")}</pre>;
 }
 
 const columns: readonly Column<KubernetesPolicy>[] = [
   { title: "Policy", cell: ({ metadata }) => <bdi>{metadata.name}</bdi> },
-  { title: "Selects", cell: ({ spec }) => <pre class="output">{compact(spec.podSelector)}</pre> },
+  { title: "Selects", cell: ({ spec }) => <pre class="output">{compact(spec.podSelector ?? {})}</pre> },
   { title: "Allows in", cell: (policy) => <Rules policy={policy} type="Ingress" />, class: "wide" },
   { title: "Allows out", cell: (policy) => <Rules policy={policy} type="Egress" /> },
 ];

@@ -100,8 +100,9 @@ function switchPort(host: Host, mtu: number): void {
 }
 
 test("every path works without an alarm, whatever the policies", async () => {
+  const allBackends = /(?=.*2 bridge)(?=.*\d direct)(?=.*2 bgp)(?=.*\d vxlan)/;
+  await names(h1, [], ({ summary }) => allBackends.test(summary));
   await allWork();
-  expect((await names(h1, [])).summary).toMatch(/(?=.*2 bridge)(?=.*\d direct)(?=.*2 bgp)(?=.*\d vxlan)/);
   expect(cluster.hosts.flatMap(alarms)).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 /**
- * Finds the nodes with which this one exchanges traffic, from conntrack. That costs packets nothing. Of a large table only
- * the start is read, which is a fair sample because its order is that of a hash.
+ * Reads conntrack to find the nodes that this node exchanges traffic with, so it adds no work to the packet path.
+ * It reads only the first entries of a large table. They are a fair sample, because the table is in hash order.
  */
 import { type Cidr, cidrFamily, cidrFromIp, cidrPrefix, familyOf } from "../../base/addr/index.ts";
 import type { TrackedConnection } from "../../kernel/index.ts";

@@ -6,7 +6,7 @@ import { printable, printableJson } from "../../base/files/index.ts";
 import { count, formatNumber } from "../../base/text/index.ts";
 import { connect } from "../connection.ts";
 import { reportError } from "../exit.ts";
-import type { RemoteOptions } from "../options.ts";
+import { type RemoteOptions, wholeNumber } from "../options.ts";
 import { print } from "../print.ts";
 
 const filters = ["from", "to", "port", "node", "network", "policy"] as const;
@@ -27,7 +27,7 @@ export async function flows(options: FlowsOptions): Promise<void> {
   const filter = filterOf(options);
   const read = (more: Record<string, string>) =>
     client.json<Flows>("GET", `/v1/heddle/flows?${new URLSearchParams({ ...filter, ...more })}`);
-  const limit = wholeNumber("--limit", options.limit, flowsShownMax);
+  const limit = String(wholeNumber("--limit", options.limit, 0, flowsShownMax));
   const recent = await read({ limit, ...(options.follow && { follow: "true" }) });
   if (options.follow) return follow(recent, (cursor) => read({ limit: `${flowsShownMax}`, cursor }), options);
   const given = filters.flatMap((name) => (name in filter ? [`--${name} ${filter[name]}`] : []));
@@ -82,19 +82,10 @@ function filterOf(options: FlowsOptions): Record<string, string> {
     throw new FabricError("CLI_USAGE", `read --${empty}: the value is empty; give one, or omit the option`);
   return {
     ...Object.fromEntries(given),
-    ...(options.port !== undefined && { port: wholeNumber("--port", options.port, 65_535) }),
+    ...(options.port !== undefined && { port: String(wholeNumber("--port", options.port, 0, 65_535)) }),
     ...(options.dropped && { verdict: "refused" }),
     ...(options.allowed && { verdict: "allowed" }),
   };
-}
-
-/** @throws CLI_USAGE */
-function wholeNumber(option: string, text: string, max: number): string {
-  if (/^\d{1,5}$/.test(text) && Number(text) <= max) return text;
-  throw new FabricError(
-    "CLI_USAGE",
-    `read ${option} ${JSON.stringify(text)}: expected a number from 0 to ${max}`,
-  );
 }
 
 const heading = ["TIME", "VERDICT", "FROM", "TO", "PORT", "NETWORK", "NODE", "COUNT", "DECIDED BY"];

@@ -2,6 +2,7 @@
  * Finds the holders of addresses. The address plan leads from an address to its node, and only that node knows the
  * container. A node that cannot be asked is reported as unobserved, never as empty.
  */
+
 import type * as z from "zod";
 import { type AddressBackend, type AddressHolder, type ContainerFilter, nodeOf } from "../../../api/index.ts";
 import { cidrContains, hostCidr, type Ip } from "../../../base/addr/index.ts";
@@ -13,7 +14,8 @@ import { isGateway } from "../../../overlay/index.ts";
 import type { NodeEntry, RegistryReads } from "../../../registry/index.ts";
 import { addressAnswer, containersAnswer } from "../../process/address-messages.ts";
 import { addressLimits } from "../../process/limits.ts";
-import { type AgentQuestions, readAs } from "./agent-questions.ts";
+import { readReport } from "../../process/status/shares.ts";
+import type { AgentQuestions } from "./agent-questions.ts";
 
 export interface AddressSources {
   readonly pools: Pick<PoolAuthority, "networks" | "poolUse">;
@@ -126,7 +128,7 @@ async function askNodes<T>(
     if (!reply)
       return { node, reason: `one request asks at most ${nodesAskedMax} nodes; ask for this node alone` };
     if ("reason" in reply) return { node, ...reply };
-    const answer = readAs(shape, reply.json);
+    const answer = readReport(shape, reply.json);
     return answer
       ? { node, answer }
       : { node, reason: "its answer has another format; install the same release" };

@@ -8,6 +8,7 @@
  *
  * Cost: none while nobody asks, and no write if this server has all the sessions.
  */
+
 import { randomUUID } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import * as z from "zod";
@@ -16,6 +17,7 @@ import { FabricError, isFabricError, messageOf } from "../../../base/errors/inde
 import type { EmptyBlocksRequest } from "../../../ipam/index.ts";
 import type { Store, StoreItem } from "../../../store/index.ts";
 import { addressLimits } from "../../process/limits.ts";
+import { readReport } from "../../process/status/shares.ts";
 
 const askedPrefix = "questions/asked/";
 const emptyBlocksKey = `${askedPrefix}empty-blocks`;
@@ -187,14 +189,5 @@ function encode(value: object): Uint8Array {
 }
 
 function decode<T>(shape: z.ZodType<T>, { value }: StoreItem): T | undefined {
-  return readAs(shape, Buffer.from(value).toString());
-}
-
-/** Returns undefined for text of another format. */
-export function readAs<T>(shape: z.ZodType<T>, json: string): T | undefined {
-  try {
-    return shape.parse(JSON.parse(json));
-  } catch {
-    return undefined;
-  }
+  return readReport(shape, Buffer.from(value).toString());
 }

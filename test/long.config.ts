@@ -1,16 +1,18 @@
 /** Configuration of `npm run test:long`: the files of `test/long`, and those that import `test/suite.ts`. */
 import { defineConfig } from "vitest/config";
 import short, { files } from "../vitest.config.ts";
+import { filesWithoutPrograms } from "./lab/programs.ts";
 
 /** Its three labs fill both cores, and it judges a promise in seconds. */
 const statusFaults = "test/long/status-faults.test.ts";
+const exclude = [statusFaults, ...filesWithoutPrograms(files.programs).keys()];
 
 export default defineConfig({
   test: {
     ...short.test,
     projects: [
       { test: { name: "alone", include: [statusFaults], sequence: { groupOrder: 1 } } },
-      { test: { name: "long", include: files.long, exclude: [statusFaults], sequence: { groupOrder: 2 } } },
+      { test: { name: "long", include: files.long, exclude, sequence: { groupOrder: 2 } } },
     ],
     env: { HEDDLE_TEST_SUITE: "long" },
     // Many of these tests depend on real leases, elections and deadlines, so each worker has a core.

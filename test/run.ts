@@ -8,10 +8,12 @@ import { once } from "node:events";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
 import { containerDebian, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
+import { describeMissing, filesWithoutPrograms, installPrograms } from "./lab/programs.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
 import { manualDebian } from "./manual/debian.ts";
 import { projectRoot } from "./rules/source-files.ts";
+import { testFiles } from "./test-files.ts";
 import { runInSandbox } from "./world.ts";
 
 async function main(): Promise<number> {
@@ -22,9 +24,15 @@ async function main(): Promise<number> {
 }
 
 async function runLong(filters: readonly string[]): Promise<number> {
+  installPrograms();
+  const leftOut = filesWithoutPrograms(testFiles().programs);
+  if (leftOut.size > 0 && process.env["HEDDLE_TEST_PROGRAMS_REQUIRED"] === "1")
+    throw new Error(describeMissing(leftOut));
   buildEarlierReleases();
   await Promise.all([minimalDebian, manualDebian, containerDebian].map(prepareDebianRoot));
-  return runVitest(["--config", "test/long.config.ts", ...filters]);
+  const status = runVitest(["--config", "test/long.config.ts", ...filters]);
+  if (leftOut.size > 0) process.stderr.write(`${describeMissing(leftOut)}\n`);
+  return status;
 }
 
 async function runShort(filters: readonly string[]): Promise<number> {

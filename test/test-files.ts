@@ -17,6 +17,8 @@ export interface TestFiles {
   readonly system: string[];
   /** The files of `test/long`, and the files that mark some of their tests with `test/suite.ts`. */
   readonly long: string[];
+  /** The files that need programs of `test/lab/programs.ts`, with the names of these. */
+  readonly programs: Map<string, readonly string[]>;
 }
 
 const root = join(import.meta.dirname, "..");
@@ -42,7 +44,7 @@ interface TestModule {
 
 export function testFiles(): TestFiles {
   const modules = new Map<string, TestModule>();
-  const files: TestFiles = { sharedUnit: [], isolatedUnit: [], system: [], long: [] };
+  const files: TestFiles = { sharedUnit: [], isolatedUnit: [], system: [], long: [], programs: new Map() };
   const paths = globSync("**/*.test.ts", { cwd: root, exclude: (name) => skippedFolders.has(name) });
   for (const path of paths.toSorted()) {
     // `npm run check` runs the rules.
@@ -50,6 +52,7 @@ export function testFiles(): TestFiles {
     const code = withTools(path, modules);
     const imports = code.flatMap((each) => each.imports);
     if (path.startsWith("test/long/") || imports.includes("test/suite.ts")) files.long.push(path);
+    if (imports.includes("test/lab/programs.ts")) files.programs.set(path, programsIn(code));
     if (path.startsWith("test/long/")) continue;
     if (path.startsWith("test/") || slowFiles.has(path) || imports.some((each) => systemImport.test(each)))
       files.system.push(path);
@@ -70,6 +73,11 @@ function withTools(path: string, cache: Map<string, TestModule>): readonly TestM
     for (const imported of module.imports.filter(isTestCode)) paths.add(imported);
   }
   return found;
+}
+
+function programsIn(code: readonly TestModule[]): string[] {
+  const calls = code.flatMap(({ text }) => text.match(/\bprograms\([^)]*\)/g) ?? []);
+  return [...new Set(calls.join("").match(/(?<=")[a-z][a-z-]*(?=")/g))].toSorted();
 }
 
 function isTestCode(path: string): boolean {

@@ -8,6 +8,7 @@ import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/ind
 import type { EngineAccess } from "../store/index.ts";
 import type { LimitSettings } from "./config/limit-settings.ts";
 import { keyValues } from "./key-values.ts";
+import type { KubernetesFlags } from "./kubernetes-options.ts";
 import type { NamingFlags } from "./naming-schemes.ts";
 
 export interface RemoteOptions {
@@ -42,7 +43,7 @@ export interface ListeningFlags extends ProcessFlags {
   readonly insecure?: boolean;
 }
 
-export interface ServerFlags extends ListeningFlags, NamingFlags {
+export interface ServerFlags extends ListeningFlags, KubernetesFlags, NamingFlags {
   readonly acl?: string;
   readonly aclInitialTokenFile?: string;
   readonly defaultPool?: readonly string[];
@@ -84,7 +85,7 @@ export interface WireguardFlags {
   readonly wireguardKeyLifetime: string;
 }
 
-export interface AgentFlags extends ListeningFlags, NamingFlags, WireguardFlags {
+export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags, WireguardFlags {
   readonly aclTokenFile?: string;
   readonly joinToken?: string;
   readonly node?: string;

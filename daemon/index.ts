@@ -13,17 +13,20 @@ export { assertMayRollBack, rollBack } from "./agent/node/rollback.ts";
 export { failingPathsMax, type PathsDetails, type ProbedNode } from "./agent/paths/paths-component.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
 export { type HostPort, parseHostPort } from "./process/host-port.ts";
+export { nodeNameInFabric } from "./process/kubernetes.ts";
 export { fabricStatusLimits, type ProcessLimits, reportLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";
 export {
   type AgentOptions,
   apiSockets,
+  type ClusterOptions,
   cniSocket,
   dockerSocket,
   type HttpsOptions,
   netavarkSocket,
   type ServerOptions,
+  type ServiceAccount,
   type WireguardOptions,
 } from "./process/options.ts";
 export { claimRole, type Role, type RunningProcess, runningProcesses } from "./process/pid-file.ts";

@@ -9,7 +9,14 @@ import { runServer } from "./server/server.ts";
 export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
     ServerOptions,
-    "store" | "grpc" | "mesosDomain" | "acl" | "aclInitialToken" | "defaultPool" | "serviceRanges"
+    | "store"
+    | "grpc"
+    | "mesosDomain"
+    | "acl"
+    | "aclInitialToken"
+    | "defaultPool"
+    | "serviceRanges"
+    | "clusters"
   >;
 
 export interface RunningUp extends RunningAgent {

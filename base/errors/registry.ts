@@ -18,6 +18,7 @@ import { filesCodes } from "./codes/files.ts";
 import { healthCodes } from "./codes/health.ts";
 import { ipamCodes } from "./codes/ipam.ts";
 import { kernelCodes } from "./codes/kernel.ts";
+import { kubernetesCodes } from "./codes/kubernetes.ts";
 import { overlayCodes } from "./codes/overlay.ts";
 import { policyCodes } from "./codes/policy.ts";
 import { registrarCodes } from "./codes/registrar.ts";
@@ -40,6 +41,7 @@ export const errorCodes = [
   ...healthCodes,
   ...ipamCodes,
   ...kernelCodes,
+  ...kubernetesCodes,
   ...overlayCodes,
   ...policyCodes,
   ...registrarCodes,

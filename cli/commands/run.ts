@@ -22,6 +22,7 @@ import { type NameServer, parseForwardZone, parseNameServer } from "../../dns/in
 import { configPath, type Reread } from "../config/configured.ts";
 import { processLimits } from "../config/limit-settings.ts";
 import { invocation } from "../invocation.ts";
+import { clustersOption, nodeClusterOption } from "../kubernetes-options.ts";
 import { type NamingFlags, namingSchemes } from "../naming-schemes.ts";
 import {
   type AgentFlags,
@@ -61,6 +62,8 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: strin
     log,
     optionsOf: (now: UpFlags) => ({
       ...agentOptions(now, log),
+      ...nodeClusterOption(now, "up"),
+      ...clustersOption(now),
       ...mesosOption(now),
       ...aclOption(now),
       ...defaultPoolOption(now),
@@ -127,6 +130,7 @@ export async function server(
       dataDir: now.dataDir,
       datacenter: now.datacenter,
       insecure: now.insecure ?? false,
+      ...clustersOption(now),
       ...mesosOption(now),
       ...aclOption(now),
       ...defaultPoolOption(now),
@@ -153,7 +157,11 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
     flags,
     reread,
     log,
-    optionsOf: (now: JoiningFlags) => ({ ...agentOptions(now, log), servers: serversOf(now) }),
+    optionsOf: (now: JoiningFlags) => ({
+      ...agentOptions(now, log),
+      ...nodeClusterOption(now, "agent"),
+      servers: serversOf(now),
+    }),
     start: startAgent,
     live: liveOfAgent,
     where: {

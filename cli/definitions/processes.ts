@@ -20,6 +20,14 @@ const defaultPool = [
   "--default-pool <cidr...>",
   "address pools of the first network in a new fabric, or none (default: ranges that this host does not use)",
 ] as const;
+const clusters = [
+  "--kubernetes <name[=kubeconfig]...>",
+  "Kubernetes clusters of this fabric; the same on every server (default kubeconfig: the pod's ServiceAccount)",
+] as const;
+const agentAccount = [
+  "--kubernetes-account <[cluster=]namespace/name...>",
+  "ServiceAccount with whose tokens the nodes of a cluster may join (default: kube-system/heddle-agent)",
+] as const;
 
 export function defineProcesses(program: Command): void {
   agentOptions(
@@ -33,6 +41,9 @@ export function defineProcesses(program: Command): void {
   )
     .option(...aclPolicy)
     .option(...aclInitialToken)
+    .option(...clusters)
+    .option(...agentAccount)
+    .option("--no-kubernetes-node", "this host is not a node of the first cluster of --kubernetes")
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
     .option(...serviceRange)
@@ -54,6 +65,8 @@ export function defineProcesses(program: Command): void {
   )
     .option(...aclPolicy)
     .option(...aclInitialToken)
+    .option(...clusters)
+    .option(...agentAccount)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
     .option(...serviceRange)
@@ -90,6 +103,15 @@ export function defineProcesses(program: Command): void {
         "--join-token <token>",
         "token for the first join, printed by `heddle token create`, or @FILE",
       ).env("HEDDLE_JOIN_TOKEN"),
+    )
+    .option(
+      "--kubernetes <name[=kubeconfig]...>",
+      "the one Kubernetes cluster of this node, in which --node is its name (default kubeconfig: the pod's ServiceAccount)",
+    )
+    .option(
+      "--kubernetes-join-token <file>",
+      "ServiceAccount token for the audience heddle, with which the node joins instead of --join-token",
+      "/var/run/secrets/heddle/token",
     )
     .action((_, command) =>
       configured<AgentFlags>(command, async (flags, reread) =>

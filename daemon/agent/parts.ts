@@ -17,6 +17,7 @@ import { flowLogPart } from "./flow-log/part.ts";
 import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
 import { httpPart } from "./http/part.ts";
+import { kubernetesPart } from "./kubernetes/part.ts";
 import { leavePart } from "./leave/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
@@ -36,6 +37,7 @@ export const agentParts: readonly AgentPart[] = [
   journalPart,
   nodePart,
   enginePart,
+  kubernetesPart,
   registrationsPart,
   wireguardKeyPart,
   // Its start waits for a server, so the parts below start with a current view where there is one.

@@ -18,6 +18,25 @@ export interface HttpsOptions {
   readonly clientCaFile?: string;
 }
 
+export interface ClusterOptions {
+  /** The name of a Kubernetes cluster in the fabric; the same on its agents and on all servers. */
+  readonly name: string;
+  /** Path of the file. If absent, the process runs in a pod and uses its ServiceAccount. */
+  readonly kubeconfig?: string | undefined;
+}
+
+export interface ServiceAccount {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+export interface NodeClusterOptions extends ClusterOptions {
+  /** The name of this node in Kubernetes. */
+  readonly node: string;
+  /** File with the ServiceAccount token with which the node joins. */
+  readonly joinTokenFile?: string | undefined;
+}
+
 export interface ProcessOptions {
   /** Directory for sockets and pid files. */
   readonly runDir: string;
@@ -54,6 +73,8 @@ export interface ServerOptions extends ProcessOptions {
   readonly serviceRanges?: readonly Cidr[];
   /** Address for agents of other hosts; agents of this host use the socket in `runDir`. */
   readonly grpc?: HostPort;
+  /** Kubernetes clusters, each with the account of its agents. */
+  readonly clusters?: readonly (ClusterOptions & { readonly account: ServiceAccount })[];
 }
 
 /** Options for DNS answers beyond Consul's. */
@@ -73,6 +94,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly servers: readonly string[];
   /** Join token from `heddle token create`, for the first connection. */
   readonly joinToken?: string;
+  /** The Kubernetes cluster of which this host is a node. */
+  readonly cluster?: NodeClusterOptions;
   readonly node?: string;
   readonly nodeMeta: Readonly<Record<string, string>>;
   readonly advertise?: string;

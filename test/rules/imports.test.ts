@@ -13,7 +13,7 @@ const layers: readonly (readonly string[])[] = [
   ["control", "host"],
   ["bgp", "dns", "overlay"],
   ["ipam", "registry"],
-  ["store", "kernel", "health", "policy"],
+  ["store", "kernel", "health", "policy", "kubernetes"],
   ["base/addr", "base/files"],
   ["base/clock", "base/errors", "base/listeners", "base/queue", "base/search", "base/text"],
 ];

@@ -5,6 +5,7 @@
 import { configurationPart } from "../../process/configuration-part.ts";
 import { httpsCertificatePart } from "../../process/status/https-part.ts";
 import { questionsPart } from "../addresses/part.ts";
+import { kubernetesPart } from "../kubernetes/part.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
@@ -26,6 +27,7 @@ export const serverParts: readonly ServerPart[] = [
   federationPart,
   questionsPart,
   backendsPart,
+  kubernetesPart,
   controlPart,
   recoveryPart,
   singletonsPart,

@@ -1,0 +1,6 @@
+/** The duties that the elected server performs for each cluster. This file is loaded only with `--kubernetes`. */
+import type { Duty, DutyContext } from "./duty.ts";
+
+export const clusterDuties: readonly ((context: DutyContext) => Duty)[] = [
+  // One duty per line.
+];

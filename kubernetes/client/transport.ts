@@ -1,0 +1,164 @@
+/**
+ * HTTPS requests to one API server. Connections are reused, and TCP keep-alive ends those whose peer has vanished. Every
+ * failure becomes a FabricError that names the fix. Redirects are not followed, so a token reaches no other host.
+ */
+import type { IncomingMessage } from "node:http";
+import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
+import { printable, tlsTrust } from "../../base/files/index.ts";
+import { formatDuration, parseJson } from "../../base/text/index.ts";
+import type { CredentialSource } from "./credentials.ts";
+import type { KubernetesLimits } from "./limits.ts";
+
+export interface ApiRequest {
+  /** Starts the message of an error, for example `list pods`. */
+  readonly action: string;
+  readonly method: string;
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+  /** For the request with its whole response. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** Idle time before the first keep-alive probe. Node then sends ten, one per second. */
+const keepAliveMs = 5000;
+/** Below the idle timeouts of load balancers, so that a connection is not closed at the moment of its reuse. */
+const idleMs = 20_000;
+const newline = 0x0a;
+
+export class Transport {
+  readonly #credentials: CredentialSource;
+  readonly #bytesMax: number;
+  readonly #requests: HttpsAgent;
+  /** Separate, because watches would occupy the connections of requests. */
+  readonly #streams = new HttpsAgent({ keepAlive: true, timeout: idleMs });
+
+  constructor(credentials: CredentialSource, limits: KubernetesLimits) {
+    this.#credentials = credentials;
+    this.#bytesMax = limits.apiResponseBytesMax;
+    this.#requests = new HttpsAgent({ keepAlive: true, timeout: idleMs, maxSockets: limits.apiRequestsMax });
+  }
+
+  /** Returns the JSON of the response. @throws every KUBERNETES_ code, FILES_READ_FAILED */
+  json(request: ApiRequest): Promise<unknown> {
+    return this.#exchange(request, this.#requests, async (response) =>
+      documentOf(request, await this.#body(request, response)),
+    );
+  }
+
+  /** Passes on the JSON of each line, and resolves at the end of the response. @throws as `json`, and the errors of `onLine` */
+  lines(request: ApiRequest, onOpen: () => void, onLine: (line: unknown) => void): Promise<void> {
+    return this.#exchange(request, this.#streams, async (response) => {
+      onOpen();
+      let parts: Buffer[] = [];
+      let bytes = 0;
+      for await (let rest of response as AsyncIterable<Buffer>) {
+        for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
+          onLine(documentOf(request, Buffer.concat([...parts, rest.subarray(0, end)])));
+          parts = [];
+          bytes = 0;
+          rest = rest.subarray(end + 1);
+        }
+        parts.push(rest);
+        bytes += rest.length;
+        this.#assertSize(request, bytes);
+      }
+    });
+  }
+
+  close(): void {
+    this.#requests.destroy();
+    this.#streams.destroy();
+  }
+
+  async #exchange<T>(
+    request: ApiRequest,
+    agent: HttpsAgent,
+    read: (response: IncomingMessage) => Promise<T>,
+  ): Promise<T> {
+    const { action, method, path, body, timeoutMs } = request;
+    const { server, serverName, authority, token, cert, key } = this.#credentials();
+    const timeout = AbortSignal.timeout(timeoutMs);
+    const options = {
+      method,
+      agent,
+      headers: {
+        Accept: "application/json",
+        "User-Agent": "heddle",
+        ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+        ...request.headers,
+      },
+      signal: AbortSignal.any([request.signal, timeout]),
+      ...tlsTrust(authority),
+      ...(cert !== undefined && { cert, key }),
+      ...(serverName !== undefined && { servername: serverName }),
+    };
+    try {
+      const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        requestHttps(server + path, options, resolve)
+          .on("socket", (socket) => socket.setKeepAlive(true, keepAliveMs))
+          .on("error", reject)
+          .end(body);
+      });
+      const { statusCode = 0 } = response;
+      if (statusCode >= 200 && statusCode < 300) return await read(response);
+      throw refusal(action, statusCode, parseJson(await this.#body(request, response)));
+    } catch (cause) {
+      if (isFabricError(cause)) throw cause;
+      const why = timeout.aborted
+        ? `did not respond within ${formatDuration(timeoutMs)}`
+        : `is unreachable (${printable(messageOf(cause) || String((cause as NodeJS.ErrnoException).code))})`;
+      throw new FabricError(
+        "KUBERNETES_UNAVAILABLE",
+        `${action}: the API server ${server} ${why}; check it and the network to it`,
+        { cause },
+      );
+    }
+  }
+
+  async #body(request: ApiRequest, response: IncomingMessage): Promise<Buffer> {
+    const parts: Buffer[] = [];
+    let bytes = 0;
+    for await (const part of response as AsyncIterable<Buffer>) {
+      bytes += part.length;
+      this.#assertSize(request, bytes);
+      parts.push(part);
+    }
+    return Buffer.concat(parts);
+  }
+
+  #assertSize({ action }: ApiRequest, bytes: number): void {
+    if (bytes > this.#bytesMax) throw unexpected(action, `more than ${this.#bytesMax} bytes`);
+  }
+}
+
+function documentOf({ action }: ApiRequest, bytes: Buffer): unknown {
+  const document = parseJson(bytes);
+  if (document === undefined) throw unexpected(action, "no JSON");
+  return document;
+}
+
+export function unexpected(action: string, what: string): FabricError {
+  return new FabricError(
+    "KUBERNETES_REQUEST_FAILED",
+    `${action}: the response has ${what}; check that the address is that of an API server`,
+  );
+}
+
+/** Returns the error for an HTTP status, or for the code of an ERROR event. `body` is a Status object, if any. */
+export function refusal(action: string, status: number, body: unknown): FabricError {
+  const { message } = (body ?? {}) as { readonly message?: unknown };
+  const reason = typeof message === "string" && message ? printable(message) : `status ${status}`;
+  const error = (code: FabricError["code"], text: string) =>
+    new FabricError(code, `${action}: ${text}`, { details: { status } });
+  if (status === 401)
+    return error("KUBERNETES_FORBIDDEN", "the API server rejects the token or certificate; replace it");
+  if (status === 403) return error("KUBERNETES_FORBIDDEN", `${reason}; grant this permission`);
+  if (status === 404) return error("KUBERNETES_NOT_FOUND", reason);
+  if (status === 409) return error("KUBERNETES_CONFLICT", reason);
+  if (status === 429 || status >= 500)
+    return error("KUBERNETES_UNAVAILABLE", `${reason}; check the API server and its etcd`);
+  return error("KUBERNETES_REQUEST_FAILED", reason);
+}

@@ -76,10 +76,9 @@ export {
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
 export {
   type FilterInput,
-  groupsOf,
-  indexGroups,
   type PolicyEndpoint,
   PolicyFilter,
+  type PortMember,
   policyTableName,
   refusingTables,
 } from "./policy/index.ts";

@@ -6,19 +6,18 @@
  * node always reach each other.
  */
 import { cidrContains, type Ip } from "../base/addr/index.ts";
-import type { Labels } from "./label-selector.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
-import { hasMembers, peerGroup, selectsNetwork } from "./peer-group.ts";
+import { hasMembers, type PeerCandidate, peerGroup, selectsPeer } from "./peer-group.ts";
+import { type PodPort, scopeOf } from "./pod.ts";
 
 /** One end of a connection. Without a network it is outside of the fabric. */
-export interface PolicyEnd {
+export interface PolicyEnd extends PeerCandidate {
   readonly ip: Ip;
-  readonly network?: string;
-  readonly networkLabels?: Labels | undefined;
-  readonly labels?: Labels;
   /** Ids of the peer groups to which an endpoint of another node belongs, in place of its labels. */
   readonly groups?: ReadonlySet<string>;
+  /** Named ports of a pod of another node, in place of `pod`. */
+  readonly namedPorts?: readonly PodPort[];
 }
 
 export interface PolicyConnection {
@@ -35,7 +34,7 @@ export type PolicyDecision =
   | { readonly kind: "open" }
   /** The first rule that allows it, counted from 0 in the policy's `ingress` or `egress`. */
   | { readonly kind: "allowed"; readonly policy: NetworkPolicy; readonly rule: number }
-  /** The policies that select this end, none of which allows it. */
+  /** The policies that select this end, none of which allows it. Empty for a pod that is not known yet. */
   | { readonly kind: "refused"; readonly policies: readonly NetworkPolicy[] };
 
 export function allows(policies: readonly NetworkPolicy[], connection: PolicyConnection): boolean {
@@ -60,12 +59,8 @@ export function decide(
   const { from, to } = connection;
   if (from.ip === to.ip) return { kind: "open" };
   const [own, peer] = direction === "egress" ? [from, to] : [to, from];
-  const selecting = policies.filter(
-    (policy) =>
-      policy[direction] !== undefined &&
-      policy.network === own.network &&
-      matchesLabels(policy.endpoints, own.labels ?? {}),
-  );
+  if (own.pod === "unknown") return { kind: "refused", policies: [] };
+  const selecting = policies.filter((policy) => policy[direction] !== undefined && selects(policy, own));
   if (selecting.length === 0) return { kind: "open" };
   for (const policy of selecting) {
     const rules = policy[direction] ?? [];
@@ -75,30 +70,40 @@ export function decide(
   return { kind: "refused", policies: selecting };
 }
 
+/** Whether the policy applies to an endpoint: as a container of its network, or as a pod of its namespace. */
+export function selects(policy: NetworkPolicy, { network, labels = {}, pod }: PeerCandidate): boolean {
+  if (policy.network === network) return matchesLabels(policy.endpoints, labels);
+  return (
+    typeof pod === "object" && policy.network === scopeOf(pod) && matchesLabels(policy.endpoints, pod.labels)
+  );
+}
+
 function ruleAllows(
   network: string,
   { peers, ports }: PolicyRule,
   peer: PolicyEnd,
-  { protocol, port }: PolicyConnection,
+  connection: PolicyConnection,
 ): boolean {
   return (
     (peers.length === 0 || peers.some((each) => isPeer(network, each, peer))) &&
-    (ports.length === 0 ||
-      ports.some((range) => range.protocol === protocol && range.first <= port && port <= range.last))
+    (ports.length === 0 || ports.some((each) => isPort(each, connection)))
   );
 }
 
-function isPeer(
-  ownNetwork: string,
-  peer: PolicyPeer,
-  { ip, network, networkLabels, labels = {}, groups }: PolicyEnd,
-): boolean {
+function isPeer(ownNetwork: string, peer: PolicyPeer, end: PolicyEnd): boolean {
+  const { ip, groups } = end;
   if (peer.kind === "block")
     return cidrContains(peer.cidr, ip) && !peer.except.some((block) => cidrContains(block, ip));
   if (groups && hasMembers(peer)) return groups.has(peerGroup(ownNetwork, peer).id);
-  if (network === undefined) return false;
-  return (
-    selectsNetwork(ownNetwork, peer, { name: network, labels: networkLabels }) &&
-    matchesLabels(peer.endpoints, labels)
+  return selectsPeer(ownNetwork, peer, end);
+}
+
+/** A name is always that of the destination's port, in both directions. */
+function isPort(allowed: PolicyRule["ports"][number], { to, protocol, port }: PolicyConnection): boolean {
+  if (allowed.protocol !== protocol) return false;
+  if (!("name" in allowed)) return allowed.first <= port && port <= allowed.last;
+  const { namedPorts = [] } = typeof to.pod === "object" ? to.pod : to;
+  return namedPorts.some(
+    (each) => each.name === allowed.name && each.protocol === protocol && each.port === port,
   );
 }

@@ -5,6 +5,7 @@ import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import type { LabelRequirement, LabelSelector } from "./label-selector.ts";
 import {
   allPorts,
+  type NamedPort,
   type NetworkPolicy,
   networkNameLabel,
   type PolicyPeer,
@@ -12,6 +13,7 @@ import {
   type PortRange,
 } from "./network-policy.ts";
 import { selectsNodes } from "./peer-group.ts";
+import { clusterLabel, parseScope } from "./pod.ts";
 
 export interface PolicyWords {
   readonly selects: string;
@@ -29,8 +31,11 @@ export function policyWords({ network, endpoints, ingress, egress }: NetworkPoli
       return `allows ${ports.map(portWords).join(", ") || "all traffic"} ${preposition} ${whom || "anywhere"}`;
     });
   };
+  const home = parseScope(network);
   return {
-    selects: peerWords(network, { kind: "endpoints", endpoints }),
+    selects: home
+      ? `${selected("pods", endpoints)} in namespace ${home.namespace} of cluster ${home.cluster}`
+      : peerWords(network, { kind: "endpoints", endpoints }),
     ingress: sentences(ingress, "from"),
     egress: sentences(egress, "to"),
   };
@@ -48,14 +53,23 @@ export function policyYaml(policy: KubernetesPolicy): string {
 function peerWords(network: string, peer: PolicyPeer): string {
   if (peer.kind === "block")
     return `${peer.cidr}${peer.except.length > 0 ? ` except ${peer.except.join(", ")}` : ""}`;
+  if (peer.kind === "pods")
+    return `${selected("pods", peer.endpoints)} in ${namespaceWords(peer.namespaces)}`;
   if (selectsNodes(peer)) return selected("nodes", peer.endpoints);
-  return `${selected("containers", peer.endpoints)} in ${peer.networks ? networkWords(peer.networks) : `network ${network}`}`;
+  return `${selected("containers", peer.endpoints)} in ${peer.networks ? named("network", networkNameLabel, peer.networks) : `network ${network}`}`;
 }
 
-function networkWords(selector: LabelSelector): string {
+function namespaceWords(selector: LabelSelector): string {
+  const clusters = selector.filter(({ key, operator }) => key === clusterLabel && operator !== "Exists");
+  const namespaces = selector.filter(({ key }) => key !== clusterLabel);
+  return `${named("namespace", networkNameLabel, namespaces)} of ${named("cluster", clusterLabel, clusters)}`;
+}
+
+/** Uses the names if the selector is only a list of them. */
+function named(noun: string, nameLabel: string, selector: LabelSelector): string {
   const [only] = selector;
-  const isByName = selector.length === 1 && only?.key === networkNameLabel && only.operator === "In";
-  return isByName ? `network ${only.values.join(" or ")}` : selected("networks", selector);
+  const isByName = selector.length === 1 && only?.key === nameLabel && only.operator === "In";
+  return isByName ? `${noun} ${only.values.join(" or ")}` : selected(`${noun}s`, selector);
 }
 
 function selected(nouns: string, selector: LabelSelector): string {
@@ -67,8 +81,10 @@ function requirementWords({ key, operator, values }: LabelRequirement): string {
   return `${preposition} ${values.length === 0 ? `label ${key}` : `${key}=${values.join("|")}`}`;
 }
 
-function portWords({ protocol, first, last }: PortRange): string {
-  const name = protocol.toUpperCase();
+function portWords(port: PortRange | NamedPort): string {
+  const name = port.protocol.toUpperCase();
+  if ("name" in port) return `the pod's ${name} port "${port.name}"`;
+  const { first, last } = port;
   if (first === allPorts.first && last === allPorts.last) return `all ${name} ports`;
   return `${name} ${first === last ? first : `${first}-${last}`}`;
 }

@@ -2,9 +2,11 @@
  * Network policies: their model, their Kubernetes form, and the reference implementation of their meaning.
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
-export { allows, decide, type PolicyEnd } from "./allows.ts";
+export { allows, decide, type PolicyEnd, selects } from "./allows.ts";
+export { GroupIndex } from "./group-index.ts";
 export {
   assertNetworksExist,
+  assertNotOfCluster,
   defaultPolicyNetwork,
   type KubernetesPolicy,
   plainPolicy,
@@ -23,6 +25,7 @@ export { isLabelKey, isLabelValue, labelSyntax } from "./label-syntax.ts";
 export {
   allPorts,
   type LabelledNetwork,
+  type NamedPort,
   type NetworkPolicy,
   networkNameLabel,
   nodeLabels,
@@ -33,18 +36,38 @@ export {
   type PortRange,
 } from "./network-policy.ts";
 export {
+  egressPortsOf,
   hasMembers,
   hasNodePeer,
-  isGroupMember,
   isGroupNetwork,
   type PeerGroup,
   peerGroup,
   peerGroupsOf,
+  portGroupId,
   selectsNetwork,
   selectsNodes,
+  spansKinds,
 } from "./peer-group.ts";
+export {
+  clusterLabel,
+  defaultPodNetwork,
+  isOfCluster,
+  type Pod,
+  type PodPort,
+  parseScope,
+  scopeOf,
+} from "./pod.ts";
 export { policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
+export {
+  closingSpec,
+  type ListedPolicy,
+  listedPolicy,
+  listedPolicyShape,
+  readSpec,
+  readStoredPolicy,
+  storedPolicy,
+} from "./stored-policy.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");

@@ -14,15 +14,20 @@ import {
   parseIpWithPrefix,
 } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
-import { type LabelSelector, labelSelector } from "./label-selector.ts";
+import { type LabelSelector, labelSelector, requiresLabel } from "./label-selector.ts";
 import {
   allPorts,
   type LabelledNetwork,
+  type NamedPort,
   type NetworkPolicy,
+  networkNameLabel,
+  nodesLabel,
   type PolicyPeer,
   type PolicyProtocol,
   type PolicyRule,
+  type PortRange,
 } from "./network-policy.ts";
+import { type ClusterNamespace, clusterLabel, networkLabel, parseScope } from "./pod.ts";
 
 const text = z.string({
   error: ({ input }) =>
@@ -83,27 +88,38 @@ const peer = z
 
 const portNumber = z
   .number({
-    error: ({ code, input }) => {
-      if (code !== "invalid_type") return undefined;
-      const isQuoted = typeof input === "string" && /^\s*\d+\s*$/.test(input);
-      return `expected a number; ${isQuoted ? "remove the quotes" : "containers have no named ports here"}`;
-    },
+    error: ({ code, input }) =>
+      code === "invalid_type"
+        ? `expected a number${isQuotedNumber(input) ? "; remove the quotes" : ""}`
+        : undefined,
   })
   .int()
   .min(1)
   .max(65_535);
 
+/** RFC 6335 section 5.1, in lower case. */
+const portName = /^(?=.{1,15}$)(?=.*[a-z])[a-z0-9]+(-[a-z0-9]+)*$/;
+
 const port = z
   .strictObject({
     protocol: z.enum(["TCP", "UDP", "SCTP"]).optional(),
-    port: portNumber.optional(),
+    port: z.union([portNumber, z.string()], "expected a number from 1 to 65535, or a name").optional(),
     endPort: portNumber.optional(),
   })
   .superRefine(({ port: first, endPort: last }, context) => {
-    if (last === undefined || (first !== undefined && last >= first)) return;
-    const message = first === undefined ? "endPort needs port" : `must not be below port ${first}`;
-    context.addIssue({ code: "custom", message, path: ["endPort"] });
+    const refuse = (field: string, message: string) =>
+      context.addIssue({ code: "custom", message, path: [field] });
+    if (isQuotedNumber(first)) refuse("port", "expected a number; remove the quotes");
+    else if (typeof first === "string" && !portName.test(first))
+      refuse("port", "expected a number, or a name of up to 15 lower-case letters, digits and hyphens");
+    if (last === undefined) return;
+    if (typeof first !== "number") refuse("endPort", "endPort needs port, as a number");
+    else if (last < first) refuse("endPort", `must not be below port ${first}`);
   });
+
+function isQuotedNumber(value: unknown): boolean {
+  return typeof value === "string" && /^\s*\d+\s*$/.test(value);
+}
 
 const ingressRule = z.strictObject({ from: z.array(peer).optional(), ports: z.array(port).optional() });
 const egressRule = z.strictObject({ to: z.array(peer).optional(), ports: z.array(port).optional() });
@@ -121,6 +137,9 @@ export const policyKind = "NetworkPolicy";
 /** Maximum size of a stored policy. */
 export const policyBytesMax = 64 * 1024;
 
+/** `CLUSTER:NAMESPACE`, each a DNS label. */
+const scopeCharsMax = 127;
+
 /** The status, and the other fields of Kubernetes' ObjectMeta; they have no effect here. */
 const ignored = z.unknown().optional();
 
@@ -129,7 +148,7 @@ export const policyShape = z.strictObject({
   kind: z.literal(policyKind),
   metadata: z.strictObject({
     name: objectName,
-    namespace: z.string().max(63).optional(),
+    namespace: z.string().max(scopeCharsMax).optional(),
     annotations: ignored,
     clusterName: ignored,
     creationTimestamp: ignored,
@@ -186,7 +205,20 @@ export function plainPolicy(
   };
 }
 
-/** A misspelt network would leave open what the policy closes. @throws IPAM_NETWORK_NOT_FOUND */
+/** Refuses to change a policy that Kubernetes owns. @throws POLICY_READ_ONLY */
+export function assertNotOfCluster(action: "apply" | "remove", scope: string, name: string): void {
+  const origin = parseScope(scope);
+  if (!origin) return;
+  const { cluster, namespace } = origin;
+  const command = `kubectl --namespace ${namespace} ${action === "apply" ? "edit" : "delete"} networkpolicy ${name}`;
+  throw new FabricError(
+    "POLICY_READ_ONLY",
+    `${action} policy ${scope}/${name}: it belongs to Kubernetes cluster ${cluster}; run \`${command}\` there`,
+    { details: { cluster, namespace } },
+  );
+}
+
+/** A misspelt network would leave open what the policy closes. @throws IPAM_NETWORK_NOT_FOUND, POLICY_READ_ONLY */
 export function assertNetworksExist(
   policies: readonly KubernetesPolicy[],
   networks: readonly LabelledNetwork[],
@@ -194,6 +226,7 @@ export function assertNetworksExist(
   const names = new Set(networks.map(({ name }) => name));
   for (const { metadata } of policies) {
     const network = metadata.namespace || defaultPolicyNetwork;
+    assertNotOfCluster("apply", network, metadata.name);
     if (names.has(network)) continue;
     throw new FabricError(
       "IPAM_NETWORK_NOT_FOUND",
@@ -207,26 +240,38 @@ export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {
   const { podSelector, policyTypes = [], ingress = [], egress = [] } = spec;
   // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
   const types = policyTypes.length > 0 ? policyTypes : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
+  const network = metadata.namespace || defaultPolicyNetwork;
+  const home = parseScope(network);
+  const ruleOf = (peers: readonly WrittenPeer[] = [], ports: readonly WrittenPort[] = []): PolicyRule => ({
+    peers: peers.map((each) => peerOf(each, home)),
+    ports: ports.map(portOf),
+  });
   return {
     name: metadata.name,
-    network: metadata.namespace || defaultPolicyNetwork,
+    network,
     endpoints: selectorOf(podSelector),
     ...(types.includes("Ingress") && { ingress: ingress.map(({ from, ports }) => ruleOf(from, ports)) }),
     ...(types.includes("Egress") && { egress: egress.map(({ to, ports }) => ruleOf(to, ports)) }),
   };
 }
 
-function ruleOf(peers: readonly z.output<typeof peer>[] = [], ports: readonly z.output<typeof port>[] = []) {
-  return {
-    peers: peers.map(peerOf),
-    ports: ports.map(({ protocol = "TCP", port: first, endPort: last = first }) => ({
-      protocol: protocol.toLowerCase() as PolicyProtocol,
-      ...(first === undefined || last === undefined ? allPorts : { first, last }),
-    })),
-  } satisfies PolicyRule;
+type WrittenPeer = z.output<typeof peer>;
+type WrittenPort = z.output<typeof port>;
+
+function portOf({ protocol: written = "TCP", port: first, endPort }: WrittenPort): PortRange | NamedPort {
+  const protocol = written.toLowerCase() as PolicyProtocol;
+  if (typeof first === "string") return { protocol, name: first };
+  return { protocol, ...(first === undefined ? allPorts : { first, last: endPort ?? first }) };
 }
 
-function peerOf({ podSelector, namespaceSelector, ipBlock: block }: z.output<typeof peer>): PolicyPeer {
+/**
+ * A peer is of the policy's own kind, containers or pods of the same cluster, unless its `namespaceSelector` requires one
+ * of Heddle's labels. `home` is the namespace of a policy of Kubernetes.
+ */
+function peerOf(
+  { podSelector, namespaceSelector, ipBlock: block }: WrittenPeer,
+  home: ClusterNamespace | undefined,
+): PolicyPeer {
   const whole = block && blockOf(block.cidr);
   if (whole)
     return {
@@ -234,10 +279,24 @@ function peerOf({ podSelector, namespaceSelector, ipBlock: block }: z.output<typ
       cidr: whole,
       except: (block.except ?? []).flatMap((each) => blockOf(each) ?? []),
     };
+  const endpoints = selectorOf(podSelector);
+  const namespaces = selectorOf(namespaceSelector);
+  if (requiresLabel(namespaces, clusterLabel)) return { kind: "pods", namespaces, endpoints };
+  if (!home) return { kind: "endpoints", ...(namespaceSelector && { networks: namespaces }), endpoints };
+  if (requiresLabel(namespaces, networkLabel) || requiresLabel(namespaces, nodesLabel)) {
+    const networks = namespaces.map((each) =>
+      each.key === networkLabel ? { ...each, key: networkNameLabel } : each,
+    );
+    return { kind: "endpoints", networks: labelSelector(networks), endpoints };
+  }
+  const own = {
+    [clusterLabel]: home.cluster,
+    ...(!namespaceSelector && { [networkNameLabel]: home.namespace }),
+  };
   return {
-    kind: "endpoints",
-    ...(namespaceSelector && { networks: selectorOf(namespaceSelector) }),
-    endpoints: selectorOf(podSelector),
+    kind: "pods",
+    namespaces: labelSelector([...namespaces, ...selectorOf({ matchLabels: own })]),
+    endpoints,
   };
 }
 

@@ -20,6 +20,11 @@ export function matchesLabels(selector: LabelSelector, labels: Labels): boolean 
   return selector.every((requirement) => holds(requirement, labels));
 }
 
+/** Whether the selector matches nothing that lacks this label. */
+export function requiresLabel(selector: LabelSelector, label: string): boolean {
+  return selector.some(({ key, operator }) => key === label && (operator === "In" || operator === "Exists"));
+}
+
 function holds({ key, operator, values }: LabelRequirement, labels: Labels): boolean {
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
   switch (operator) {

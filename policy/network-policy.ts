@@ -1,6 +1,6 @@
 /**
  * The model of network policies: who is selected, and which peers and ports a rule allows. The meaning is that of
- * Kubernetes' NetworkPolicy, with networks in the place of namespaces:
+ * Kubernetes' NetworkPolicy. The scope of a policy is a network, or a namespace of a cluster (see pod.ts).
  *
  * - An endpoint that no policy selects for a direction is open in that direction.
  * - A selected endpoint is closed but for what one of its policies allows. Policies only add.
@@ -22,6 +22,12 @@ export interface PortRange {
   readonly last: number;
 }
 
+/** The port that the destination pod declares under this name. Other endpoints have no named ports. */
+export interface NamedPort {
+  readonly protocol: PolicyProtocol;
+  readonly name: string;
+}
+
 export type PolicyPeer =
   /** Addresses of a block, except those in other blocks inside it. */
   | { readonly kind: "block"; readonly cidr: Cidr; readonly except: readonly Cidr[] }
@@ -30,18 +36,20 @@ export type PolicyPeer =
       /** Selects networks; absent: the policy's own network. */
       readonly networks?: LabelSelector;
       readonly endpoints: LabelSelector;
-    };
+    }
+  /** Pods, by their labels in Kubernetes. `namespaces` always has a requirement for the cluster. */
+  | { readonly kind: "pods"; readonly namespaces: LabelSelector; readonly endpoints: LabelSelector };
 
 export interface PolicyRule {
   /** Empty: everybody. */
   readonly peers: readonly PolicyPeer[];
   /** Empty: every protocol and port. */
-  readonly ports: readonly PortRange[];
+  readonly ports: readonly (PortRange | NamedPort)[];
 }
 
 export interface NetworkPolicy {
   readonly name: string;
-  /** The network whose endpoints it can select. */
+  /** Its scope: the network whose endpoints it can select, or `CLUSTER:NAMESPACE` for the pods of a namespace. */
   readonly network: string;
   readonly endpoints: LabelSelector;
   /** Rules for connections to the selected endpoints; absent: this policy does not restrict them. */

@@ -1,46 +1,66 @@
 /**
  * A peer group is what one entry of a policy selects by labels. Its id is the same for the same selection in any policy
  * and on every node. So nodes exchange who belongs to a group, and never the labels.
+ *
+ * A port group is all pods that have a port of one name and protocol. Its members are pairs of address and number.
  */
 import { hash } from "node:crypto";
-import { type Labels, matchesLabels } from "./label-selector.ts";
+import { type Labels, matchesLabels, requiresLabel } from "./label-selector.ts";
 import {
   type LabelledNetwork,
+  type NamedPort,
   type NetworkPolicy,
   networkLabels,
   nodesLabel,
   nodesNetwork,
   type PolicyPeer,
 } from "./network-policy.ts";
+import { isOfCluster, namespaceLabelsOf, type Pod } from "./pod.ts";
 
-type EndpointsPeer = Extract<PolicyPeer, { kind: "endpoints" }>;
+type SelectorPeer = Exclude<PolicyPeer, { kind: "block" }>;
 
 export interface PeerGroup {
   /** 16 hex digits. */
   readonly id: string;
-  /** Network of the policy; undefined when the entry selects networks itself. */
+  /** Network of the policy; undefined when the entry selects networks or namespaces itself. */
   readonly network: string | undefined;
-  readonly peer: EndpointsPeer;
+  readonly peer: SelectorPeer;
 }
 
-export function peerGroup(policyNetwork: string, peer: EndpointsPeer): PeerGroup {
+/** An endpoint or a node, as selectors see it. */
+export interface PeerCandidate {
+  readonly network?: string | undefined;
+  readonly networkLabels?: Labels | undefined;
+  readonly labels?: Labels | undefined;
+  /** "unknown": a pod that is closed, because its labels or its cluster's policies are not known yet. */
+  readonly pod?: Pod | "unknown" | undefined;
+}
+
+export function peerGroup(policyNetwork: string, peer: SelectorPeer): PeerGroup {
+  if (peer.kind === "pods")
+    return { id: idOf({ namespaces: peer.namespaces, pods: peer.endpoints }), network: undefined, peer };
   const network = peer.networks ? undefined : policyNetwork;
-  const text = JSON.stringify([network ?? "", peer.networks ?? "", peer.endpoints]);
-  return { id: hash("sha256", text).slice(0, 16), network, peer };
+  return { id: idOf([network ?? "", peer.networks ?? "", peer.endpoints]), network, peer };
 }
 
-const knownGroups = new WeakMap<NetworkPolicy, readonly PeerGroup[]>();
+export function portGroupId({ name, protocol }: NamedPort): string {
+  return idOf({ port: name, protocol });
+}
 
-export function selectsNodes({ networks = [] }: EndpointsPeer): boolean {
-  return networks.some(
-    ({ key, operator }) => key === nodesLabel && (operator === "In" || operator === "Exists"),
-  );
+function idOf(selection: object): string {
+  return hash("sha256", JSON.stringify(selection)).slice(0, 16);
+}
+
+export function selectsNodes(peer: SelectorPeer): boolean {
+  return peer.kind === "endpoints" && requiresLabel(peer.networks ?? [], nodesLabel);
 }
 
 /** Whether the members must be listed. Otherwise the peer is whole networks, which are known by their pools. */
-export function hasMembers(peer: EndpointsPeer): boolean {
-  return peer.endpoints.length > 0 || selectsNodes(peer);
+export function hasMembers(peer: SelectorPeer): boolean {
+  return peer.kind === "pods" || peer.endpoints.length > 0 || selectsNodes(peer);
 }
+
+const knownGroups = new WeakMap<NetworkPolicy, readonly PeerGroup[]>();
 
 /** The groups of a policy whose members must be listed. */
 export function peerGroupsOf(policy: NetworkPolicy): readonly PeerGroup[] {
@@ -51,25 +71,50 @@ export function peerGroupsOf(policy: NetworkPolicy): readonly PeerGroup[] {
 
 function groupsOf({ network, ingress = [], egress = [] }: NetworkPolicy): readonly PeerGroup[] {
   return [...ingress, ...egress].flatMap(({ peers }) =>
-    peers.flatMap((peer) =>
-      peer.kind === "endpoints" && hasMembers(peer) ? [peerGroup(network, peer)] : [],
-    ),
+    peers.flatMap((peer) => (peer.kind !== "block" && hasMembers(peer) ? [peerGroup(network, peer)] : [])),
   );
 }
 
-export function isGroupMember(group: PeerGroup, of: LabelledNetwork, labels: Labels): boolean {
-  return isGroupNetwork(group, of) && matchesLabels(group.peer.endpoints, labels);
+/** The named ports whose numbers the node of a source must get from the nodes of its destinations. */
+export function egressPortsOf({ egress = [] }: NetworkPolicy): readonly NamedPort[] {
+  return egress.flatMap(({ ports }) => ports.filter((port) => "name" in port));
+}
+
+/** Whether a peer of a policy in `ownNetwork` selects this endpoint. */
+export function selectsPeer(ownNetwork: string, peer: SelectorPeer, candidate: PeerCandidate): boolean {
+  const { network: name, networkLabels: ofNetwork, labels = {}, pod } = candidate;
+  if (peer.kind === "pods")
+    return (
+      typeof pod === "object" &&
+      matchesLabels(peer.namespaces, namespaceLabelsOf(pod)) &&
+      matchesLabels(peer.endpoints, pod.labels)
+    );
+  return (
+    name !== undefined &&
+    selectsNetwork(ownNetwork, peer, { name, labels: ofNetwork }) &&
+    matchesLabels(peer.endpoints, labels)
+  );
 }
 
 /** Whether the group can have members in this network. */
 export function isGroupNetwork({ network = "", peer }: PeerGroup, of: LabelledNetwork): boolean {
-  return selectsNetwork(network, peer, of);
+  return peer.kind === "pods" || selectsNetwork(network, peer, of);
 }
 
 /** Whether a peer of a policy in `ownNetwork` selects this network. */
-export function selectsNetwork(ownNetwork: string, peer: EndpointsPeer, network: LabelledNetwork): boolean {
+export function selectsNetwork(
+  ownNetwork: string,
+  peer: Extract<PolicyPeer, { kind: "endpoints" }>,
+  network: LabelledNetwork,
+): boolean {
   if (network.name === nodesNetwork.name && !selectsNodes(peer)) return false;
   return peer.networks ? matchesLabels(peer.networks, networkLabels(network)) : network.name === ownNetwork;
+}
+
+/** Whether a policy of a network selects pods as peers, or one of Kubernetes selects containers or nodes by labels. */
+export function spansKinds(policy: NetworkPolicy): boolean {
+  const other = isOfCluster(policy) ? "endpoints" : "pods";
+  return peerGroupsOf(policy).some(({ peer }) => peer.kind === other);
 }
 
 /** Whether a rule of the policy has nodes as its peer. */

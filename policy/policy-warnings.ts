@@ -2,7 +2,7 @@
  * Finds the parts of a valid policy that cannot mean what they say. They are warnings and no errors: a network may get its
  * label later, and Docker's labels may contain any text.
  */
-import { type KubernetesPolicy, policyOf } from "./kubernetes-form.ts";
+import { policyOf } from "./kubernetes-form.ts";
 import { type LabelRequirement, type LabelSelector, matchesLabels } from "./label-selector.ts";
 import { isLabelKey, isLabelValue } from "./label-syntax.ts";
 import {
@@ -13,8 +13,11 @@ import {
   nodesLabel,
   nodesNetwork,
   type PolicyPeer,
+  type PolicyRule,
 } from "./network-policy.ts";
 import { selectsNetwork, selectsNodes } from "./peer-group.ts";
+import { defaultPodNetwork, isOfCluster, networkLabel } from "./pod.ts";
+import type { ListedPolicy } from "./stored-policy.ts";
 
 interface KnownNetwork extends LabelledNetwork {
   /** Its `--policy`. */
@@ -22,13 +25,15 @@ interface KnownNetwork extends LabelledNetwork {
 }
 
 /** Returns one sentence per finding, each with the policy's name, the place and the fix. */
-export function policyWarnings(
-  written: KubernetesPolicy,
-  networks: readonly KnownNetwork[],
-): readonly string[] {
+export function policyWarnings(written: ListedPolicy, networks: readonly KnownNetwork[]): readonly string[] {
   const policy = policyOf(written);
   const at = (place: string, warnings: readonly string[]) =>
     warnings.map((warning) => `policy ${policy.network}/${policy.name}, ${place}: ${warning}`);
+  const problem = written.origin?.problem;
+  if (problem !== undefined)
+    return [
+      `policy ${policy.network}/${policy.name} is unreadable (${problem}), so it allows nothing; correct it with kubectl`,
+    ];
   const found = at("spec.podSelector", containerWarnings(policy.endpoints));
   for (const [direction, type] of [
     ["ingress", "Ingress"],
@@ -36,20 +41,53 @@ export function policyWarnings(
   ] as const) {
     if (!policy[direction] && written.spec[direction]?.length)
       found.push(...at(`spec.${direction}`, [`the rules have no effect; add ${type} to policyTypes`]));
-    for (const [i, { peers }] of (policy[direction] ?? []).entries())
-      for (const peer of peers)
-        found.push(...at(`${direction} rule ${i + 1}`, peerWarnings(policy, peer, networks)));
+    for (const [i, rule] of (policy[direction] ?? []).entries()) {
+      const ofPeers = rule.peers.flatMap((peer) => peerWarnings(policy, peer, networks));
+      found.push(...at(`${direction} rule ${i + 1}`, [...ofPeers, ...portWarnings(policy, direction, rule)]));
+    }
   }
   return [...new Set(found)];
 }
 
 function peerWarnings(policy: NetworkPolicy, peer: PolicyPeer, networks: readonly KnownNetwork[]): string[] {
   if (peer.kind === "block") return [];
+  if (peer.kind === "pods")
+    return [
+      ...(isOfCluster(policy) ? [] : isolationWarnings(policy.network, networks)),
+      ...containerWarnings(peer.endpoints),
+    ];
   if (selectsNodes(peer) && !selectsNetwork(policy.network, peer, nodesNetwork))
     return [`namespaceSelector selects no node; write only ${nodesLabel}: "true" in it`];
+  if (peer.networks?.some(({ key }) => key === networkLabel) && !isOfCluster(policy))
+    return [`${networkLabel} names a network only in Kubernetes; write ${networkNameLabel} here`];
+  const own = isOfCluster(policy) ? defaultPodNetwork : policy.network;
   const ofNetworks =
-    peer.networks && !selectsNodes(peer) ? networkWarnings(policy.network, peer.networks, networks) : [];
+    peer.networks && !selectsNodes(peer) ? networkWarnings(own, peer.networks, networks) : [];
   return [...ofNetworks, ...containerWarnings(peer.endpoints)];
+}
+
+/** Warns of a named port unless the destination is a pod. */
+function portWarnings(
+  policy: NetworkPolicy,
+  direction: "ingress" | "egress",
+  { peers, ports }: PolicyRule,
+): string[] {
+  const kinds = new Set(direction === "egress" ? peers.map(({ kind }) => kind) : []);
+  const hasPods = isOfCluster(policy) || policy.network === defaultPodNetwork;
+  if (kinds.has("pods") || (hasPods && !kinds.has("endpoints"))) return [];
+  return ports.flatMap((port) =>
+    "name" in port
+      ? [
+          `only pods have named ports, so port ${quote(port.name)} allows no connection to a container; write its number`,
+        ]
+      : [],
+  );
+}
+
+/** Warns if the isolation of networks keeps a network's containers and the pods apart. */
+function isolationWarnings(own: string, networks: readonly KnownNetwork[]): string[] {
+  const pods = networks.filter(({ name }) => name === defaultPodNetwork);
+  return pods.length > 0 ? closedNetworkWarnings(own, pods, networks) : [];
 }
 
 /** Labels of containers stay on their nodes, so only the selector itself can be judged. */
@@ -99,6 +137,14 @@ function networkWarnings(own: string, selector: LabelSelector, networks: readonl
   const selected = networks.filter((_, i) => matchesLabels(selector, labels[i] ?? {}));
   if (selected.length === 0)
     return ["namespaceSelector selects no network; compare it with `heddle network ls`"];
+  return closedNetworkWarnings(own, selected, networks);
+}
+
+function closedNetworkWarnings(
+  own: string,
+  selected: readonly KnownNetwork[],
+  networks: readonly KnownNetwork[],
+): string[] {
   if (selected.some(({ name }) => name === own)) return [];
   const isOpen = ({ policy }: KnownNetwork) => policy === "open";
   const closed =

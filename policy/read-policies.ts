@@ -6,14 +6,9 @@ import * as yaml from "yaml";
 import { FabricError } from "../base/errors/index.ts";
 import { checkBounded, parseYaml } from "../base/files/index.ts";
 import { explainIssue, hiddenCause, offsetOf } from "./explain-mistake.ts";
-import {
-  type KubernetesPolicy,
-  plainPolicy,
-  policyBytesMax,
-  policyShape,
-  withoutNulls,
-} from "./kubernetes-form.ts";
+import { type KubernetesPolicy, plainPolicy, policyBytesMax, withoutNulls } from "./kubernetes-form.ts";
 import { manifestObjects, mayHoldPolicy, type Path } from "./manifest-objects.ts";
+import { listedPolicyShape } from "./stored-policy.ts";
 
 export interface ManifestFile {
   readonly name: string;
@@ -75,7 +70,7 @@ class ManifestReader {
             `${place}: ${object.title} is not enforced; rewrite it as Kubernetes' NetworkPolicy`,
           );
         } else {
-          const { data, issues: [issue] = [] } = checkBounded(policyShape, object.value);
+          const { data, issues: [issue] = [] } = checkBounded(listedPolicyShape, object.value);
           if (issue) {
             const [where, why] = explainIssue(issue);
             throw fail(lineOf([...object.path, ...where]), why);

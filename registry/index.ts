@@ -72,12 +72,15 @@ export {
 export {
   catalogPrefix,
   checkKey,
+  clusterPoliciesPrefix,
   kvPrefix,
   liveKey,
   livePrefix,
   networkPoliciesPrefix,
   nodeKey,
   nodesPrefix,
+  parsePolicyKey,
+  policyClusterKey,
   queriesPrefix,
   serviceAddressPrefix,
   serviceKey,
@@ -120,6 +123,7 @@ export {
   unknownAddress,
   worstStatus,
 } from "./model.ts";
+export { ClusterPolicyWriter, type CopiedPolicies } from "./policy/cluster-policy-writer.ts";
 export { NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
 export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";

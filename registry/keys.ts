@@ -22,6 +22,8 @@ export const queriesPrefix = "queries/";
 export const queryNamesPrefix = "query-names/";
 /** The key of a policy contains its network and its name. */
 export const networkPoliciesPrefix = "network-policies/";
+/** Copies of Kubernetes' policies. Release 0.3.0 does not read this prefix, so it cannot take a namespace for a network. */
+export const clusterPoliciesPrefix = "cluster-policies/";
 export const sessionTtlPrefix = "session-ttl/";
 export const serviceAddressPrefix = "service-addresses/";
 export const serviceRangesKey = `${serviceAddressPrefix}ranges`;
@@ -102,6 +104,28 @@ export function networkPolicyKey(network: string, name: string): string {
   return `${networkPoliciesPrefix}${encodeSegment(network)}/${encodeSegment(name)}`;
 }
 
+/** `scope` is `CLUSTER:NAMESPACE`. */
+export function clusterPolicyKey(scope: string, name: string): string {
+  return `${clusterPoliciesPrefix}${encodeSegment(scope)}/${encodeSegment(name)}`;
+}
+
+/** Prefix of all policies of a cluster. */
+export function clusterPoliciesOf(cluster: string): string {
+  return clusterPoliciesPrefix + encodeSegment(`${cluster}:`);
+}
+
+/** Exists once all policies of the cluster have been copied. */
+export function policyClusterKey(cluster: string): string {
+  return clusterPoliciesPrefix + encodeSegment(cluster);
+}
+
+/** Returns the scope and the name of a policy; undefined for any other key. */
+export function parsePolicyKey(key: string): readonly [scope: string, name: string] | undefined {
+  if (!key.startsWith(networkPoliciesPrefix) && !key.startsWith(clusterPoliciesPrefix)) return undefined;
+  const [, scope, name] = key.split("/").map(decodeSegment);
+  return scope === undefined || name === undefined ? undefined : [scope, name];
+}
+
 /** Exists while the session's TTL runs. */
 export function sessionTtlKey(id: string): string {
   return sessionTtlPrefix + encodeSegment(id);
@@ -145,7 +169,7 @@ export function parseKey(storeKey: string): KeyParts | undefined {
   if (storeKey.startsWith(checksPrefix)) return pair("check", storeKey.slice(checksPrefix.length));
   if (storeKey.startsWith(serversPrefix)) return withId("server", storeKey.slice(serversPrefix.length));
   if (storeKey.startsWith(coordinatesPrefix)) return coordinate(storeKey.slice(coordinatesPrefix.length));
-  if (storeKey.startsWith(networkPoliciesPrefix)) return { kind: "networkPolicy", key: storeKey };
+  if (parsePolicyKey(storeKey)) return { kind: "networkPolicy", key: storeKey };
   if (storeKey.startsWith(sessionsPrefix)) return withId("session", storeKey.slice(sessionsPrefix.length));
   if (storeKey.startsWith(historyPrefix)) return version(storeKey.slice(historyPrefix.length));
   if (storeKey.startsWith(historyCutsPrefix))

@@ -26,6 +26,7 @@ import { kvKeyBytesMax, kvTtlMaxMs, kvTtlMinMs, kvValueBytesMax } from "./kv/kv-
 import { lockDelayMaxMs, lockDelaysMax } from "./kv/lock-delays.ts";
 import { tombstonesMax } from "./kv/tombstones.ts";
 import { ownWriteWaitMaxMs } from "./own-write.ts";
+import { clusterPoliciesMax, clusterPolicyBytesMax } from "./policy/cluster-policy-writer.ts";
 import { networkPoliciesMax, networkPolicyBytesMax } from "./policy/network-policy-writer.ts";
 import { queryNameBytesMax } from "./query/query-index.ts";
 import { queriesMax, queryBytesMax } from "./query/query-writer.ts";
@@ -77,6 +78,8 @@ export const registryLimits = {
   txnOperationsMax,
   networkPoliciesMax,
   networkPolicyBytesMax,
+  clusterPoliciesMax,
+  clusterPolicyBytesMax,
   queriesMax,
   queryBytesMax,
   queryNameBytesMax,

@@ -3,7 +3,7 @@
  * nodes and services are case-insensitive.
  */
 import type { Cidr, Ip } from "../base/addr/index.ts";
-import type { KubernetesPolicy } from "../policy/index.ts";
+import type { ListedPolicy } from "../policy/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
 import type { HistoryReads } from "./history/history-index.ts";
@@ -162,8 +162,8 @@ export interface RegistryReads {
   /** Coordinates of nodes in the catalog, sorted by node and segment. */
   coordinates(): readonly CoordinateEntry[];
   coordinatesOfNode(node: string): readonly CoordinateEntry[];
-  /** Sorted by network and name. */
-  networkPolicies(): readonly KubernetesPolicy[];
+  /** Those of Kubernetes clusters, then those of networks; each sorted by scope and name. */
+  networkPolicies(): readonly ListedPolicy[];
   /** Tokens and policies. */
   readonly acl: AclReads;
 }

@@ -10,7 +10,7 @@ import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { Clock } from "../base/clock/index.ts";
 import { FabricError } from "../base/errors/index.ts";
 import { Listeners } from "../base/listeners/index.ts";
-import type { KubernetesPolicy } from "../policy/index.ts";
+import type { ListedPolicy } from "../policy/index.ts";
 import type { Store, StoreItem, WatchBatch } from "../store/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
 import * as catalog from "./catalog/catalog-reads.ts";
@@ -276,7 +276,7 @@ export class Registry implements RegistryReads {
     return this.#state.acl;
   }
 
-  networkPolicies(): readonly KubernetesPolicy[] {
+  networkPolicies(): readonly ListedPolicy[] {
     const entries = [...this.#state.networkPolicies].sort(([a], [b]) => (a < b ? -1 : 1));
     return entries.map(([, { policy }]) => policy);
   }

@@ -136,9 +136,11 @@ export function addressOperations(context: ReadContext, backend: AddressBackend)
         policy: z
           .string()
           .min(1)
-          .max(253)
+          .max(381)
           .exactOptional()
-          .describe("Only containers that a policy of this name selects."),
+          .describe(
+            "Only containers that a policy of this name selects; CLUSTER:NAMESPACE/NAME for one of Kubernetes.",
+          ),
       }),
       answers: { 200: { description: "The containers.", schema: containerList } },
       handle: async (call, { query }) => {

@@ -1,23 +1,24 @@
 /** `/v1/heddle/policies`: network policies, in the form of Kubernetes' NetworkPolicy. */
 import * as z from "zod";
-import { type KubernetesPolicy, policyShape } from "../../policy/index.ts";
+import { type KubernetesPolicy, type ListedPolicy, listedPolicyShape } from "../../policy/index.ts";
 import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
 
 export interface PolicyBackend {
-  /** Sorted by network and name. */
-  policies(): Promise<readonly KubernetesPolicy[]>;
-  /** Creates or replaces policies. @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT */
+  /** Those of Kubernetes clusters, then those of networks; each sorted by scope and name. */
+  policies(): Promise<readonly ListedPolicy[]>;
+  /** Creates or replaces policies. @throws IPAM_NETWORK_NOT_FOUND, POLICY_INVALID, POLICY_LIMIT, POLICY_READ_ONLY */
   applyPolicies(policies: readonly KubernetesPolicy[]): Promise<void>;
-  /** @throws POLICY_NOT_FOUND */
+  /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
   removePolicy(network: string, name: string): Promise<void>;
 }
 
-const policy = policyShape.register(models, {
+const policy = listedPolicyShape.register(models, {
   id: "NetworkPolicy",
-  description: "Kubernetes' NetworkPolicy; its namespace is a network, `default` when not named.",
+  description:
+    "Kubernetes' NetworkPolicy; its namespace is a network, `default` when not named, or CLUSTER:NAMESPACE for a copy from Kubernetes.",
 });
 
 export function policyOperations(backend: PolicyBackend): readonly Operation[] {
@@ -27,8 +28,8 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       needs: "operator:read",
       method: "GET",
       path: "/v1/heddle/policies",
-      summary: "All network policies.",
-      answers: { 200: { description: "Policies by network and name.", schema: z.array(policy) } },
+      summary: "All network policies, also those of Kubernetes clusters.",
+      answers: { 200: { description: "Policies by scope and name.", schema: z.array(policy) } },
       handle: async (call) => json(call, await backend.policies()),
     }),
     operation({

@@ -6,7 +6,7 @@ import type { ApiClient, ContainerList, Flows } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
-import { type KubernetesPolicy, loadPolicyWriter, policyOf, policyWarnings } from "../../policy/index.ts";
+import { type ListedPolicy, loadPolicyWriter, policyOf, policyWarnings } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -29,7 +29,10 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
   const client = connect(options);
   const policy = await find(client, given);
   const model = policyOf(policy);
-  const query = new URLSearchParams({ network: model.network, policy: model.name });
+  const { origin, ...written } = policy;
+  const query = new URLSearchParams(
+    origin ? { policy: nameOf(policy) } : { network: model.network, policy: model.name },
+  );
   const [networks, selected, refused, { policyWords, policyYaml }] = await Promise.all([
     client.networks(),
     observed(client.json<ContainerList>("GET", `/v1/heddle/containers?${query}`)),
@@ -41,22 +44,33 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
   print(options, { policy, ...words, selected, refused }, () =>
     [
       ...comment("policy", [nameOf(policy)]),
-      ...comment("selects", [words.selects, ...selectedLines(selected)]),
+      ...comment(
+        "origin",
+        origin
+          ? [
+              `Kubernetes cluster ${origin.cluster}; change it there with \`kubectl --namespace ${origin.namespace} edit networkpolicy ${model.name}\``,
+            ]
+          : [],
+      ),
+      ...comment("selects", [words.selects, ...selectedLines(selected, origin ? "pod" : "container")]),
       ...comment("ingress", words.ingress),
       ...comment("egress", words.egress),
       ...comment("refused", refusedLines(refused)),
-      policyYaml(policy).trimEnd(),
+      policyYaml(written).trimEnd(),
     ].join("\n"),
   );
 }
 
 /** @throws POLICY_NOT_FOUND */
-async function find(client: ApiClient, given: string): Promise<KubernetesPolicy> {
-  const policies = await client.json<readonly KubernetesPolicy[]>("GET", policiesPath);
+async function find(client: ApiClient, given: string): Promise<ListedPolicy> {
+  const policies = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
   const name = qualified(given);
   const policy = policies.find((each) => nameOf(each) === name);
   if (policy) return policy;
-  const other = policies.find(({ metadata }) => metadata.name === given);
+  const other = policies.find(
+    ({ metadata, origin }) =>
+      metadata.name === given || (origin && `${origin.namespace}/${metadata.name}` === name),
+  );
   const advice = other ? `did you mean ${nameOf(other)}?` : "`heddle policy ls` lists them";
   throw new FabricError("POLICY_NOT_FOUND", `show policy ${JSON.stringify(name)}: no such policy; ${advice}`);
 }
@@ -78,14 +92,14 @@ function observed<T>(answer: Promise<T>): Promise<Observed<T>> {
   });
 }
 
-function selectedLines(selected: Observed<ContainerList>): readonly string[] {
-  if ("unknown" in selected) return [`containers not observed: ${selected.unknown}`];
+function selectedLines(selected: Observed<ContainerList>, noun: string): readonly string[] {
+  if ("unknown" in selected) return [`${noun}s not observed: ${selected.unknown}`];
   const { containers, unobserved } = selected;
   const names = containers.map(
     ({ container, node, addresses }) =>
       `  ${container?.name ?? "unnamed"} on ${node} (${addresses.join(", ")})`,
   );
-  return [`now ${count(containers.length, "container")}`, ...first(names), ...unobservedLines(unobserved)];
+  return [`now ${count(containers.length, noun)}`, ...first(names), ...unobservedLines(unobserved)];
 }
 
 function refusedLines(refused: Observed<Refused>): readonly string[] {

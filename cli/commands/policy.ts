@@ -6,6 +6,7 @@ import {
   assertNetworksExist,
   defaultPolicyNetwork,
   type KubernetesPolicy,
+  type ListedPolicy,
   loadPolicyReader,
   policyOf,
   policyWarnings,
@@ -40,18 +41,27 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
 
 export async function list(options: RemoteOptions): Promise<void> {
   const agent = connect(options);
-  const policies = await agent.json<readonly KubernetesPolicy[]>("GET", policiesPath);
+  const policies = await agent.json<readonly ListedPolicy[]>("GET", policiesPath);
   const networks = await agent.networks();
   warn(policies.flatMap((policy) => policyWarnings(policy, networks)));
+  const hasClusters = policies.some(({ origin }) => origin);
   print(options, policies, () =>
     table(
-      ["NETWORK", "NAME", "SELECTS", "INGRESS", "EGRESS"],
+      [
+        hasClusters ? "SCOPE" : "NETWORK",
+        "NAME",
+        "SELECTS",
+        "INGRESS",
+        "EGRESS",
+        ...(hasClusters ? ["ORIGIN"] : []),
+      ],
       policies.map((policy) => {
         const { network, name, endpoints, ingress, egress } = policyOf(policy);
         const selector = endpoints.map(({ key, operator, values }) =>
           `${key} ${operator} ${values.join("|")}`.trim(),
         );
-        return [network, name, selector.join(", ") || "all", rules(ingress), rules(egress)];
+        const origin = hasClusters ? [policy.origin ? "kubernetes" : "heddle"] : [];
+        return [network, name, selector.join(", ") || "all", rules(ingress), rules(egress), ...origin];
       }),
     ),
   );

@@ -23,8 +23,8 @@ export function definePolicy(program: Command): void {
     .argument("<file...>", "YAML or JSON files, or - for standard input; objects of other kinds are skipped")
     .option("--network <name>", "network of the policies that have no namespace (default: default)")
     .action(async (files, options) => (await import("../commands/policy.ts")).apply(files, options));
-  remote(define(policy, "ls", "list policies", "heddle policy ls")).action(async (options) =>
-    (await import("../commands/policy.ts")).list(options),
+  remote(define(policy, "ls", "list policies, also those of Kubernetes clusters", "heddle policy ls")).action(
+    async (options) => (await import("../commands/policy.ts")).list(options),
   );
   remote(
     define(
@@ -33,9 +33,13 @@ export function definePolicy(program: Command): void {
       "show a policy in words, its containers and refused packets, and the YAML that `heddle policy apply` takes",
       "heddle policy show db-access",
       "heddle policy show shop/db-access > policy.yaml",
+      "heddle policy show prod:shop/db-access",
     ),
   )
-    .argument("<name>", "NETWORK/NAME of the policy, or NAME in the network default")
+    .argument(
+      "<name>",
+      "NETWORK/NAME, NAME in the network default, or CLUSTER:NAMESPACE/NAME of a policy of Kubernetes",
+    )
     .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
   remote(
     define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access"),

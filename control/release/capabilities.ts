@@ -4,7 +4,7 @@
  * `heddle status` names those that lack it later.
  */
 import type { NetworkSpec } from "../../ipam/index.ts";
-import { hasNodePeer, type NetworkPolicy } from "../../policy/index.ts";
+import { hasNodePeer, isOfCluster, type NetworkPolicy, spansKinds } from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** The contents of a fabric, or the additions of a request. */
@@ -50,6 +50,17 @@ const features = {
     title: "policies that select nodes",
     since: "0.3.0",
     isUsed: (use) => use.policies?.some(hasNodePeer),
+  },
+  "cluster-policies": {
+    title: "policies of Kubernetes",
+    since: "0.4.0",
+    isUsed: (use) => use.policies?.some(isOfCluster),
+    isServerOnly: true,
+  },
+  "pod-peers": {
+    title: "policies between pods and containers",
+    since: "0.4.0",
+    isUsed: (use) => use.policies?.some(spansKinds),
   },
   reports: { title: "reports for the status of the fabric", since: "0.4.0" },
   flows: { title: "flows", since: "0.4.0" },

@@ -3,7 +3,13 @@
  * views need no rule: a server refuses one that it does not know, and the agent's copy stays.
  */
 import { peersPrefix } from "../../bgp/index.ts";
-import { type NodeRecord, networkPoliciesPrefix, nodesPrefix, type Release } from "../../registry/index.ts";
+import {
+  clusterPoliciesPrefix,
+  type NodeRecord,
+  networkPoliciesPrefix,
+  nodesPrefix,
+  type Release,
+} from "../../registry/index.ts";
 import type { Retention } from "../agent/view-mirror.ts";
 import type { Capability } from "./capabilities.ts";
 import { offers, releaseOfNode } from "./peer-release.ts";
@@ -14,13 +20,16 @@ const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
   [peersPrefix, "bgp"],
 ];
 
+/** Most fabrics have no cluster, so the status names a server without this part only while it is in use. */
+const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
+
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
   return parts.map(([, capability]) => capability).filter((capability) => !offers(server, capability));
 }
 
 export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
-  const withheld = parts.filter(([, capability]) => !offers(server, capability));
+  const withheld = [...parts, clusterPart].filter(([, capability]) => !offers(server, capability));
   return {
     keeps: (key) => withheld.some(([prefix]) => key.startsWith(prefix)),
     complete: (key, next, previous) =>

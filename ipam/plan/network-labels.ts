@@ -1,5 +1,6 @@
 /** Labels of a network, which the `namespaceSelector` of a policy selects. */
 import {
+  clusterLabel,
   isLabelKey,
   isLabelValue,
   type Labels,
@@ -25,6 +26,7 @@ export function changeLabels(current: Labels, changes: LabelChanges, fail: (why:
     throw fail(`the label ${networkNameLabel} is always the network's name; omit it`);
   for (const [key, value] of labels) {
     if (key === nodesLabel) throw fail(`the label ${key} is reserved for selecting nodes; choose another`);
+    if (key === clusterLabel) throw fail(`the label ${key} is reserved for selecting pods; choose another`);
     if (!isLabelKey(key)) throw fail(`label name ${JSON.stringify(key)} is invalid; use ${labelSyntax}`);
     if (!isLabelValue(value))
       throw fail(`value ${JSON.stringify(value)} of label ${key} is invalid; use ${labelSyntax}`);

@@ -6,15 +6,15 @@
 import { hash } from "node:crypto";
 import type { Ip } from "../../base/addr/index.ts";
 import {
-  isGroupMember,
+  isOfCluster,
   type Labels,
   matchesLabels,
   type NetworkPolicy,
-  type PeerGroup,
-  peerGroupsOf,
   SelectorIndex,
+  scopeOf,
 } from "../../policy/index.ts";
 import { refusalMark, refuseText } from "../nft/index.ts";
+import type { FilterInput, PolicyEndpoint } from "./filter-input.ts";
 import {
   type Direction,
   type DirectionTable,
@@ -24,30 +24,10 @@ import {
   type SegmentTable,
 } from "./filter-table.ts";
 import { type PolicyChain, type PolicyNetwork, policyChain, type Selection } from "./policy-chain.ts";
+import { Selections } from "./selections.ts";
 
-/** An endpoint of this node. */
-export interface PolicyEndpoint {
-  readonly network: string;
-  readonly networkLabels?: Labels | undefined;
-  readonly ips: readonly Ip[];
-  /** Undefined while they are unknown: the endpoint is closed if they matter. */
-  readonly labels: Labels | undefined;
-  /** Name of its host end, in a layer-2 network. */
-  readonly port?: string;
-}
-
-export interface FilterInput {
-  readonly policies: readonly NetworkPolicy[];
-  readonly networks: readonly PolicyNetwork[];
-  readonly endpoints: readonly PolicyEndpoint[];
-  /** Members of a peer group on other nodes. While they stay the same, so should the list: that saves a comparison. */
-  readonly remoteMembers: (group: string) => readonly Ip[];
-}
-
-interface Prepared {
-  readonly byNetwork: ReadonlyMap<string, Readonly<Record<Direction, SelectedPolicies>>>;
-  readonly groups: SelectorIndex<PeerGroup>;
-}
+/** By the scope of the policies. */
+type Prepared = ReadonlyMap<string, Readonly<Record<Direction, SelectedPolicies>>>;
 
 interface SelectedPolicies {
   readonly all: readonly NetworkPolicy[];
@@ -62,39 +42,32 @@ interface SelectedPolicies {
 interface EndpointChain {
   readonly name: string;
   readonly chains: readonly (readonly [name: string, rules: readonly string[]])[];
-  readonly selections: readonly Selection[];
+  readonly policies: readonly PolicyChain[];
   readonly refusal?: PolicyRefusal & { readonly mark: number };
-}
-
-interface KnownMembers {
-  readonly remote: readonly (readonly Ip[])[];
-  readonly own: string;
-  readonly all: ReadonlySet<Ip>;
 }
 
 const nameMax = 120;
 const noLabels: Labels = {};
-const openChain: EndpointChain = { name: open, chains: [], selections: [] };
+const openChain: EndpointChain = { name: open, chains: [], policies: [] };
 const closedChain: EndpointChain = {
   name: "closed",
   chains: [["closed", [refuseText("unlabelled")]]],
-  selections: [],
+  policies: [],
 };
 
 export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
-  #prepared: Prepared = { byNetwork: new Map(), groups: new SelectorIndex() };
+  #prepared: Prepared = new Map();
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
-  /** By the ids of their groups. A number never gets another meaning, so compiled policies stay valid. */
-  readonly #selections = new Map<string, Selection>();
-  #lastSelection = 0;
-  readonly #knownMembers = new WeakMap<Selection, KnownMembers>();
+  readonly #selections = new Selections();
   #portNumbers: ReadonlyMap<string, number> = new Map();
 
-  /** Undefined when there is no policy. */
-  design({ policies, networks, endpoints, remoteMembers }: FilterInput): FilterTable | undefined {
-    if (policies.length === 0) return undefined;
+  /** Undefined when no network has a policy, and no pod of this node is restricted. */
+  design(input: FilterInput): FilterTable | undefined {
+    const { policies, networks, endpoints } = input;
+    const hasNetworkPolicy = !policies.every(isOfCluster);
+    if (!hasNetworkPolicy && !endpoints.some(({ pod }) => pod)) return undefined;
     const pools = JSON.stringify(networks.map(({ name, pools: each, labels }) => [name, each, labels]));
     if (pools !== this.#networks) this.#chains = newChains();
     if (policies !== this.#policies || pools !== this.#networks) this.#prepared = prepare(policies);
@@ -103,18 +76,18 @@ export class FilterDesigner {
     const needed = new Set<EndpointChain>();
     const egress = this.#direction("egress", networks, endpoints, needed);
     const ingress = this.#direction("ingress", networks, endpoints, needed);
+    if (!hasNetworkPolicy && needed.values().every((chain) => chain === openChain)) return undefined;
     const chains = new Map<string, readonly string[]>();
     const refusals = new Map<number, PolicyRefusal>();
     const used = new Set<Selection>();
     for (const chain of needed) {
       for (const [name, rules] of chain.chains) chains.set(name, rules);
-      for (const selection of chain.selections) used.add(selection);
+      for (const { selections } of chain.policies) for (const selection of selections) used.add(selection);
       if (chain.refusal) refusals.set(chain.refusal.mark, chain.refusal);
     }
-    for (const [key, selection] of this.#selections) if (!used.has(selection)) this.#selections.delete(key);
-    const selections = this.#members(used, endpoints, remoteMembers);
+    const members = this.#selections.members(used, input);
     const segments = this.#segments(networks, endpoints, { egress, ingress });
-    return { egress, ingress, chains, refusals, selections, ...(segments.ports.length > 0 && { segments }) };
+    return { egress, ingress, chains, refusals, ...members, ...(segments.ports.length > 0 && { segments }) };
   }
 
   #segments(
@@ -130,9 +103,9 @@ export class FilterDesigner {
       return last;
     };
     const present = new Set<string>();
-    const ports = endpoints.flatMap(({ network, port: name, ips }) => {
+    const ports = endpoints.flatMap(({ network, pod, port: name, ips }) => {
       const [ip] = ips;
-      if (name === undefined || ip === undefined || !this.#prepared.byNetwork.has(network)) return [];
+      if (name === undefined || ip === undefined || !(pod || this.#prepared.has(network))) return [];
       present.add(network);
       const chainOf = (direction: Direction) => tables[direction].verdicts.get(ip) ?? open;
       const number = this.#portNumbers.get(name) ?? freeNumber();
@@ -148,24 +121,35 @@ export class FilterDesigner {
     endpoints: readonly PolicyEndpoint[],
     needed: Set<EndpointChain>,
   ): DirectionTable {
-    const { byNetwork } = this.#prepared;
     const verdicts = new Map<Ip, string>();
-    for (const { network, ips, labels, port } of endpoints) {
-      const policies = byNetwork.get(network)?.[direction];
-      if (!policies || policies.all.length === 0) continue;
-      const isUnknown = policies.selects && labels === undefined;
-      if (isUnknown && port === undefined) continue;
-      const chain = isUnknown
-        ? closedChain
-        : this.#endpointChain(policies, labels ?? noLabels, direction, networks);
+    for (const endpoint of endpoints) {
+      const chain = this.#chainOf(endpoint, direction, networks);
+      if (!chain) continue;
       needed.add(chain);
-      for (const ip of ips) verdicts.set(ip, chain.name);
+      for (const ip of endpoint.ips) verdicts.set(ip, chain.name);
     }
     // A bridge also carries the packets of other nodes' containers, which have no verdict here.
     const guarded = networks.filter(
-      ({ name, hasSegment }) => !hasSegment && (byNetwork.get(name)?.[direction].all.length ?? 0) > 0,
+      ({ name, hasSegment }) => !hasSegment && (this.#prepared.get(name)?.[direction].all.length ?? 0) > 0,
     );
     return { verdicts, guarded: new Set(guarded.flatMap(({ pools }) => pools)) };
+  }
+
+  /** Returns undefined for an endpoint that needs no verdict: it is open, or closed by its network's guard. */
+  #chainOf(
+    { network, labels, pod, port }: PolicyEndpoint,
+    direction: Direction,
+    networks: readonly PolicyNetwork[],
+  ): EndpointChain | undefined {
+    if (pod === "unknown") return closedChain;
+    const ofNamespace = pod && this.#prepared.get(scopeOf(pod))?.[direction];
+    const asPod = ofNamespace && this.#endpointChain(ofNamespace, pod.labels, direction, networks);
+    const ofNetwork = this.#prepared.get(network)?.[direction];
+    if (!ofNetwork || ofNetwork.all.length === 0) return asPod;
+    if (ofNetwork.selects && labels === undefined) return port === undefined ? undefined : closedChain;
+    const asContainer = this.#endpointChain(ofNetwork, labels ?? noLabels, direction, networks);
+    if (!asPod || asPod === openChain) return asContainer;
+    return asContainer === openChain ? asPod : jointChain(asContainer, asPod, direction);
   }
 
   #endpointChain(
@@ -190,64 +174,10 @@ export class FilterDesigner {
   #chain(policy: NetworkPolicy, direction: Direction, networks: readonly PolicyNetwork[]): PolicyChain {
     const known = this.#chains[direction].get(policy);
     if (known) return known;
-    const made = policyChain(policy, direction, networks, (groups) => this.#select(groups));
+    const made = policyChain(policy, direction, networks, (each) => this.#selections.of(each));
     this.#chains[direction].set(policy, made);
     return made;
   }
-
-  #select(groups: readonly string[]): Selection {
-    const key = groups.join();
-    const selection = this.#selections.get(key) ?? { number: ++this.#lastSelection, groups };
-    this.#selections.set(key, selection);
-    return selection;
-  }
-
-  #members(
-    used: ReadonlySet<Selection>,
-    endpoints: readonly PolicyEndpoint[],
-    remoteMembers: FilterInput["remoteMembers"],
-  ): FilterTable["selections"] {
-    const local = new Map<string, Ip[]>();
-    for (const { network, networkLabels, ips, labels } of endpoints) {
-      if (!labels) continue;
-      for (const group of this.#prepared.groups.candidates(labels)) {
-        if (!isGroupMember(group, { name: network, labels: networkLabels }, labels)) continue;
-        const known = local.get(group.id);
-        if (known) known.push(...ips);
-        else local.set(group.id, [...ips]);
-      }
-    }
-    const members = new Map<number, ReadonlySet<Ip>>();
-    for (const selection of used) {
-      const remote = selection.groups.map(remoteMembers);
-      const ownIps = selection.groups.flatMap((id) => local.get(id) ?? []);
-      const own = ownIps.join();
-      const known = this.#knownMembers.get(selection);
-      const isSame = known?.own === own && remote.every((each, i) => each === known.remote[i]);
-      const all = isSame ? known.all : new Set(ownIps.concat(...remote));
-      if (!isSame) this.#knownMembers.set(selection, { remote, own, all });
-      members.set(selection.number, all);
-    }
-    return members;
-  }
-}
-
-/** Returns the groups to which an endpoint belongs, for the other nodes. */
-export function groupsOf(
-  groups: SelectorIndex<PeerGroup>,
-  { network: name, networkLabels, labels }: Pick<PolicyEndpoint, "network" | "networkLabels" | "labels">,
-): readonly string[] {
-  if (!labels) return [];
-  const network = { name, labels: networkLabels };
-  const found = groups.candidates(labels).filter((group) => isGroupMember(group, network, labels));
-  return [...new Set(found.map(({ id }) => id))];
-}
-
-export function indexGroups(policies: readonly NetworkPolicy[]): SelectorIndex<PeerGroup> {
-  const index = new SelectorIndex<PeerGroup>();
-  const groups = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
-  for (const group of groups.values()) index.add(group.peer.endpoints, group);
-  return index;
 }
 
 function newChains(): Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> {
@@ -255,13 +185,12 @@ function newChains(): Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyCh
 }
 
 function prepare(policies: readonly NetworkPolicy[]): Prepared {
-  const byNetwork = new Map(
-    [...Map.groupBy(policies, ({ network }) => network)].map(([network, own]) => [
-      network,
+  return new Map(
+    [...Map.groupBy(policies, ({ network }) => network)].map(([scope, own]) => [
+      scope,
       { ingress: selected(own, "ingress"), egress: selected(own, "egress") },
     ]),
   );
-  return { byNetwork, groups: indexGroups(policies) };
 }
 
 function selected(policies: readonly NetworkPolicy[], direction: Direction): SelectedPolicies {
@@ -284,10 +213,24 @@ function soleChain(policy: PolicyChain, direction: Direction): EndpointChain {
     name,
     chains: [[name, [...policy.rules, rule]]],
     refusal,
-    selections: policy.selections,
+    policies: [policy],
   };
   soleChains.set(policy, made);
   return made;
+}
+
+const jointChains = new WeakMap<
+  EndpointChain,
+  { readonly other: EndpointChain; readonly joint: EndpointChain }
+>();
+
+/** The chain of a pod that policies of both its network and its namespace select. */
+function jointChain(asContainer: EndpointChain, asPod: EndpointChain, direction: Direction): EndpointChain {
+  const known = jointChains.get(asContainer);
+  if (known?.other === asPod) return known.joint;
+  const joint = endpointChain([...asContainer.policies, ...asPod.policies], direction);
+  jointChains.set(asContainer, { other: asPod, joint });
+  return joint;
 }
 
 /** The chain of endpoints that these policies select. */
@@ -298,13 +241,12 @@ function endpointChain(policies: readonly PolicyChain[], direction: Direction): 
   const names = policies.map(({ name }) => name).sort();
   const joined = `e_${names.join("_")}`;
   const name = joined.length <= nameMax ? joined : `e${hash("sha256", joined)}`;
-  const selections = policies.flatMap((policy) => policy.selections);
   const { rule, refusal } = refusalBy(policies, direction);
   const jumps = [...names.map((target) => `jump ${target}`), rule];
   return {
     name,
     chains: [...policies.map((policy) => [policy.name, policy.rules] as const), [name, jumps]],
-    selections,
+    policies,
     refusal,
   };
 }

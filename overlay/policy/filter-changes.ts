@@ -8,7 +8,14 @@
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { isRecordSet, recordChain, refusalChainsText, refuseChain, refuseText } from "../nft/index.ts";
-import { type Direction, type DirectionTable, directions, type FilterTable, open } from "./filter-table.ts";
+import {
+  type Direction,
+  type DirectionTable,
+  directions,
+  type FilterTable,
+  type Members,
+  open,
+} from "./filter-table.ts";
 import {
   baseChain,
   difference,
@@ -28,7 +35,8 @@ const emptyTable: FilterTable = {
   ingress: none,
   chains: new Map(),
   refusals: new Map(),
-  selections: new Map(),
+  peers: new Map(),
+  ports: new Map(),
 };
 
 /** Replaces whatever the table contains. */
@@ -79,14 +87,8 @@ export function changeFilter(before: FilterTable, after: FilterTable): readonly 
     ...newChains.flatMap(([name, rules]) => rules.map((rule) => `add rule ${table} ${name} ${rule}`)),
   ];
   const change = [
-    ...families.flatMap(({ family }) =>
-      elementChanges(
-        table,
-        `peers${family}`,
-        extraPeers(before, after, family),
-        extraPeers(after, before, family),
-      ),
-    ),
+    ...memberChanges("peers", before.peers, after.peers),
+    ...memberChanges("ports", before.ports, after.ports),
     ...selfChanges(before, after),
     ...portChanges(before.segments?.ports, after.segments?.ports),
     ...directions.flatMap((direction) => [
@@ -106,6 +108,7 @@ function frame(): Script {
     ...refusalChainsText(table),
     ...families.flatMap(({ family, type }) => [
       `add set ${table} peers${family} { type ${type} . mark; }`,
+      `add set ${table} ports${family} { type ${type} . inet_service . mark; }`,
       `add set ${table} self${family} { type ${type} . ${type}; }`,
       ...directions.flatMap((direction) => [
         `add map ${table} ${direction}${family} { type ${type} : verdict; }`,
@@ -129,14 +132,22 @@ function directionChain(name: Direction): Script {
   ]);
 }
 
-/** Returns the elements of a set of peers that `one` has and `other` lacks. */
-function extraPeers(one: FilterTable, other: FilterTable, family: Family): readonly string[] {
+function memberChanges(set: string, before: Members, after: Members): Script {
+  const gone = extraMembers(before, after);
+  const added = extraMembers(after, before);
+  return families.flatMap(({ family }) => {
+    const isOfFamily = (element: string) => element.includes(":") === (family === 6);
+    return elementChanges(table, `${set}${family}`, gone.filter(isOfFamily), added.filter(isOfFamily));
+  });
+}
+
+/** Returns the elements that `one` has and `other` lacks. */
+function extraMembers(one: Members, other: Members): readonly string[] {
   const elements: string[] = [];
-  for (const [number, members] of one.selections) {
-    const others = other.selections.get(number);
+  for (const [number, members] of one) {
+    const others = other.get(number);
     if (others === members) continue;
-    for (const ip of members)
-      if (familyOf(ip) === family && !others?.has(ip)) elements.push(`${ip} . ${number}`);
+    for (const member of members) if (!others?.has(member)) elements.push(`${member} . ${number}`);
   }
   return elements;
 }

@@ -8,6 +8,7 @@
  * - One chain for all endpoints that the same policies select. It tries the rules of each policy, then refuses.
  * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
  *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
+ * - Two more sets contain the named ports of pods, as triples of an address, a port and the number of a selection.
  *
  * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
  */
@@ -42,16 +43,20 @@ export interface SegmentTable {
 /** The policies that select an endpoint. None of them allows a packet that reaches the end of its chain. */
 export interface PolicyRefusal {
   readonly direction: Direction;
-  /** `NETWORK/NAME`, sorted. */
+  /** `SCOPE/NAME`, sorted. */
   readonly policies: readonly string[];
 }
+
+export type Members = ReadonlyMap<number, ReadonlySet<string>>;
 
 export interface FilterTable extends Readonly<Record<Direction, DirectionTable>> {
   readonly chains: ReadonlyMap<string, readonly string[]>;
   /** By the mark of the refused packets (nft/refusals.ts). */
   readonly refusals: ReadonlyMap<number, PolicyRefusal>;
-  /** Members by the number of their selection. */
-  readonly selections: ReadonlyMap<number, ReadonlySet<Ip>>;
+  /** Addresses by the number of their selection. */
+  readonly peers: Members;
+  /** `ADDRESS . PORT` by the number of their selection. */
+  readonly ports: Members;
   readonly segments?: SegmentTable;
 }
 

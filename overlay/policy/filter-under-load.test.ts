@@ -7,7 +7,7 @@ import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
 import { bySuite } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
-import type { FilterInput } from "./design-filter.ts";
+import type { FilterInput } from "./filter-input.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
 requireSandbox();

@@ -1,13 +1,17 @@
 /**
  * Compiles one direction of a policy to a chain of accepting rules, one for each kind of peer, family and protocol. All
  * peers of a rule that are selected by labels are one selection.
+ *
+ * A named port is a lookup of the destination's address and port. So it combines with every kind of peer, and a chain does
+ * not depend on the pods that use it.
  */
 import { hash } from "node:crypto";
-import { type Cidr, cidrFamily, cidrPrefix } from "../../base/addr/index.ts";
+import { type Cidr, cidrFamily, cidrPrefix, type Family } from "../../base/addr/index.ts";
 import {
   allPorts,
   hasMembers,
   type LabelledNetwork,
+  type NamedPort,
   type NetworkPolicy,
   type PolicyPeer,
   type PortRange,
@@ -23,22 +27,28 @@ export interface PolicyNetwork extends LabelledNetwork {
   readonly hasSegment?: boolean;
 }
 
-/** The members of some peer groups, which have this number in the sets of peers. */
-export interface Selection {
-  readonly number: number;
-  readonly groups: readonly string[];
-}
+export type Selected =
+  /** The members of the peer groups with these ids, which are sorted. */
+  | { readonly kind: "peers"; readonly groups: readonly string[] }
+  /** The pods' ports of one name. An ingress rule needs only those of this node. */
+  | { readonly kind: "ports"; readonly port: NamedPort; readonly direction: Direction };
+
+/** Its members have this number in the sets of peers or ports. */
+export type Selection = Selected & { readonly number: number };
 
 export interface PolicyChain {
   readonly name: string;
-  /** `NETWORK/NAME` of the policy. */
+  /** `SCOPE/NAME` of the policy. */
   readonly key: string;
   readonly rules: readonly string[];
   readonly selections: readonly Selection[];
 }
 
-/** Returns the selection of the peer groups with these ids, which are sorted. */
-type Select = (groups: readonly string[]) => Selection;
+/** Matches a peer; without a family, every packet. */
+interface Place {
+  readonly family?: Family;
+  readonly match: string;
+}
 
 /** nft(8) accepts comments of up to 128 bytes. */
 const commentMax = 120;
@@ -49,23 +59,37 @@ export function policyChain(
   policy: NetworkPolicy,
   direction: Direction,
   networks: readonly PolicyNetwork[],
-  select: Select,
+  selectionOf: (selected: Selected) => Selection,
 ): PolicyChain {
   const key = `${policy.network}/${policy.name}`;
   const accept = `accept comment ${quoted(key.slice(0, commentMax))}`;
   const side = direction === "ingress" ? "saddr" : "daddr";
+  const used = families.filter(({ family }) =>
+    networks.some(({ pools }) => pools.some((pool) => cidrFamily(pool) === family)),
+  );
   const rules: string[] = [];
   const selections: Selection[] = [];
+  /** nft has no constants in the key of a lookup. `meta mark & 0 | N` is N for every packet, and changes no mark. */
+  const lookups = (selected: Selected, fields: string): readonly Place[] => {
+    const selection = selectionOf(selected);
+    selections.push(selection);
+    return used.map(({ family, ip }) => ({
+      family,
+      match: `${ip} ${fields} . meta mark & 0 | ${selection.number} @${selected.kind}${family}`,
+    }));
+  };
   for (const { peers, ports } of policy[direction] ?? []) {
-    const places = peers.length === 0 ? [""] : rangeMatches(policy.network, peers, side, networks);
+    const places: Place[] =
+      peers.length === 0 ? [{ match: "" }] : rangeMatches(policy.network, peers, side, networks);
     const groups = groupIds(policy.network, peers);
-    if (groups.length > 0) {
-      const selection = select(groups);
-      selections.push(selection);
-      places.push(...selectionMatches(selection, side, networks));
-    }
-    for (const port of portMatches(ports))
-      for (const place of places) rules.push(`${place} ${port} ${accept}`);
+    if (groups.length > 0) places.push(...lookups({ kind: "peers", groups }, side));
+    const ranges = ports.filter((port) => "first" in port);
+    for (const port of ports.length === 0 ? [""] : portMatches(ranges))
+      for (const { match } of places) rules.push(`${match} ${port} ${accept}`);
+    for (const port of ports.filter((each) => "name" in each))
+      for (const named of lookups({ kind: "ports", port, direction }, `daddr . ${port.protocol} dport`))
+        for (const { family = named.family, match } of places)
+          if (family === named.family) rules.push(`${match} ${named.match} ${accept}`);
   }
   const digest = hash("sha256", `${key} ${direction} ${rules.join("\n")}`).slice(0, 12);
   return { name: `p${digest}`, key, rules, selections };
@@ -74,19 +98,8 @@ export function policyChain(
 function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly string[] {
   const ids = new Set<string>();
   for (const peer of peers)
-    if (peer.kind === "endpoints" && hasMembers(peer)) ids.add(peerGroup(ownNetwork, peer).id);
+    if (peer.kind !== "block" && hasMembers(peer)) ids.add(peerGroup(ownNetwork, peer).id);
   return [...ids].sort();
-}
-
-/** nft has no constants in the key of a lookup. `meta mark & 0 | N` is N for every packet, and changes no mark. */
-function selectionMatches(
-  { number }: Selection,
-  side: string,
-  networks: readonly PolicyNetwork[],
-): readonly string[] {
-  return families
-    .filter(({ family }) => networks.some(({ pools }) => pools.some((pool) => cidrFamily(pool) === family)))
-    .map(({ family, ip }) => `${ip} ${side} . meta mark & 0 | ${number} @peers${family}`);
 }
 
 /** Returns alternative matches for the peers that are address blocks or whole networks. */
@@ -95,19 +108,19 @@ function rangeMatches(
   peers: readonly PolicyPeer[],
   side: string,
   networks: readonly PolicyNetwork[],
-): string[] {
-  const matches: string[] = [];
+): Place[] {
+  const places: Place[] = [];
   const networkPools = new Set<Cidr>();
   for (const peer of peers) {
-    if (peer.kind === "block") matches.push(blockMatch(peer, side));
-    else if (!hasMembers(peer))
+    if (peer.kind === "block") places.push(blockMatch(peer, side));
+    else if (peer.kind === "endpoints" && !hasMembers(peer))
       for (const pool of poolsOf(ownNetwork, peer, networks)) networkPools.add(pool);
   }
-  for (const { family, ip } of families)
-    matches.push(
-      ...anyOf(`${ip} ${side}`, [...networkPools].filter((pool) => cidrFamily(pool) === family).sort()),
-    );
-  return matches;
+  for (const { family, ip } of families) {
+    const pools = [...networkPools].filter((pool) => cidrFamily(pool) === family).sort();
+    for (const match of anyOf(`${ip} ${side}`, pools)) places.push({ family, match });
+  }
+  return places;
 }
 
 function poolsOf(
@@ -119,15 +132,14 @@ function poolsOf(
   return chosen.flatMap(({ pools }) => pools);
 }
 
-function blockMatch({ cidr, except }: Extract<PolicyPeer, { kind: "block" }>, side: string): string {
+function blockMatch({ cidr, except }: Extract<PolicyPeer, { kind: "block" }>, side: string): Place {
   const { family, ip } = cidrFamily(cidr) === 4 ? families[0] : families[1];
-  const networkPools = cidrPrefix(cidr) === 0 ? `meta nfproto ipv${family}` : `${ip} ${side} ${cidr}`;
-  return [networkPools, ...except.map((each) => `${ip} ${side} != ${each}`)].join(" ");
+  const whole = cidrPrefix(cidr) === 0 ? `meta nfproto ipv${family}` : `${ip} ${side} ${cidr}`;
+  return { family, match: [whole, ...except.map((each) => `${ip} ${side} != ${each}`)].join(" ") };
 }
 
 /** Returns alternative matches. */
 function portMatches(ports: readonly PortRange[]): readonly string[] {
-  if (ports.length === 0) return [""];
   return [...Map.groupBy(ports, ({ protocol }) => protocol)].flatMap(([protocol, ofProtocol]) => {
     const ranges = merged(ofProtocol);
     if (ranges.some(({ first, last }) => first === allPorts.first && last === allPorts.last))

@@ -28,7 +28,7 @@ import {
 } from "../../policy/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { requireSandbox } from "../../test/world.ts";
-import type { FilterInput } from "./design-filter.ts";
+import type { FilterInput } from "./filter-input.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
 requireSandbox();

@@ -12,8 +12,9 @@ import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { startRecording } from "../nft/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
-import { FilterDesigner, type FilterInput } from "./design-filter.ts";
+import { FilterDesigner } from "./design-filter.ts";
 import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
+import type { FilterInput } from "./filter-input.ts";
 import {
   type Direction,
   type FilterTable,

@@ -60,5 +60,5 @@ export function difference<T>(a: ReadonlySet<T>, b: ReadonlySet<T>): readonly T[
 
 /** nft has no escapes in strings, so each character that a name cannot have becomes `_`. */
 export function quoted(name: string): string {
-  return `"${name.replace(/[^\w./-]/g, "_")}"`;
+  return `"${name.replace(/[^\w.:/-]/g, "_")}"`;
 }

@@ -1,19 +1,20 @@
-/** The stored form of a network policy: the JSON of its Kubernetes form. */
-import { type KubernetesPolicy, policyShape } from "../../policy/index.ts";
+/** The stored form of a network policy: the JSON of its Kubernetes form, as policy/stored-policy.ts describes it. */
+import { type ListedPolicy, readStoredPolicy, storedPolicy } from "../../policy/index.ts";
 
 export interface NetworkPolicyEntry {
-  readonly policy: KubernetesPolicy;
+  readonly policy: ListedPolicy;
   readonly modifyIndex: number;
 }
 
-export function encodeNetworkPolicy(policy: KubernetesPolicy): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(policy));
+/** Earlier releases never read a policy with an origin. */
+export function encodeNetworkPolicy(policy: ListedPolicy): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(policy.origin ? policy : storedPolicy(policy)));
 }
 
 /** Undefined for a damaged record, and for one of a later release with fields that this one does not know. */
-export function decodeNetworkPolicy(value: Uint8Array): KubernetesPolicy | undefined {
+export function decodeNetworkPolicy(value: Uint8Array): ListedPolicy | undefined {
   try {
-    return policyShape.safeParse(JSON.parse(new TextDecoder().decode(value))).data;
+    return readStoredPolicy(JSON.parse(new TextDecoder().decode(value)));
   } catch {
     return undefined;
   }

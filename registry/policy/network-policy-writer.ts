@@ -6,7 +6,13 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
-import { type KubernetesPolicy, plainPolicy, policyBytesMax } from "../../policy/index.ts";
+import {
+  assertNotOfCluster,
+  type KubernetesPolicy,
+  plainPolicy,
+  policyBytesMax,
+  scopeOf,
+} from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
 import { networkPolicyKey } from "../keys.ts";
@@ -47,7 +53,7 @@ export class NetworkPolicyWriter {
       const plain = plainPolicy(policy);
       const { name, namespace = "" } = plain.metadata;
       const value = encodeNetworkPolicy(plain);
-      if (value.length > networkPolicyBytesMax)
+      if (Buffer.byteLength(JSON.stringify(plain)) > networkPolicyBytesMax)
         throw new FabricError(
           "POLICY_INVALID",
           `apply policy ${namespace}/${name}: it has more than ${networkPolicyBytesMax} bytes; split it into several policies`,
@@ -56,6 +62,7 @@ export class NetworkPolicyWriter {
     });
     const known = registry
       .networkPolicies()
+      .filter(({ origin }) => !origin)
       .map(({ metadata: { name, namespace = "" } }) => networkPolicyKey(namespace, name));
     const all = new Set([...known, ...writes.map((write) => (write.op === "put" ? write.key : ""))]);
     if (all.size > networkPoliciesMax)
@@ -69,18 +76,22 @@ export class NetworkPolicyWriter {
     await applied(registry, clock, revision);
   }
 
-  /** @throws POLICY_NOT_FOUND */
+  /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
   async delete(network: string, name: string): Promise<void> {
     const { store, registry, clock } = this.#options;
+    assertNotOfCluster("remove", network, name);
     const key = networkPolicyKey(network, name);
     const { succeeded, revision } = await store.txn(
       transaction([{ key, exists: true }], [{ op: "delete", key }]),
     );
-    if (!succeeded)
-      throw new FabricError(
-        "POLICY_NOT_FOUND",
-        `remove policy ${JSON.stringify(name)}: network ${JSON.stringify(network)} has no such policy; \`heddle policy ls\` lists them`,
-      );
-    await applied(registry, clock, revision);
+    if (succeeded) return applied(registry, clock, revision);
+    // The operator may mean the namespace of this name.
+    for (const { origin, metadata } of registry.networkPolicies())
+      if (origin?.namespace === network && metadata.name === name)
+        assertNotOfCluster("remove", scopeOf(origin), name);
+    throw new FabricError(
+      "POLICY_NOT_FOUND",
+      `remove policy ${JSON.stringify(name)}: network ${JSON.stringify(network)} has no such policy; \`heddle policy ls\` lists them`,
+    );
   }
 }

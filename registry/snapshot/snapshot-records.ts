@@ -62,7 +62,7 @@ export function snapshotRecords(registry: RegistryReads): {
     checks: registry.checksOfNode(name),
   }));
   const rules = registry.history.rules();
-  const policies = registry.networkPolicies();
+  const policies = registry.networkPolicies().filter(({ origin }) => !origin);
   function* records(): Generator<SnapshotRecord> {
     for (const { key, value, flags, lockIndex } of keys)
       yield { key: kvKey(key), value: encodeKv({ value, flags, lockIndex }) };
@@ -92,7 +92,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
       return parts.key !== "" && record?.session === undefined && record?.lease === undefined && !!record;
     }
     case "networkPolicy":
-      return decodeNetworkPolicy(value) !== undefined;
+      return key.startsWith(networkPoliciesPrefix) && decodeNetworkPolicy(value) !== undefined;
     case "historyRule":
       return decodeRule(value)?.prefix === parts.prefix;
     case "query":

@@ -12,6 +12,7 @@ import type { Store, StoreItem, WatchBatch } from "../../store/index.ts";
 import { aclPrefixes } from "../acl/acl-codec.ts";
 import {
   catalogPrefix,
+  clusterPoliciesPrefix,
   eventsPrefix,
   historyCutsPrefix,
   historyPrefix,
@@ -44,6 +45,7 @@ const loadedPrefixes = [
   ...aclPrefixes,
   serviceAddressPrefix,
   networkPoliciesPrefix,
+  clusterPoliciesPrefix,
   // After the keys, so that no key is loaded as released without the record of its delay.
   lockDelaysPrefix,
 ];

@@ -16,4 +16,9 @@ export const policyCodes = [
    * Fix: List networks and names with `heddle policy ls`.
    */
   "POLICY_NOT_FOUND",
+  /**
+   * The policy is a copy of a NetworkPolicy in a Kubernetes cluster. Nothing was changed.
+   * Fix: Change or delete it with `kubectl` in that cluster.
+   */
+  "POLICY_READ_ONLY",
 ] as const;

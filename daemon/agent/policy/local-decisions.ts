@@ -6,13 +6,15 @@ import type { Ip } from "../../../base/addr/index.ts";
 import type { FilterInput, PolicyEndpoint } from "../../../overlay/index.ts";
 import {
   decide,
-  matchesLabels,
+  egressPortsOf,
   type NetworkPolicy,
   type PolicyEnd,
   peerGroupsOf,
+  portGroupId,
+  selects,
 } from "../../../policy/index.ts";
 
-type Facts = Pick<FilterInput, "policies" | "endpoints" | "remoteMembers">;
+type Facts = Pick<FilterInput, "policies" | "endpoints" | "remoteMembers" | "remotePorts">;
 type Connection = Parameters<typeof decide>[1];
 
 export class LocalDecisions {
@@ -35,12 +37,19 @@ export class LocalDecisions {
     if (!own) return { kind: "open" };
     const policies = this.#selectingPolicies(own);
     const known = (end: PolicyEnd): PolicyEnd => {
-      const { network, networkLabels, labels = {} } = this.endpoint(end.ip) ?? {};
-      if (network !== undefined) return { ip: end.ip, network, networkLabels, labels };
+      const local = this.endpoint(end.ip);
+      if (local) return { ...local, ip: end.ip };
       const groups = policies
         .flatMap(peerGroupsOf)
         .filter(({ id }) => this.#facts.remoteMembers(id).includes(end.ip));
-      return { ...end, groups: new Set(groups.map(({ id }) => id)) };
+      const namedPorts = policies
+        .flatMap(egressPortsOf)
+        .flatMap((named) =>
+          (this.#facts.remotePorts?.(portGroupId(named)) ?? [])
+            .filter(({ ip }) => ip === end.ip)
+            .map(({ port }) => ({ ...named, port })),
+        );
+      return { ...end, groups: new Set(groups.map(({ id }) => id)), namedPorts };
     };
     return decide(
       policies,
@@ -50,12 +59,8 @@ export class LocalDecisions {
   }
 
   #selectingPolicies(endpoint: PolicyEndpoint): readonly NetworkPolicy[] {
-    const { network, labels = {} } = endpoint;
     const found =
-      this.#selecting.get(endpoint) ??
-      this.#facts.policies.filter(
-        (policy) => policy.network === network && matchesLabels(policy.endpoints, labels),
-      );
+      this.#selecting.get(endpoint) ?? this.#facts.policies.filter((policy) => selects(policy, endpoint));
     this.#selecting.set(endpoint, found);
     return found;
   }

@@ -2,48 +2,37 @@
  * Applies the fabric's network policies on this node. Policies come with the `fabric` view, labels from the endpoints
  * themselves. An interface is made only after the packet filter has the policies of its endpoint.
  *
- * At start, the table of the last run stays in the kernel until the members of all peer groups are known again.
+ * At start, the table of the last run stays in the kernel until the pods and the members of all peer groups are known again.
  */
 
 import type { ComponentStatus } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
-import type { Clock } from "../../../base/clock/index.ts";
+import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
-import { count } from "../../../base/text/index.ts";
 import type { ControlClient, ViewChange, ViewHandle } from "../../../control/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
 import {
   type EndpointSpec,
   type FilterInput,
-  groupsOf,
   hasSegment,
-  hostInterfaceName,
-  indexGroups,
-  type PolicyEndpoint,
   PolicyFilter,
   type Problem,
 } from "../../../overlay/index.ts";
-import type { Endpoint } from "../../../plugins/index.ts";
-import {
-  type KubernetesPolicy,
-  matchesLabels,
-  type NetworkPolicy,
-  nodeLabels,
-  nodesNetwork,
-  type PeerGroup,
-  peerGroupsOf,
-  policyOf,
-  policyShape,
-} from "../../../policy/index.ts";
-import { networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
+import { type AttachRequest, containerName } from "../../../plugins/index.ts";
+import { GroupIndex, isOfCluster, type NetworkPolicy, selects } from "../../../policy/index.ts";
+import { clusterPoliciesPrefix, networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import type { Dataplane } from "../dataplane/dataplane.ts";
 import { bridgeNetfilterOff, hasBridgeNetfilter } from "./bridge-netfilter.ts";
 import type { DockerLabels } from "./docker-labels.ts";
+import { type FabricPolicies, readFabricPolicies } from "./fabric-policies.ts";
+import { LocalEndpoints } from "./local-endpoints.ts";
+import type { NodePods, PodSource } from "./node-pods.ts";
 import { PeerMembers } from "./peer-members.ts";
 import type { PeerRegistrations } from "./peer-registrations.ts";
+import { type ClusterFacts, policyComponents } from "./policy-component.ts";
 
 export interface NodePoliciesOptions {
   readonly node: string;
@@ -53,42 +42,46 @@ export interface NodePoliciesOptions {
   readonly fabric: ViewHandle;
   readonly dataplane: Dataplane;
   readonly labels: DockerLabels;
+  readonly pods: NodePods;
   readonly peers: PeerRegistrations;
   readonly log: Log;
 }
 
 /** Time that a starting agent waits for the peers of network policies; the old rules apply meanwhile. */
 export const policyMembersWaitMs = 2000;
-
-const noLabels = {};
+/** Time that a new pod or a starting agent waits for the labels of pods; afterwards those pods are closed until known. */
+export const podWaitMs = 2000;
 
 export class NodePolicies {
   readonly #options: NodePoliciesOptions;
   readonly #filter: PolicyFilter;
   readonly #members: PeerMembers;
-  /** By record of the view, so that a policy that stays is not compiled again. */
-  readonly #parsed = new WeakMap<object, NetworkPolicy>();
-  #policies: readonly NetworkPolicy[] = [];
-  #groups = indexGroups([]);
-  #groupsById: ReadonlyMap<string, PeerGroup> = new Map();
-  #damaged = 0;
+  readonly #endpoints: LocalEndpoints;
+  #policies: FabricPolicies = { all: [], unreadable: [] };
   readonly #listeners = new Listeners();
+  /** Notified when a pod or its cluster's policies may have become known. */
+  readonly #podListeners = new Listeners();
+  #podsPending: NodeJS.Immediate | undefined;
   #isStarted = false;
   readonly #started = Promise.withResolvers<void>();
-  /** Addresses of endpoints that are being attached, which the journal does not have yet. */
-  #arriving = new Map<string, readonly Ip[]>();
+  readonly #openedAtMs: number;
 
   constructor(options: NodePoliciesOptions) {
     const { node, kernel, clock, client, dataplane } = options;
     this.#options = options;
+    this.#openedAtMs = clock.monotonicMs();
     this.#members = new PeerMembers({
       node,
       client,
       view: () => dataplane.view,
-      group: (id) => this.#groupsById.get(id),
+      group: (id) => GroupIndex.of(this.all).group(id),
       onChange: () => this.#changed(),
     });
     this.#filter = new PolicyFilter({ kernel, clock, input: () => this.#input() });
+    this.#endpoints = new LocalEndpoints({
+      ...options,
+      isRestricted: (ip) => this.#filter.restricts("ingress", ip) || this.#filter.restricts("egress", ip),
+    });
   }
 
   /**
@@ -109,13 +102,23 @@ export class NodePolicies {
     );
   }
 
+  /** Makes this node enforce the policies of a cluster. Call it while parts open, for the same reason as `restore`. */
+  followPods(source: PodSource): void {
+    this.#options.pods.source = source;
+    this.#publish();
+  }
+
   /** Must end before the first endpoint is attached. */
   async start(teardown: Teardown): Promise<void> {
-    const { client, dataplane, labels, clock } = this.#options;
+    const { client, dataplane, labels, pods, clock } = this.#options;
     teardown.add("policies", async () => {
+      this.#isStarted = false;
+      clearImmediate(this.#podsPending);
       await this.#filter.stop();
       this.#members.close();
     });
+    pods.source?.start(() => this.#podsChanged());
+    await this.#awaitPods(dataplane.endpoints.list().map(({ request }) => request));
     this.#filter.prepare();
     const late = new AbortController();
     const timer = clock.setTimer(policyMembersWaitMs, () => late.abort());
@@ -135,12 +138,12 @@ export class NodePolicies {
     this.#publish();
     const first = this.#filter.update();
     // Without a policy there is only an old table to remove, for which nobody has to wait.
-    if (this.#policies.length > 0) await first.catch((error: unknown) => this.#failed(error));
+    if (this.#mayRestrict) await first.catch((error: unknown) => this.#failed(error));
     else first.catch((error: unknown) => this.#failed(error));
   }
 
   get all(): readonly NetworkPolicy[] {
-    return this.#policies;
+    return this.#policies.all;
   }
 
   /** The policies that refuse packets, by the mark of those packets. */
@@ -163,72 +166,88 @@ export class NodePolicies {
     await this.#filter.update().catch(() => undefined);
   }
 
-  /** Returns the addresses of this node's endpoints that a policy of this name selects. */
+  /** Returns the addresses of this node's endpoints that a policy selects. Those of Kubernetes are named with their scope. */
   selectedBy(name: string): readonly Ip[] {
-    const named = this.#policies.filter((policy) => policy.name === name);
-    return this.#endpoints().flatMap(({ network, labels, ips }) =>
-      labels && named.some((policy) => policy.network === network && matchesLabels(policy.endpoints, labels))
-        ? ips
-        : [],
+    const named = this.all.filter((each) =>
+      isOfCluster(each) ? `${each.network}/${each.name}` === name : each.name === name,
     );
+    return this.#endpoints
+      .list()
+      .flatMap((endpoint) =>
+        endpoint.labels && named.some((policy) => selects(policy, endpoint)) ? endpoint.ips : [],
+      );
   }
 
-  /** Nothing while there are no policies. */
-  components(): readonly ComponentStatus[] {
-    const { problem } = this.#filter.status;
-    if (this.#policies.length === 0 && this.#damaged === 0 && !problem) return [];
-    const endpoints = this.#endpoints();
+  /** Returns the facts that explain a decision about one of its endpoints. */
+  facts(): Omit<FilterInput, "networks"> & { readonly problem: string | undefined } {
+    return { ...this.#facts(), problem: this.#filter.status.problem?.message };
+  }
+
+  /** The rows `policies` and `bridge filter`; none while there is nothing to enforce. */
+  async components(): Promise<readonly ComponentStatus[]> {
+    const { kernel, pods } = this.#options;
+    const { problem, hasSegments } = this.#filter.status;
+    const endpoints = this.#mayRestrict ? this.#endpoints.list() : [];
     const restricted = (direction: "ingress" | "egress") =>
       endpoints.filter(({ ips }) => ips.some((ip) => this.#filter.restricts(direction, ip))).length;
-    const ingress = restricted("ingress");
-    const egress = restricted("egress");
-    const unknown = endpoints.filter(({ labels }) => labels === undefined).length;
-    const flaws = [
-      ...(problem ? [`the packet filter is not up to date: ${problem.message}`] : []),
-      ...(this.#damaged > 0
-        ? [`${count(this.#damaged, "policy")} cannot be read; install the servers' release`]
-        : []),
-      ...(unknown > 0
-        ? [`${count(unknown, "endpoint waits for its labels", "endpoints wait for their labels")}`]
-        : []),
-    ];
-    return [
-      {
-        name: "policies",
-        state: problem || this.#damaged > 0 ? "degraded" : "ok",
-        summary: [
-          `${count(this.#policies.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
-          ...flaws,
-        ].join("; "),
-        details: {
-          policies: this.#policies.length,
-          ingress,
-          egress,
-          unknown,
-          damaged: this.#damaged,
-          problem,
-        },
-      },
-    ];
-  }
-
-  /** Reports a missing br_netfilter; empty if the node has it or does not need it. */
-  async segmentComponents(): Promise<readonly ComponentStatus[]> {
-    if (!this.#filter.status.hasSegments || (await hasBridgeNetfilter(this.#options.kernel))) return [];
+    const rows = policyComponents({
+      policies: this.#policies,
+      ingress: restricted("ingress"),
+      egress: restricted("egress"),
+      unknown: this.all.length > 0 ? endpoints.filter(({ labels, pod }) => !labels && !pod).length : 0,
+      problem,
+      ...(pods.source && { cluster: await this.#clusterFacts(pods.source.cluster) }),
+    });
+    if (!hasSegments || (await hasBridgeNetfilter(kernel))) return rows;
     const { cause, fix } = bridgeNetfilterOff;
-    return [{ name: "bridge filter", state: "degraded", summary: `${cause}; ${fix}` }];
+    return [...rows, { name: "bridge filter", state: "degraded", summary: `${cause}; ${fix}` }];
   }
 
-  /** Resolves when the packet filter has the policies of a new endpoint; otherwise its interface would stay closed. */
-  async admit({ containerId, ifname, addresses }: EndpointSpec): Promise<void> {
-    if (this.#policies.length === 0) return;
-    this.#arriving.set(`${containerId}/${ifname}`, addresses);
+  /**
+   * Resolves when the packet filter has the policies of a new endpoint; otherwise its interface would stay closed, and that
+   * of a pod would be open.
+   */
+  async admit(spec: EndpointSpec): Promise<void> {
+    if (!this.#mayRestrict) return;
+    const request = this.#options.dataplane.endpoints.get(spec)?.request;
+    if (request) await this.#awaitPods([request]);
+    this.#endpoints.arrives(spec);
     await this.#filter.update();
+  }
+
+  get #mayRestrict(): boolean {
+    return this.all.length > 0 || this.#options.pods.source !== undefined;
+  }
+
+  /** A closed pod would lose its first packets, and many programs do not try again. */
+  async #awaitPods(requests: readonly AttachRequest[]): Promise<void> {
+    const areKnown = () => !requests.some((request) => this.#endpoints.isUnknownPod(request));
+    if (areKnown()) return;
+    const known = Promise.withResolvers<void>();
+    const unsubscribe = this.#podListeners.add(() => areKnown() && known.resolve());
+    await waitAtMost(this.#options.clock, podWaitMs, known.promise);
+    unsubscribe();
+  }
+
+  async #clusterFacts(name: string): Promise<ClusterFacts> {
+    const { kernel, clock, dataplane, pods } = this.#options;
+    const runningMs = clock.monotonicMs() - this.#openedAtMs;
+    const unknownPods = dataplane.endpoints
+      .list()
+      .filter(({ phase, request }) => phase === "attached" && pods.of(request) === "unknown")
+      .map(({ request, createdAtMs }) => ({
+        name: containerName(request),
+        waitedMs: Math.min(runningMs, clock.wallMs() - createdAtMs),
+      }));
+    const uncopiedMs = this.#endpoints.hasClusterPolicies ? undefined : runningMs;
+    return { name, uncopiedMs, unknownPods, hasIpvs: (await kernel.link("kube-ipvs0")) !== undefined };
   }
 
   #follow({ puts, deletes }: ViewChange): void {
     const keys = [...puts.keys(), ...deletes];
-    const hasPolicy = keys.some((key) => key.startsWith(networkPoliciesPrefix));
+    const hasPolicy = keys.some(
+      (key) => key.startsWith(networkPoliciesPrefix) || key.startsWith(clusterPoliciesPrefix),
+    );
     if (hasPolicy) this.#read();
     // Labels of networks and the node's own record also decide who belongs to a group.
     const own = nodeKey(this.#options.node);
@@ -236,9 +255,18 @@ export class NodePolicies {
     this.#changed();
   }
 
+  /** A watch delivers changes in bursts, which get one pass. */
+  #podsChanged(): void {
+    this.#podsPending ??= setImmediate(() => {
+      this.#podsPending = undefined;
+      this.#endpointsChanged();
+      this.#podListeners.notify();
+    });
+  }
+
   #endpointsChanged(): void {
     // Each step below visits all endpoints.
-    if (this.#policies.length === 0 && this.#options.labels.ids().length === 0) return;
+    if (!this.#mayRestrict && this.#options.labels.ids().length === 0) return;
     this.#publish();
     this.#changed();
   }
@@ -252,39 +280,17 @@ export class NodePolicies {
   }
 
   #read(): void {
-    const policies: NetworkPolicy[] = [];
-    this.#damaged = 0;
-    for (const [key, record] of this.#options.fabric.items) {
-      if (!key.startsWith(networkPoliciesPrefix)) continue;
-      const policy = this.#parse(record);
-      if (policy) policies.push(policy);
-      else this.#damaged++;
-    }
-    this.#policies = policies;
-    this.#groups = indexGroups(policies);
+    this.#policies = readFabricPolicies(this.#options.fabric.items);
     this.#listeners.notify();
-    this.#groupsById = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
+    this.#podListeners.notify();
   }
 
-  #parse(record: unknown): NetworkPolicy | undefined {
-    const known = typeof record === "object" && record !== null ? this.#parsed.get(record) : undefined;
-    if (known) return known;
-    const parsed: KubernetesPolicy | undefined = policyShape.safeParse(record).data;
-    const policy = parsed && policyOf(parsed);
-    if (policy) this.#parsed.set(record as object, policy);
-    return policy;
-  }
-
-  /** Returns the facts that explain a decision about one of its endpoints. */
-  facts(): Pick<FilterInput, "policies" | "endpoints" | "remoteMembers"> & {
-    readonly problem: string | undefined;
-  } {
-    const remoteMembers = (group: string) => this.#members.of(group);
+  #facts(): Omit<FilterInput, "networks"> {
     return {
-      policies: this.#policies,
-      endpoints: this.#endpoints(),
-      remoteMembers,
-      problem: this.#filter.status.problem?.message,
+      policies: this.all,
+      endpoints: this.#endpoints.list(),
+      remoteMembers: (group) => this.#members.of(group),
+      remotePorts: (group) => this.#members.portsOf(group),
     };
   }
 
@@ -292,65 +298,18 @@ export class NodePolicies {
     const { view } = this.#options.dataplane;
     this.#members.next();
     return {
-      policies: this.#policies,
+      ...this.#facts(),
       networks: [...view.networks.values()].map(({ name, labels, pools, backend }) => ({
         name,
         labels,
         hasSegment: hasSegment({ backend }),
         pools: pools.map(({ cidr }) => cidr),
       })),
-      endpoints: this.#endpoints(),
-      remoteMembers: (group) => this.#members.of(group),
     };
-  }
-
-  #endpoints(): readonly PolicyEndpoint[] {
-    const arriving = new Map<string, readonly Ip[]>();
-    const endpoints = this.#options.dataplane.endpoints.list().flatMap((endpoint) => {
-      const { request, phase } = endpoint;
-      const network = this.#options.dataplane.view.networks.get(request.network);
-      const port = network && hasSegment(network) && hostInterfaceName(request.containerId, request.ifname);
-      // A routed endpoint without a verdict is closed. A port needs its verdict until it has left the bridge.
-      if (phase === "detaching" && !port) return [];
-      const key = `${request.containerId}/${request.ifname}`;
-      const reserved = phase === "attaching" ? this.#arriving.get(key) : undefined;
-      if (reserved) arriving.set(key, reserved);
-      const ips = phase === "attaching" ? (reserved ?? []) : endpoint.addresses.map(({ ip }) => ip);
-      const labels = this.#labelsOf(endpoint);
-      return [
-        { network: request.network, networkLabels: network?.labels, ips, labels, ...(port && { port }) },
-      ];
-    });
-    this.#arriving = arriving;
-    return endpoints;
-  }
-
-  /** The node itself, with each address that its programs send from. */
-  #nodeEndpoint(): PolicyEndpoint {
-    const { node, dataplane } = this.#options;
-    const { meta = {}, fabric } = dataplane.view.nodes.get(node) ?? {};
-    const ips = [...(fabric?.underlay ?? []), ...dataplane.nodeAddress.addresses];
-    return {
-      network: nodesNetwork.name,
-      networkLabels: nodesNetwork.labels,
-      ips,
-      labels: nodeLabels(node, meta),
-    };
-  }
-
-  #labelsOf({ request }: Endpoint): PolicyEndpoint["labels"] {
-    if (request.origin.plugin === "docker") return this.#options.labels.of(request.containerId);
-    return request.labels ?? noLabels;
   }
 
   #publish(): void {
-    const { peers, labels, dataplane } = this.#options;
-    const present = new Set(dataplane.endpoints.list().map(({ request }) => request.containerId));
-    labels.forget(labels.ids().filter((id) => !present.has(id)));
-    peers.set(
-      [...this.#endpoints(), this.#nodeEndpoint()].flatMap((endpoint) =>
-        groupsOf(this.#groups, endpoint).flatMap((group) => endpoint.ips.map((ip) => [group, ip] as const)),
-      ),
-    );
+    this.#endpoints.prune();
+    this.#options.peers.set(GroupIndex.of(this.all), [...this.#endpoints.list(), this.#endpoints.node()]);
   }
 }

@@ -5,7 +5,8 @@ import { connectionPart } from "../connection/part.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { containersPart } from "../docker/part.ts";
-import { nodePart } from "../node/part.ts";
+import { journalPart, nodePart } from "../node/part.ts";
+import { NodePods } from "./node-pods.ts";
 import { NodePolicies } from "./node-policies.ts";
 import { PeerRegistrations } from "./peer-registrations.ts";
 
@@ -13,15 +14,31 @@ export const policyPart = agentPart({
   name: "policies",
   needs: {
     node: nodePart,
+    journal: journalPart,
     connection: connectionPart,
     dataplane: dataplanePart,
     labels: containersPart,
     names: containerNamesPart,
   },
-  open({ kernel, clock, log, teardown }, { node: { name: node }, connection, dataplane, labels, names }) {
+  async open(
+    { kernel, clock, log, teardown },
+    { node: { name: node }, journal, connection, dataplane, labels, names },
+  ) {
     const { client, fabric, recordsChanged } = connection;
     const peers = new PeerRegistrations(node, recordsChanged);
-    const policies = new NodePolicies({ node, kernel, clock, client, fabric, dataplane, labels, peers, log });
+    const pods = await NodePods.open(journal, (error) => log.warn({ error }, "store the labels of a pod"));
+    const policies = new NodePolicies({
+      node,
+      kernel,
+      clock,
+      client,
+      fabric,
+      dataplane,
+      labels,
+      pods,
+      peers,
+      log,
+    });
     policies.restore(teardown);
     return {
       value: policies,
@@ -32,7 +49,7 @@ export const policyPart = agentPart({
           (await import("./selected-containers.ts")).answerSelected(json, policies, names),
       },
       records: () => peers.records(),
-      status: async () => [...policies.components(), ...(await policies.segmentComponents())],
+      status: () => policies.components(),
     };
   },
 });

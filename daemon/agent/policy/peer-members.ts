@@ -6,6 +6,7 @@
  */
 import { cidrContains, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
 import type { ControlClient, ServiceViewItem, ViewHandle } from "../../../control/index.ts";
+import type { PortMember } from "../../../overlay/index.ts";
 import { isGroupNetwork, type PeerGroup, selectsNodes } from "../../../policy/index.ts";
 import { isInternal, peerGroupService } from "../../../registry/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
@@ -18,11 +19,24 @@ export interface PeerMembersOptions {
   readonly onChange: () => void;
 }
 
+interface Members {
+  readonly prefixes: FabricView["prefixes"];
+  readonly ips: readonly Ip[];
+  readonly ports: readonly PortMember[];
+}
+
+interface Checked {
+  readonly prefixes: FabricView["prefixes"];
+  readonly member: PortMember | undefined;
+}
+
 export class PeerMembers {
   readonly #options: PeerMembersOptions;
   readonly #views = new Map<string, ViewHandle>();
-  /** Results of `of`, until the group or the address plan changes. */
-  readonly #known = new Map<string, { readonly prefixes: unknown; readonly ips: readonly Ip[] }>();
+  /** Results of `#read`, until the group or the address plan changes. */
+  readonly #known = new Map<string, Members>();
+  /** By item of a view, so that one new member of a large group costs one check. */
+  readonly #checked = new WeakMap<ServiceViewItem, Checked>();
   #used = new Set<string>();
 
   constructor(options: PeerMembersOptions) {
@@ -31,20 +45,14 @@ export class PeerMembers {
 
   /** Subscribes to a group when it is asked for the first time. @throws CONTROL_LIMIT */
   of(group: string): readonly Ip[] {
-    this.#used.add(group);
-    const { node: self, view } = this.#options;
-    const { prefixes } = view();
-    const known = this.#known.get(group);
-    if (known?.prefixes === prefixes) return known.ips;
-    const selector = this.#options.group(group);
-    const ips = [...this.#open(group).items.values()].flatMap((item) => {
-      const { node, service } = item as ServiceViewItem;
-      if (node.name === self || !isInternal(service) || !isIp(service.address)) return [];
-      const ip = parseIp(service.address);
-      return selector && mayList(view(), node.name, selector, ip) ? [ip] : [];
-    });
-    this.#known.set(group, { prefixes, ips });
-    return ips;
+    const { view, group: groupOf } = this.#options;
+    const selector = groupOf(group);
+    return this.#read(group, (node, ip) => selector !== undefined && mayList(view(), node, selector, ip)).ips;
+  }
+
+  /** Like `of`, for a port group. */
+  portsOf(group: string): readonly PortMember[] {
+    return this.#read(group, (node, ip) => networkAt(this.#options.view(), node, ip) !== undefined).ports;
   }
 
   /** Begins a new round: groups that the last one did not ask for are dropped. */
@@ -69,6 +77,35 @@ export class PeerMembers {
     this.#views.clear();
   }
 
+  #read(group: string, isAllowed: (node: string, ip: Ip) => boolean): Members {
+    this.#used.add(group);
+    const { prefixes } = this.#options.view();
+    const known = this.#known.get(group);
+    if (known?.prefixes === prefixes) return known;
+    const ports: PortMember[] = [];
+    for (const item of this.#open(group).items.values() as Iterable<ServiceViewItem>) {
+      let checked = this.#checked.get(item);
+      if (checked?.prefixes !== prefixes) {
+        checked = { prefixes, member: this.#memberOf(item, isAllowed) };
+        this.#checked.set(item, checked);
+      }
+      if (checked.member) ports.push(checked.member);
+    }
+    const members = { prefixes, ports, ips: ports.map(({ ip }) => ip) };
+    this.#known.set(group, members);
+    return members;
+  }
+
+  #memberOf(
+    { node, service }: ServiceViewItem,
+    isAllowed: (node: string, ip: Ip) => boolean,
+  ): PortMember | undefined {
+    if (node.name === this.#options.node || !isInternal(service) || !isIp(service.address)) return undefined;
+    const ip = parseIp(service.address);
+    // One port out of range would make nft refuse the whole table.
+    return isAllowed(node.name, ip) ? { ip, port: service.port & 0xffff } : undefined;
+  }
+
   #open(group: string): ViewHandle {
     const known = this.#views.get(group);
     if (known) return known;
@@ -83,8 +120,13 @@ export class PeerMembers {
   }
 }
 
-function mayList({ prefixes, networks, nodes }: FabricView, node: string, group: PeerGroup, ip: Ip): boolean {
-  const name = prefixes.get(node)?.find(({ cidr }) => cidrContains(cidr, ip))?.network;
+function networkAt({ prefixes }: FabricView, node: string, ip: Ip): string | undefined {
+  return prefixes.get(node)?.find(({ cidr }) => cidrContains(cidr, ip))?.network;
+}
+
+function mayList(view: FabricView, node: string, group: PeerGroup, ip: Ip): boolean {
+  const { networks, nodes } = view;
+  const name = networkAt(view, node, ip);
   if (selectsNodes(group.peer))
     return name !== undefined || (nodes.get(node)?.fabric?.underlay.includes(ip) ?? false);
   return name !== undefined && isGroupNetwork(group, networks.get(name) ?? { name });

@@ -4,7 +4,13 @@
  */
 import { cidrContains, cidrPrefix, familyOf, type Ip } from "../../../base/addr/index.ts";
 import type { FabricSelf } from "../../../overlay/index.ts";
-import { type NetworkPolicy, type PolicyPeer, selectsNodes } from "../../../policy/index.ts";
+import {
+  defaultPodNetwork,
+  isOfCluster,
+  type NetworkPolicy,
+  type PolicyPeer,
+  selectsNodes,
+} from "../../../policy/index.ts";
 
 export class GuardedNetworks {
   readonly #policies: readonly NetworkPolicy[];
@@ -21,7 +27,8 @@ export class GuardedNetworks {
       const guarding = this.#policies.filter(({ ingress = [] }) =>
         ingress.some(({ peers }) => peers.some((peer) => prefersNode(peer, sources))),
       );
-      this.#known = { sources: sources.join(), names: new Set(guarding.map(({ network }) => network)) };
+      const names = guarding.map((policy) => (isOfCluster(policy) ? defaultPodNetwork : policy.network));
+      this.#known = { sources: sources.join(), names: new Set(names) };
     }
     return this.#known.names;
   }
@@ -29,6 +36,7 @@ export class GuardedNetworks {
 
 /** A peer without a selector of endpoints stands for whole pools, which contain the addresses of nodes. */
 function prefersNode(peer: PolicyPeer, sources: readonly Ip[]): boolean {
+  if (peer.kind === "pods") return false;
   if (peer.kind === "endpoints") return peer.endpoints.length === 0 || selectsNodes(peer);
   const isEverybody = cidrPrefix(peer.cidr) === 0 && peer.except.length === 0;
   const admits = (ip: Ip) =>

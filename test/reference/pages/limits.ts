@@ -71,6 +71,8 @@ const sections: readonly Section[] = [
       "socketPollMs",
       "httpsRefreshMs",
       "policyMembersWaitMs",
+      "podWaitMs",
+      "podUnknownGraceMs",
       "tokenTtlMs",
       "traceProbeMs",
       "traceLimits",

@@ -1,0 +1,109 @@
+/** Words the row `policies` of the status. Pure. */
+import type { ComponentStatus } from "../../../api/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
+import type { Problem } from "../../../overlay/index.ts";
+import type { FabricPolicies } from "./fabric-policies.ts";
+
+/** Time that a pod may be closed because it is not known, before the status reports it as a fault. */
+export const podUnknownGraceMs = 5000;
+
+export interface PolicyFacts {
+  readonly policies: FabricPolicies;
+  /** Numbers of restricted endpoints. */
+  readonly ingress: number;
+  readonly egress: number;
+  /** Number of Docker's containers whose labels are not known. */
+  readonly unknown: number;
+  /** Why the packet filter is not up to date. */
+  readonly problem: Problem | undefined;
+  /** Absent on a node that belongs to no cluster. */
+  readonly cluster?: ClusterFacts;
+}
+
+export interface ClusterFacts {
+  readonly name: string;
+  /** Time for which the cluster's policies have been missing; undefined once a server has copied them. */
+  readonly uncopiedMs: number | undefined;
+  readonly unknownPods: readonly { readonly name: string; readonly waitedMs: number }[];
+  /** IPVS takes the packets of Services past the hook `forward`. */
+  readonly hasIpvs: boolean;
+}
+
+interface Finding {
+  readonly text: string;
+  readonly isFault: boolean;
+}
+
+/** Empty while there is nothing to enforce or to report. */
+export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[] {
+  const { policies, ingress, egress, unknown, problem, cluster } = facts;
+  if (policies.all.length === 0 && !problem && !cluster) return [];
+  const findings = [
+    ...(problem ? [fault(`the packet filter is not up to date: ${problem.message}`)] : []),
+    ...unreadableFindings(policies),
+    ...(cluster ? clusterFindings(cluster, ingress + egress > 0) : []),
+  ];
+  const waiting = count(unknown, "endpoint waits for its labels", "endpoints wait for their labels");
+  return [
+    {
+      name: "policies",
+      state: findings.some(({ isFault }) => isFault) ? "degraded" : "ok",
+      summary: [
+        `${count(policies.all.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
+        ...findings.map(({ text }) => text),
+        ...(unknown > 0 ? [waiting] : []),
+      ].join("; "),
+      details: {
+        policies: policies.all.length,
+        ingress,
+        egress,
+        unknown,
+        damaged: policies.unreadable.length,
+        problem,
+        ...(cluster && { unknownPods: cluster.unknownPods.length }),
+      },
+    },
+  ];
+}
+
+function fault(text: string): Finding {
+  return { text, isFault: true };
+}
+
+function unreadableFindings({ unreadable }: FabricPolicies): readonly Finding[] {
+  return [...Map.groupBy(unreadable, ({ problem }) => problem === undefined).values()].map((alike) => {
+    const problem = alike[0]?.problem;
+    const fix =
+      problem === undefined ? "; install the servers' release" : ` (${problem}); correct it with kubectl`;
+    const subject = alike.length === 1 ? "policy" : "policies";
+    return fault(
+      `unreadable ${subject} ${someOf(alike.map(({ name }) => name))} ${alike.length === 1 ? "allows" : "allow"} nothing${fix}`,
+    );
+  });
+}
+
+function clusterFindings(
+  { name, uncopiedMs, unknownPods, hasIpvs }: ClusterFacts,
+  isRestricted: boolean,
+): readonly Finding[] {
+  if (uncopiedMs !== undefined)
+    return [
+      {
+        text: `pods are closed until a server has copied the policies of cluster ${name}; check that the servers run with --kubernetes ${name}`,
+        isFault: uncopiedMs >= podUnknownGraceMs,
+      },
+    ];
+  const findings: Finding[] = [];
+  if (unknownPods.length > 0)
+    findings.push({
+      text: `${count(unknownPods.length, "pod is", "pods are")} closed until the API server reports ${unknownPods.length === 1 ? "it" : "them"}: ${someOf(unknownPods.map((pod) => pod.name))}; see the row kubernetes`,
+      isFault: unknownPods.some(({ waitedMs }) => waitedMs >= podUnknownGraceMs),
+    });
+  if (hasIpvs && isRestricted)
+    findings.push(
+      fault(
+        "connections to Services bypass policies, as kube-proxy uses IPVS; set its mode to nftables or iptables, and delete the link kube-ipvs0",
+      ),
+    );
+  return findings;
+}

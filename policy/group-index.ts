@@ -1,0 +1,73 @@
+/**
+ * Finds the peer groups and port groups of an endpoint. The result for a pod is kept until the pod or the policies
+ * change, so a changed label costs one lookup, whatever the number of pods.
+ */
+import type { NetworkPolicy } from "./network-policy.ts";
+import {
+  egressPortsOf,
+  type PeerCandidate,
+  type PeerGroup,
+  peerGroupsOf,
+  portGroupId,
+  selectsPeer,
+} from "./peer-group.ts";
+import type { Pod } from "./pod.ts";
+import { SelectorIndex } from "./selector-index.ts";
+
+export interface PortMembership {
+  readonly group: string;
+  readonly port: number;
+}
+
+const indexes = new WeakMap<readonly NetworkPolicy[], GroupIndex>();
+
+export class GroupIndex {
+  readonly #byId: ReadonlyMap<string, PeerGroup>;
+  readonly #selectors = { endpoints: new SelectorIndex<PeerGroup>(), pods: new SelectorIndex<PeerGroup>() };
+  /** Ids of the port groups that egress rules name, by `PROTOCOL/NAME`. */
+  readonly #ports: ReadonlyMap<string, string>;
+  readonly #ofPods = new WeakMap<Pod, readonly string[]>();
+
+  /** Returns the same index for the same list. */
+  static of(policies: readonly NetworkPolicy[]): GroupIndex {
+    const index = indexes.get(policies) ?? new GroupIndex(policies);
+    indexes.set(policies, index);
+    return index;
+  }
+
+  private constructor(policies: readonly NetworkPolicy[]) {
+    this.#byId = new Map(policies.flatMap(peerGroupsOf).map((group) => [group.id, group]));
+    for (const group of this.#byId.values())
+      this.#selectors[group.peer.kind].add(group.peer.endpoints, group);
+    this.#ports = new Map(
+      policies.flatMap(egressPortsOf).map((port) => [`${port.protocol}/${port.name}`, portGroupId(port)]),
+    );
+  }
+
+  group(id: string): PeerGroup | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Returns the ids of the peer groups to which an endpoint belongs. */
+  groupsOf(endpoint: PeerCandidate): readonly string[] {
+    const { labels, pod } = endpoint;
+    const asContainer = labels ? selecting(this.#selectors.endpoints.candidates(labels), endpoint) : [];
+    if (typeof pod !== "object") return asContainer;
+    const asPod = this.#ofPods.get(pod) ?? selecting(this.#selectors.pods.candidates(pod.labels), { pod });
+    this.#ofPods.set(pod, asPod);
+    return asContainer.length === 0 ? asPod : [...asContainer, ...asPod];
+  }
+
+  /** Returns the ports of an endpoint that an egress rule names. */
+  portsOf({ pod }: PeerCandidate): readonly PortMembership[] {
+    if (typeof pod !== "object" || this.#ports.size === 0) return [];
+    return pod.namedPorts.flatMap(({ name, protocol, port }) => {
+      const group = this.#ports.get(`${protocol}/${name}`);
+      return group === undefined ? [] : [{ group, port }];
+    });
+  }
+}
+
+function selecting(groups: readonly PeerGroup[], endpoint: PeerCandidate): readonly string[] {
+  return groups.filter(({ network = "", peer }) => selectsPeer(network, peer, endpoint)).map(({ id }) => id);
+}

@@ -9,6 +9,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { constants } from "node:os";
+import { withSandboxGroup } from "./lab/control-groups.ts";
 
 const marker = "HEDDLE_TEST_WORLD";
 
@@ -38,16 +39,10 @@ export function runInSandbox(command: readonly string[]): number {
     "--propagation",
     "private",
   ];
-  return run("setpriv", [
-    "--pdeathsig",
-    "KILL",
-    "unshare",
-    ...flags,
-    process.execPath,
-    import.meta.filename,
-    "--inside",
-    ...command,
-  ]);
+  const inside = [process.execPath, import.meta.filename, "--inside", ...command];
+  return withSandboxGroup((env) =>
+    run("setpriv", ["--pdeathsig", "KILL", "unshare", ...flags, ...inside], env),
+  );
 }
 
 /** Prepares the sandbox: loopback, a private /run for names of namespaces and sockets, and a private /sys. */
@@ -69,8 +64,11 @@ function settle(): void {
   }
 }
 
-function run(program: string, args: readonly string[]): number {
-  const result = spawnSync(program, args, { stdio: "inherit", env: { ...process.env, [marker]: "1" } });
+function run(program: string, args: readonly string[], env: Record<string, string> = {}): number {
+  const result = spawnSync(program, args, {
+    stdio: "inherit",
+    env: { ...process.env, ...env, [marker]: "1" },
+  });
   if (result.error) throw result.error;
   if (result.signal) return 128 + constants.signals[result.signal];
   return result.status ?? 1;

@@ -12,6 +12,7 @@ import {
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -28,10 +29,7 @@ const programs = [
 export function importBaseImage(socketPath: string, name: string): void {
   const root = mkdtempSync(join(tmpdir(), "heddle-base-"));
   try {
-    for (const each of ["bin", "tmp", "run", "etc", "usr/local/bin", "var/lib", "proc", "sys"])
-      mkdirSync(join(root, each), { recursive: true });
-    for (const program of programs) copyProgram(root, program);
-    for (const table of ["/etc/protocols", "/etc/services"]) cpSync(table, join(root, table));
+    writeBaseRoot(root);
     copyPackages(root);
     run(["sh", "-ec", `tar -C ${root} -c . | docker -H unix://${socketPath} import - ${name}`], {
       timeoutMs: 120_000,
@@ -41,14 +39,25 @@ export function importBaseImage(socketPath: string, name: string): void {
   }
 }
 
-function copyProgram(root: string, program: string): void {
+/** Writes the folders, the programs and Node. */
+export function writeBaseRoot(root: string): void {
+  for (const each of ["bin", "tmp", "run", "etc", "usr/local/bin", "var/lib", "proc", "sys"])
+    mkdirSync(join(root, each), { recursive: true });
+  symlinkSync("/run", join(root, "var/run"));
+  for (const program of programs) copyProgram(root, program);
+  for (const table of ["/etc/protocols", "/etc/services"]) cpSync(table, join(root, table));
+  copyFileSync(process.execPath, join(root, "bin/node"));
+  copyLibraries(root, process.execPath);
+}
+
+export function copyProgram(root: string, program: string): void {
   const path = run(["sh", "-c", `command -v ${program}`]).trim();
   const from = path.startsWith("/") ? path : `/bin/${program}`;
   cpSync(realpathSync(from), join(root, "bin", program));
   copyLibraries(root, from);
 }
 
-function copyLibraries(root: string, program: string): void {
+export function copyLibraries(root: string, program: string): void {
   for (const library of librariesOf(program)) {
     const to = join(root, library);
     if (existsSync(to)) continue;
@@ -62,7 +71,7 @@ function librariesOf(path: string): readonly string[] {
   return [...stdout.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] ?? "");
 }
 
-/** Copies the bundle's dependencies, the bundler and Node. */
+/** Copies the bundle's dependencies and the bundler. */
 function copyPackages(root: string): void {
   const sources = ["sources.json", pageSourcesFile].flatMap((name): string[] =>
     JSON.parse(readFileSync(join(projectRoot, "dist/current", name), "utf8")),
@@ -73,6 +82,4 @@ function copyPackages(root: string): void {
   const names = [...new Set([...bundled, "esbuild", "@esbuild", "@koromix"])];
   for (const name of names.filter((each) => existsSync(join(modules, each))))
     cpSync(join(modules, name), join(root, "opt/heddle/node_modules", name), { recursive: true });
-  copyFileSync(process.execPath, join(root, "bin/node"));
-  copyLibraries(root, process.execPath);
 }

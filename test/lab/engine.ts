@@ -10,6 +10,7 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Background, type Finished, run, tryRun, waitFor } from "./command.ts";
+import { mountHierarchies } from "./control-groups.ts";
 import type { Host } from "./host.ts";
 
 const program = process.env["HEDDLE_TEST_DOCKER"];
@@ -29,14 +30,6 @@ const applets = [
   "echo",
   "ip",
   "true",
-];
-
-/** The sandbox has its own /sys, so cgroups must be mounted again: v1 if available, otherwise v2. */
-const cgroups = [
-  "mount -t tmpfs -o mode=755 cgroup /sys/fs/cgroup",
-  "names=$(cut -d: -f2 /proc/self/cgroup | grep . || true)",
-  "for each in $names; do name=$(echo $each | sed s/^name=//); mkdir /sys/fs/cgroup/$name; mount -t cgroup -o $each cgroup /sys/fs/cgroup/$name; done",
-  'if [ -z "$names" ]; then mount -t cgroup2 cgroup2 /sys/fs/cgroup; fi',
 ];
 
 export interface EngineOptions {
@@ -100,7 +93,7 @@ export class Engine {
     const at = (name: string) => join(this.#directory, name);
     const steps = [
       "mount --make-rprivate /",
-      ...cgroups,
+      mountHierarchies,
       "mkdir -p /run/docker",
       `mount --bind ${at("run")} /run/docker`,
       `mount -t overlay -o lowerdir=/etc,upperdir=${at("etc")},workdir=${at("etc-work")} etc /etc`,

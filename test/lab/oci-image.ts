@@ -29,7 +29,7 @@ export function ociImage(
     json({
       architecture: architectures[process.arch] ?? process.arch,
       os: "linux",
-      config: { Env: ["PATH=/bin"], Entrypoint: entrypoint },
+      config: { Env: ["PATH=/usr/local/bin:/bin"], Entrypoint: entrypoint },
       rootfs: { type: "layers", diff_ids: [layer.digest] },
     }),
   );

@@ -3,7 +3,7 @@
 import { type Cidr, parseCidr } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
-import type { LogFormat, LogLevel } from "../daemon/index.ts";
+import type { LogFormat, LogLevel, ServerOptions } from "../daemon/index.ts";
 import { assertMeta, defaultAgentLimits, parseGoDuration } from "../registry/index.ts";
 import type { EngineAccess } from "../store/index.ts";
 import type { LimitSettings } from "./config/limit-settings.ts";
@@ -47,6 +47,8 @@ export interface ServerFlags extends ListeningFlags, KubernetesFlags, NamingFlag
   readonly acl?: string;
   readonly aclInitialTokenFile?: string;
   readonly defaultPool?: readonly string[];
+  readonly podPool?: readonly string[];
+  readonly podBackend?: string;
   readonly serviceRange?: readonly string[];
   readonly store?: string;
   readonly storePrefix: string;
@@ -151,6 +153,16 @@ export function defaultPoolOption({ defaultPool }: Pick<ServerFlags, "defaultPoo
   if (!defaultPool.includes("none")) return { defaultPool: defaultPool.map(parseCidr) };
   if (defaultPool.length === 1) return { defaultPool: [] };
   throw new FabricError("CLI_USAGE", "read --default-pool: give address ranges or none, not both");
+}
+
+/** @throws CLI_USAGE, ADDR_INVALID_CIDR */
+export function podNetworkOption({
+  podPool,
+  podBackend: backend,
+}: ServerFlags): Pick<ServerOptions, "podNetwork"> {
+  if (podPool) return { podNetwork: { pools: podPool.map(parseCidr), ...(backend && { backend }) } };
+  if (backend === undefined) return {};
+  throw new FabricError("CLI_USAGE", "read --pod-backend: the network has no pool; add --pod-pool CIDR");
 }
 
 /** @throws ADDR_INVALID_CIDR */

@@ -1,5 +1,6 @@
 /** `heddle up | server | agent | reload | down`. */
 import { type Command, Option } from "commander";
+import { backendNames } from "../../overlay/index.ts";
 import { configured } from "../config/configured.ts";
 import type { AgentFlags, ServerFlags } from "../options.ts";
 import { agentOptions, configurable, define, listening, runDirOption, running, stored } from "./options.ts";
@@ -69,6 +70,12 @@ export function defineProcesses(program: Command): void {
     .option(...agentAccount)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
+    .option("--pod-pool <cidr...>", "create the network `pods` with these address pools, or add them to it")
+    .addOption(
+      new Option("--pod-backend <name>", "backend of the network of --pod-pool (default: auto)").choices(
+        backendNames,
+      ),
+    )
     .option(...serviceRange)
     .option(
       "--naming <scheme...>",

@@ -69,12 +69,19 @@ export interface ServerOptions extends ProcessOptions {
   readonly storeAccess?: EngineAccess;
   /** Pools of a new fabric's default network. An empty list creates no network; if absent, free pools are selected. */
   readonly defaultPool?: readonly Cidr[];
+  readonly podNetwork?: PodNetwork;
   /** Ranges of service addresses, at most one per family; absent: those in use, or the default ones. */
   readonly serviceRanges?: readonly Cidr[];
   /** Address for agents of other hosts; agents of this host use the socket in `runDir`. */
   readonly grpc?: HostPort;
   /** Kubernetes clusters, each with the account of its agents. */
   readonly clusters?: readonly (ClusterOptions & { readonly account: ServiceAccount })[];
+}
+
+/** Settings of the network `pods`, which servers create. */
+export interface PodNetwork {
+  readonly pools: readonly Cidr[];
+  readonly backend?: string;
 }
 
 /** Options for DNS answers beyond Consul's. */

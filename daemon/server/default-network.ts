@@ -18,6 +18,8 @@ export interface DefaultNetworkOptions {
   readonly pools: Pick<PoolAuthority, "createNetwork" | "networks">;
   /** Pools set by the operator. An empty list creates no network; if absent, free pools are selected. */
   readonly desired?: readonly Cidr[];
+  /** Pools of other networks, which a selected pool avoids. */
+  readonly reserved?: readonly Cidr[];
   readonly log: Pick<Log, "info" | "warn">;
   /** Default: the ranges used by this host. */
   readonly used?: () => readonly UsedRange[];
@@ -29,10 +31,11 @@ export interface DefaultNetworkOptions {
  * @throws DAEMON_OPTION_INVALID, IPAM_NETWORK_INVALID
  */
 export async function createDefaultNetwork(options: DefaultNetworkOptions): Promise<readonly Cidr[]> {
-  const { store, pools, desired, log, used = usedRanges } = options;
+  const { store, pools, desired, reserved = [], log, used = usedRanges } = options;
   const { items } = await store.range("", { limit: 1, keysOnly: true });
   if (items.length === 0) {
-    const cidrs = desired === undefined ? drawn(used(), log) : checked(desired, used(), log);
+    const others = reserved.map((cidr): UsedRange => ({ cidr, kind: "route", use: `pool ${cidr}` }));
+    const cidrs = desired === undefined ? drawn([...used(), ...others], log) : checked(desired, used(), log);
     if (cidrs.length > 0) await create(pools, cidrs);
   }
   const network = (await pools.networks()).find((each) => each.name === name);

@@ -14,6 +14,7 @@ export {
   blockAddressesMax,
   changeNetwork,
   checkPlan,
+  defaultBlockPrefix,
   defineNetwork,
   excludesMax,
   familiesOf,

@@ -6,6 +6,7 @@ import { configurationPart } from "../../process/configuration-part.ts";
 import { httpsCertificatePart } from "../../process/status/https-part.ts";
 import { questionsPart } from "../addresses/part.ts";
 import { kubernetesPart } from "../kubernetes/part.ts";
+import { podNetworkPart } from "../pod-network.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
@@ -23,6 +24,7 @@ export const serverParts: readonly ServerPart[] = [
   nodeReportsPart,
   serverWatchPart,
   poolsPart,
+  podNetworkPart,
   issuerPart,
   federationPart,
   questionsPart,

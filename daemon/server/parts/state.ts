@@ -102,7 +102,14 @@ export const poolsPart = serverPart({
       },
     });
     const { defaultPool: desired, serviceRanges } = options;
-    const containerPools = await createDefaultNetwork({ store, pools, log, ...(desired && { desired }) });
+    const reserved = options.podNetwork?.pools ?? [];
+    const containerPools = await createDefaultNetwork({
+      store,
+      pools,
+      log,
+      reserved,
+      ...(desired && { desired }),
+    });
     // An invalid option ends the start.
     if (serviceRanges)
       await chooseServiceRanges({ pools, current: registry.serviceRanges, desired: serviceRanges });

@@ -1,0 +1,140 @@
+{{- if not .Values.join.servers }}
+{{- $isEmbedded := not .Values.etcd.endpoints }}
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "heddle.metadata" (list . "server") | nindent 2 }}
+spec:
+  selector:
+    {{- include "heddle.labels" "server" | nindent 4 }}
+  ports:
+    - { name: control, port: {{ .Values.server.port }} }
+  {{- if $isEmbedded }}
+  publishNotReadyAddresses: true
+  {{- end }}
+---
+{{- if $isEmbedded }}
+# The first start of the server adds a node affinity to this volume, so the server always returns to its store.
+apiVersion: v1
+kind: PersistentVolume
+metadata:
+  {{- include "heddle.clusterMetadata" "store" | nindent 2 }}
+spec:
+  hostPath: { path: /var/lib/heddle-server, type: DirectoryOrCreate }
+  capacity: { storage: 1Gi }
+  accessModes: [ReadWriteOnce]
+  claimRef: { namespace: {{ .Release.Namespace }}, name: heddle-store }
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  {{- include "heddle.metadata" (list . "store") | nindent 2 }}
+spec:
+  volumeName: heddle-store
+  storageClassName: ""
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: { storage: 1Gi }
+---
+{{- end }}
+apiVersion: apps/v1
+kind: {{ ternary "StatefulSet" "DaemonSet" $isEmbedded }}
+metadata:
+  {{- include "heddle.metadata" (list . "server") | nindent 2 }}
+spec:
+  {{- if $isEmbedded }}
+  serviceName: heddle-server
+  # Otherwise a pod that cannot start is not replaced by a corrected one.
+  podManagementPolicy: Parallel
+  {{- else }}
+  minReadySeconds: 5
+  {{- end }}
+  selector:
+    matchLabels:
+      {{- include "heddle.labels" "server" | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "heddle.labels" "server" | nindent 8 }}
+      annotations:
+        kubectl.kubernetes.io/default-container: server
+        heddle.io/config: {{ include "heddle.config" . | sha256sum | trunc 16 | quote }}
+    spec:
+      {{- include "heddle.pod" . | nindent 6 }}
+      tolerations: [{ operator: Exists }]
+      serviceAccountName: heddle-server
+      priorityClassName: system-cluster-critical
+      nodeSelector:
+        {{- toYaml .Values.server.nodeSelector | nindent 8 }}
+      terminationGracePeriodSeconds: 10
+      initContainers:
+        {{- if $isEmbedded }}
+        # The kubelet creates the directory for root.
+        - name: own-directory
+          {{- include "heddle.image" . | nindent 10 }}
+          command: [chown, "65532:65532", /var/lib/heddle]
+          {{- include "heddle.root" (list "CHOWN") | nindent 10 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/heddle }
+        {{- end }}
+        # An empty store must not assign the addresses of running pods again.
+        - name: prepare-store
+          {{- include "heddle.image" . | nindent 10 }}
+          args:
+            - kubernetes
+            - prepare-store
+            - --namespace={{ .Release.Namespace }}
+            - --node=$(NODE_NAME)
+            {{- include "heddle.store" . | nindent 12 }}
+          env: &env
+            {{- include "heddle.nodeEnv" . | nindent 12 }}
+            {{- with .Values.server.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          {{- include "heddle.unprivileged" . | nindent 10 }}
+          volumeMounts: &mounts
+            - { name: config, mountPath: /etc/heddle, readOnly: true }
+            - { name: data, mountPath: /var/lib/heddle }
+            - { name: run, mountPath: /run/heddle }
+            {{- if .Values.etcd.tlsSecret }}
+            - { name: etcd, mountPath: /etc/heddle-etcd, readOnly: true }
+            {{- end }}
+            {{- if .Values.server.secret }}
+            - { name: secret, mountPath: /etc/heddle-secret, readOnly: true }
+            {{- end }}
+      containers:
+        - name: server
+          {{- include "heddle.image" . | nindent 10 }}
+          args:
+            - server
+            - --grpc={{ include "heddle.address" (list . "NODE_IP" .Values.server.port) }}
+            - --http=127.0.0.1:{{ .Values.server.httpPort }}
+            {{- include "heddle.store" . | nindent 12 }}
+          env: *env
+          ports:
+            - { name: control, containerPort: {{ .Values.server.port }} }
+          {{- include "heddle.unprivileged" . | nindent 10 }}
+          resources:
+            {{- toYaml .Values.server.resources | nindent 12 }}
+          {{- include "heddle.probes" .Values.server.httpPort | nindent 10 }}
+          {{- if not $isEmbedded }}
+          # A server that has lost etcd gets no agents.
+          readinessProbe:
+            httpGet: { host: 127.0.0.1, port: {{ .Values.server.httpPort }}, path: /v1/status/leader }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          {{- end }}
+          volumeMounts: *mounts
+      volumes:
+        - { name: config, configMap: { name: heddle-config } }
+        {{- if $isEmbedded }}
+        - { name: data, persistentVolumeClaim: { claimName: heddle-store } }
+        {{- else }}
+        - { name: data, emptyDir: {} }
+        {{- end }}
+        - { name: run, emptyDir: {} }
+        {{- with .Values.etcd.tlsSecret }}
+        - { name: etcd, secret: { secretName: {{ . }} } }
+        {{- end }}
+        {{- with .Values.server.secret }}
+        - { name: secret, secret: { secretName: {{ . }} } }
+        {{- end }}
+{{- end }}

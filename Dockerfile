@@ -1,4 +1,4 @@
-# Heddle with nft, plus a load balancer and curl for the demo in docker-compose.yml. Tools and packages that
+# Heddle with nft and BIRD, plus a load balancer and curl for the demo in docker-compose.yml. Tools and packages that
 # the base image already has are not fetched, so a complete base image builds offline.
 ARG BASE=node:24-bookworm-slim
 
@@ -10,9 +10,9 @@ COPY . .
 RUN node packaging/prepare.js --this-node
 
 FROM ${BASE}
-RUN for tool in nft haproxy curl nsenter; do command -v "$tool" || missing=yes; done; \
+RUN for tool in nft bird chown haproxy curl nsenter; do command -v "$tool" || missing=yes; done; \
     [ -z "$missing" -a -f /etc/protocols ] || { apt-get update \
-    && apt-get install -y --no-install-recommends nftables netbase haproxy curl util-linux \
+    && apt-get install -y --no-install-recommends nftables netbase bird2 haproxy curl util-linux \
     && rm -rf /var/lib/apt/lists/*; }
 WORKDIR /opt/heddle
 COPY --from=build /opt/heddle/node_modules/@koromix node_modules/@koromix

@@ -20,6 +20,7 @@ import { defineEvent } from "./definitions/event.ts";
 import { defineFlows } from "./definitions/flows.ts";
 import { helpLayout } from "./definitions/help.ts";
 import { defineIpam } from "./definitions/ipam.ts";
+import { defineKubernetes } from "./definitions/kubernetes.ts";
 import { defineKv } from "./definitions/kv.ts";
 import { defineExport, defineLink } from "./definitions/link.ts";
 import { defineLock } from "./definitions/lock.ts";
@@ -70,6 +71,7 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineCni,
   defineNetavark,
   defineDocker,
+  defineKubernetes,
   defineVersion,
 ];
 

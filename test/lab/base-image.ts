@@ -22,7 +22,7 @@ import { run } from "./command.ts";
 
 const programs = [
   ..."sh cat cut env dirname head kill ln mkdir mount readlink rm sed sleep".split(" "),
-  ..."curl haproxy nft nsenter unshare".split(" "),
+  ..."bird chown curl haproxy nft nsenter unshare".split(" "),
 ];
 
 /** Imports the image into the engine at the socket. */

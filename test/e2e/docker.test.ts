@@ -59,10 +59,7 @@ function made(): readonly string[] {
   return networks.map(({ name }) => name).filter((name) => name.startsWith("docker-"));
 }
 
-/**
- * Removed from their engine immediately. The fabric deletes them half a minute later, which the last test
- * checks.
- */
+/** Removed from their engine immediately. The fabric deletes them later, which the last test checks. */
 let drawn: readonly string[] = [];
 
 test("docker network create allocates a new pool each time", () => {

@@ -212,11 +212,12 @@ export class Collector {
   /** Removes fabric networks that were created for Docker networks of this node, unless others use them. */
   async #retire(errors: unknown[]): Promise<readonly string[]> {
     const { journal, plan } = this.#options;
-    const used = new Set(journal.networks.list().map(({ network }) => network));
     const removed: string[] = [];
     for (const { id: name } of journal.retired.list()) {
+      // The mark stays, because it is written before the record of its Docker network is deleted.
+      if (journal.networks.list().some(({ network }) => network === name)) continue;
       try {
-        if (!used.has(name)) await plan.remove(name);
+        await plan.remove(name);
         await journal.retired.delete(name);
         removed.push(name);
       } catch (error) {

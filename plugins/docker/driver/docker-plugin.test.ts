@@ -488,4 +488,19 @@ describe("an object unknown to the engine", () => {
     expect(rig.driver.journal.networks.list()).toEqual([]);
     expect([...node.networks.keys()]).toEqual([]);
   });
+
+  test("a round between the two writes of DeleteNetwork does not keep the fabric network", async () => {
+    const node = await dockerNode();
+    const rig = await dockerRig(node);
+    const { journal, collector } = rig.driver;
+    await createNetwork(rig, "0123456789abcdef", { Pool: "10.7.0.0/24" });
+    const deleteRecord = journal.networks.delete.bind(journal.networks);
+    journal.networks.delete = async (id) => {
+      await collector.collectNow();
+      await deleteRecord(id);
+    };
+    await rig.call("NetworkDriver.DeleteNetwork", { NetworkID: "0123456789abcdef" });
+    await collector.collectNow();
+    expect([...node.networks.keys()]).toEqual([]);
+  });
 });

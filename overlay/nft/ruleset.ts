@@ -19,7 +19,7 @@ import type { NodeDesired } from "../desired.ts";
 import { nftFamily, nftTableName } from "../entry/index.ts";
 import { invalidPacketObjects } from "./invalid-packets.ts";
 import { policyObjects } from "./isolation.ts";
-import { probeObjects } from "./probes.ts";
+import { probeDetours, untrackedProbes } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import { refusalChains } from "./refusals.ts";
 import { redirectChain, segmentSources } from "./segment.ts";
@@ -40,7 +40,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     { table: { family: nftFamily, name: nftTableName } },
     ...refusalChains(),
     ...sourceSets(input),
-    ...sourceChains(input),
+    ...sourceChains(input, probeDetours(input)),
     chain("source_nat", "nat", "postrouting", srcnatPriority),
     ...publishedSources(published),
     ...segmentSources(networks),
@@ -50,7 +50,7 @@ export function nodeTable(input: TableInput): NftObject[] {
     ...invalidPacketObjects(),
     ...redirectChain(networks),
     ...wireguardObjects(input),
-    ...probeObjects(input),
+    ...untrackedProbes(input),
   ];
 }
 

@@ -31,21 +31,39 @@ const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKin
   { name: "underlay", paths: ["underlay", "BGP", "published port"], isOfKind: link("iifname", "!=", "lo") },
 ];
 
+/** Takes the matching packets of other hosts to a chain of its own. They meet the rows of the stage before its `rules`. */
+export interface Detour {
+  readonly stage: Stage;
+  readonly name: string;
+  readonly matches: readonly NftObject[];
+  readonly rules: readonly (readonly unknown[])[];
+}
+
+/** The chain for one kind of link in one stage. */
+interface Branch {
+  readonly target: string;
+  readonly isOfKind: NftObject;
+  readonly rules: readonly NftObject[];
+}
+
+/** After the `goto` of a base chain, this accepts. After the `jump` of a detour, the detour goes on. */
+const pass = { return: null };
+
 const statements: Readonly<Record<SourceRow["verdict"], (row: string) => readonly unknown[]>> = {
-  pass: () => [accept],
-  "pass untracked": () => [{ notrack: null }, accept],
+  pass: () => [pass],
+  "pass untracked": () => [{ notrack: null }, pass],
   drop: (row) => refuse(`source:${row}`),
   refuse: () => [counter, { reject: null }],
 };
 
-export function sourceChains(input: SourceInput): NftObject[] {
-  return (Object.keys(baseChains) as Stage[]).flatMap((stage) => stageChains(stage, input));
+export function sourceChains(input: SourceInput, detours: readonly Detour[] = []): NftObject[] {
+  return (Object.keys(baseChains) as Stage[]).flatMap((stage) => stageChains(stage, input, detours));
 }
 
-function stageChains(stage: Stage, input: SourceInput): NftObject[] {
+function stageChains(stage: Stage, input: SourceInput, allDetours: readonly Detour[]): NftObject[] {
   const { name: base, hook, priority } = baseChains[stage];
   const scopes = sourceScopes(input, stage);
-  const branches = linkKinds.map(({ name, paths, isOfKind }) => {
+  const branches = linkKinds.map(({ name, paths, isOfKind }): Branch => {
     const target = `${base}_${name}`;
     const rows = sourceTable.filter(
       (row) => row.stages.includes(stage) && row.paths.some((path) => paths.includes(path)),
@@ -63,14 +81,28 @@ function stageChains(stage: Stage, input: SourceInput): NftObject[] {
     return { target, isOfKind, rules };
   });
   const used = branches.slice(0, branches.findLastIndex(({ rules }) => rules.length > 0) + 1);
+  const [ofContainers, ...ofHosts] = used.map(({ target, isOfKind, rules }) =>
+    rule(base, isOfKind, rules.length === 0 ? accept : { goto: { target } }),
+  );
+  const detours = allDetours.filter((detour) => detour.stage === stage);
   return [
     chain(base, "filter", hook, priority),
-    ...used.flatMap(({ target, isOfKind, rules }) =>
-      rules.length === 0
-        ? [rule(base, isOfKind, accept)]
-        : [{ chain: { ...place, name: target } }, ...rules, rule(base, isOfKind, { goto: { target } })],
+    ...used.flatMap(({ target, rules }) =>
+      rules.length === 0 ? [] : [{ chain: { ...place, name: target } }, ...rules],
     ),
+    ...detours.flatMap((detour) => detourChain(detour, used.slice(1))),
+    ...(ofContainers ? [ofContainers] : []),
+    ...detours.map(({ name, matches }) => rule(base, ...matches, { goto: { target: name } })),
+    ...ofHosts,
   ];
+}
+
+function detourChain({ name, rules }: Detour, branches: readonly Branch[]): NftObject[] {
+  const isNoTunnel = link("iifname", "!=", tunnelLinks);
+  const checks = branches.flatMap(({ target, isOfKind, rules: rows }, index) =>
+    rows.length === 0 ? [] : [rule(name, ...(index > 0 ? [isNoTunnel] : []), isOfKind, { jump: { target } })],
+  );
+  return [{ chain: { ...place, name } }, ...checks, ...rules.map((each) => rule(name, ...each))];
 }
 
 /** A row for only one of the `paths` of its chain names its link. The rows of a bridge leave no packet to later ones. */
@@ -80,7 +112,8 @@ function matchesOf(
   scopes: readonly SourceScope[],
   { networks }: SourceInput,
 ): Alternatives {
-  const ends = (scope: SourceScope) => both(row.from.matches(scope), row.to.matches(scope));
+  const [first, second] = row.to.isRare ? [row.to, row.from] : [row.from, row.to];
+  const ends = (scope: SourceScope) => both(first.matches(scope), second.matches(scope));
   const on = (name: string, matches: Alternatives) => both([[link("iifname", "==", name)]], matches);
   const own = row.paths.filter((path) => paths.includes(path)).join();
   if (own === "VXLAN") return on(vxlanDevice, scopes.flatMap(ends));

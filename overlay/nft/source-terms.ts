@@ -13,6 +13,8 @@ export type Alternatives = readonly (readonly NftObject[])[];
 export interface Term {
   readonly text: string;
   matches(scope: SourceScope): Alternatives;
+  /** Few packets match, so a rule tests this first. */
+  readonly isRare?: boolean;
 }
 
 type Side = "saddr" | "daddr";
@@ -125,10 +127,10 @@ export const to = {
     both(within(scope, "daddr", "encrypted"), staysInFabric()),
   ),
   // At the node's pool address, Docker may publish a port of a container outside the pools.
-  outside: term("another host outside the pools, except replies", (scope) => [
+  outside: rareTerm("another host outside the pools, except replies", (scope) => [
     [
-      outside(scope, "daddr", "pools"),
       match("in", { ct: { key: "state" } }, "new"),
+      outside(scope, "daddr", "pools"),
       match("!=", originalDestination(scope), `@pools${scope.family}`),
     ],
   ]),
@@ -167,6 +169,10 @@ export function both(left: Alternatives, right: Alternatives): Alternatives {
 
 function term(text: string, matches: Term["matches"]): Term {
   return { text, matches };
+}
+
+function rareTerm(text: string, matches: Term["matches"]): Term {
+  return { text, matches, isRare: true };
 }
 
 /** In a pool the source is not masqueraded, so the receiving node can decide. Nested overlays work there. */

@@ -1,15 +1,16 @@
 /**
- * The cost of `heddle flows` while nobody watches, beside release 0.3.0, which records nothing. Both fabrics exist at the
- * same time and take turns. Each has a policy that admits one container of the other host and refuses another.
+ * The cost of `heddle flows` while nobody watches, beside release 0.3.0, which records nothing.
+ * A policy admits one container of the other host and refuses another.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../lab/command.ts";
-import { current, MixedFabric, type Release, type Workload } from "../lab/mixed-fabric.ts";
+import { current, MixedFabric, type Release } from "../lab/mixed-fabric.ts";
 import { buildEarlierReleases, earlierReleases } from "../lab/releases.ts";
-import { sideOf } from "./path.ts";
-import { type BenchResult, benchRow, machine } from "./result.ts";
+import { type Rates, startPacketSender } from "./packet-sender.ts";
+import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
+const { previous } = earlierReleases;
 const floodProgram = [process.execPath, join(import.meta.dirname, "../lab/flood.ts")];
 const policy = `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db, namespace: bench},
   spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}}`;
@@ -18,80 +19,121 @@ const apiLoad = `const { load } = await import("${import.meta.resolve("./http-lo
   const result = await load(spec);
   console.log(result.failures === 0 ? result : "requests failed");`;
 /** The least share of the previous release's figure. */
-const budgets = {
-  stream_gbit_per_s: 0.99,
-  first_packets_per_cpu_s: 0.99,
-  dns_in_flood_queries_per_s: 0.95,
-  api_in_flood_requests_per_s: 0.95,
-} as const;
-
-type Figures = Record<keyof typeof budgets, number>;
+const budgets = { packets: 0.99, inFlood: 0.95 } as const;
+const packetsPerTrial = 1000;
+/** Trials of the packet path in each round. */
+const trialsPerRound = 20;
 
 export async function measureFlowLog(rounds: number): Promise<BenchResult> {
   if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");
   buildEarlierReleases();
-  const cleanup = new AsyncDisposableStack();
-  try {
-    const ours = await openSide(current, cleanup);
-    const theirs = await openSide(earlierReleases.previous, cleanup);
-    for (let round = 0; round < rounds; round++)
-      for (const side of round % 2 === 0 ? [ours, theirs] : [theirs, ours])
-        side.rounds.push(await side.measure());
-    const rows = Object.entries(budgets).map(([metric, budget]) => {
-      const of = (side: typeof ours) => side.rounds.map((figures) => figures[metric as keyof Figures]);
-      const peers = { [earlierReleases.previous.version]: of(theirs) };
-      return benchRow({ metric, heddle: of(ours), peers, budget, bound: "at least" });
-    });
-    return { bench: "flow-log", machine: machine(), rows };
-  } finally {
-    await cleanup.disposeAsync();
-  }
+  const rows = [
+    ...(await packetRows("vxlan", rounds * trialsPerRound)),
+    ...(await packetRows("direct", rounds * trialsPerRound)),
+    ...(await floodRows(rounds)),
+  ];
+  return { bench: "flow-log", machine: machine(), rows };
 }
 
-async function openSide(release: Release, cleanup: AsyncDisposableStack) {
-  const fabric = new MixedFabric(release);
-  cleanup.defer(() => fabric.dispose());
-  await fabric.startServers();
-  for (const agent of fabric.agents) await fabric.start(agent);
-  const host = fabric.host("h1");
-  const policyFile = join(host.dataDir, "policy.yaml");
-  const queries = join(host.dataDir, "queries");
-  writeFileSync(policyFile, policy);
-  writeFileSync(queries, "h1.node.consul A\n");
-  fabric.heddle("h1", "network", "create", "bench", "--pool", "10.60.0.0/16", "--backend", "direct");
-  fabric.heddle("h1", "policy", "apply", policyFile);
-  await waitFor("the policy", () => host.run(["nft", "list", "tables"]).includes("heddle_policy"));
-  const db = await fabric.attach("h1", "bench", "app=db");
-  const web = await fabric.attach("h2", "bench", "app=web");
+/**
+ * Two fabrics differ by more than the 1 % in question. So one fabric is upgraded and stopped, and the same hosts load the
+ * rules of each release in turn. The ratio is the median of neighbouring trials, which share the machine's noise.
+ */
+async function packetRows(backend: string, trials: number): Promise<BenchRow[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const { fabric, db, web } = await openFabric(previous, backend, cleanup);
+  const [to = "", from = ""] = [db.addresses[0], web.addresses[0]];
+  const saveRules = async (name: string) => {
+    await waitFor("the admitted path", () => web.container.run(["ping", "-c1", "-W1", to]));
+    const loads = fabric.agents.map((agent) => {
+      const host = fabric.host(agent);
+      const file = join(host.dataDir, name);
+      writeFileSync(file, `flush ruleset\n${host.run(["nft", "list", "ruleset"])}`);
+      return () => host.run(["nft", "--file", file]);
+    });
+    return () => loads.map((load) => load());
+  };
+  const theirs = { load: await saveRules("previous.nft"), rates: [] as Rates[] };
+  for (const agent of fabric.agents) await fabric.install(agent, current);
+  const ours = { load: await saveRules("current.nft"), rates: [] as Rates[] };
+  for (const name of [...fabric.agents, ...fabric.servers]) await fabric.down(name);
+  using sender = await startPacketSender({ sender: web.container, receiver: db.container, from, to });
+  for (let trial = 0; trial < trials; trial++)
+    for (const side of trial % 2 === 0 ? [ours, theirs] : [theirs, ours]) {
+      side.load();
+      side.rates.push(await sender.send(packetsPerTrial));
+    }
+  return (["first", "established"] as const).map((kind) => {
+    const of = (side: typeof ours) => side.rates.map((rates) => rates[kind]);
+    const metric = `${backend}_${kind}_packets_per_cpu_s`;
+    const peers = { [previous.version]: of(theirs) };
+    return benchRow({
+      metric,
+      heddle: of(ours),
+      peers,
+      budget: budgets.packets,
+      bound: "at least",
+      isPaired: true,
+    });
+  });
+}
+
+/** Both fabrics exist at the same time and take turns. */
+async function floodRows(rounds: number): Promise<BenchRow[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const ours = await openFloodSide(current, cleanup);
+  const theirs = await openFloodSide(previous, cleanup);
+  for (let round = 0; round < rounds; round++)
+    for (const side of round % 2 === 0 ? [ours, theirs] : [theirs, ours]) await side.measure();
+  return (["dns_in_flood_queries_per_s", "api_in_flood_requests_per_s"] as const).map((metric) => {
+    const peers = { [previous.version]: theirs[metric] };
+    return benchRow({ metric, heddle: ours[metric], peers, budget: budgets.inFlood, bound: "at least" });
+  });
+}
+
+async function openFloodSide(release: Release, cleanup: AsyncDisposableStack) {
+  const { fabric, db } = await openFabric(release, "direct", cleanup);
   const guest = await fabric.attach("h2", "bench", "app=guest");
-  const [address = ""] = db.addresses;
-  const stream = await sideOf({ sender: web.container, receiver: db.container, address });
-  /** No packet is answered, so each one passes all rules for a new connection. */
-  const flood = ({ container }: Workload, seconds: number, ports: number) =>
-    container.start([...floodProgram, address, "10000", "100000000", `${seconds}`, `${ports}`]);
+  const host = fabric.host("h1");
+  const queries = join(host.dataDir, "queries");
+  writeFileSync(queries, "h1.node.consul A\n");
   const rate = async (command: readonly string[], label: string) => {
     const { stdout, stderr } = await host.runAsync(command);
     const [, figure] = new RegExp(`${label}:\\s+([\\d.]+)`).exec(stdout) ?? [];
     if (figure === undefined) throw new Error(`${command[0]} printed no "${label}":\n${stdout}${stderr}`);
     return Number(figure);
   };
-
-  const measure = async (): Promise<Figures> => {
-    const sample = await stream.transfer(256);
-    stream.samples.push(sample);
-    const admitted = flood(web, 1, 1);
-    await admitted.ended;
-    const [packets = 0, cpuSeconds = 0] = admitted.stdout.split(" ").map(Number);
-    const refused = flood(guest, 10, 1000);
+  const dns: number[] = [];
+  const api: number[] = [];
+  const measure = async () => {
+    const flood = guest.container.start([
+      ...floodProgram,
+      db.addresses[0] ?? "",
+      "10000",
+      "100000000",
+      "10",
+      "1000",
+    ]);
     const dnsperf = ["dnsperf", "-s", "127.0.0.1", "-p", "8600", "-d", queries, "-l", "1"];
-    const figures = {
-      stream_gbit_per_s: sample.gbitPerSecond,
-      first_packets_per_cpu_s: packets / cpuSeconds,
-      dns_in_flood_queries_per_s: await rate(dnsperf, "Queries per second"),
-      api_in_flood_requests_per_s: await rate([process.execPath, "--eval", apiLoad], "perSecond"),
-    };
-    await refused.killHard();
-    return figures;
+    dns.push(await rate(dnsperf, "Queries per second"));
+    api.push(await rate([process.execPath, "--eval", apiLoad], "perSecond"));
+    await flood.killHard();
   };
-  return { measure, rounds: [] as Figures[] };
+  return { measure, dns_in_flood_queries_per_s: dns, api_in_flood_requests_per_s: api };
+}
+
+async function openFabric(release: Release, backend: string, cleanup: AsyncDisposableStack) {
+  const fabric = new MixedFabric(release);
+  cleanup.defer(() => fabric.dispose());
+  await fabric.startServers();
+  for (const agent of fabric.agents) await fabric.start(agent);
+  const host = fabric.host("h1");
+  const policyFile = join(host.dataDir, "policy.yaml");
+  writeFileSync(policyFile, policy);
+  fabric.heddle("h1", "network", "create", "bench", "--pool", "10.60.0.0/16", "--backend", backend);
+  fabric.heddle("h1", "policy", "apply", policyFile);
+  await waitFor("the policy", () => host.run(["nft", "list", "tables"]).includes("heddle_policy"));
+  const db = await fabric.attach("h1", "bench", "app=db");
+  const web = await fabric.attach("h2", "bench", "app=web");
+  return { fabric, db, web };
 }

@@ -89,8 +89,8 @@ const benches: Readonly<Record<string, Bench>> = {
   },
   "flow-log": {
     title: "packets without a watcher, and DNS and the API in a flood of refused ones, beside release 0.3.0",
-    options: { rounds: "41" },
-    measure: async ({ rounds = "41" }) => (await import("./flow-log.ts")).measureFlowLog(Number(rounds)),
+    options: { rounds: "15" },
+    measure: async ({ rounds = "15" }) => (await import("./flow-log.ts")).measureFlowLog(Number(rounds)),
   },
   status: {
     title: "the status of a fabric of 1,000 and 10,000 nodes",

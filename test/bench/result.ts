@@ -33,19 +33,26 @@ export interface RowSpec {
   readonly budget?: number;
   readonly bound?: "at most" | "at least";
   readonly leftOut?: Readonly<Record<string, string>>;
+  /** Rounds of one index ran next to each other, so a ratio is the median of their ratios. */
+  readonly isPaired?: boolean;
 }
 
 /**
  * Computes medians, ratios and whether the budget is met: by every ratio, or by our median where there is no
  * peer.
  */
-export function benchRow({ metric, heddle, peers, budget, bound = "at most", leftOut }: RowSpec): BenchRow {
+export function benchRow(spec: RowSpec): BenchRow {
+  const { metric, heddle, peers, budget, bound = "at most", leftOut, isPaired } = spec;
   const ours = median(heddle);
+  const ratioTo = (values: readonly number[]) =>
+    isPaired
+      ? median(values.map((value, index) => (heddle[index] ?? Number.NaN) / value))
+      : ours / median(values);
   const theirs = Object.fromEntries(
     Object.entries(peers).map(([peer, values]) => [peer, round(median(values))]),
   );
   const ratio = Object.fromEntries(
-    Object.entries(peers).map(([peer, values]) => [peer, round(ours / median(values))]),
+    Object.entries(peers).map(([peer, values]) => [peer, round(ratioTo(values))]),
   );
   const row = { metric, heddle: round(ours), peers: theirs, ratio, ...(leftOut && { leftOut }) };
   if (budget === undefined) return row;

@@ -47,6 +47,27 @@ describe("policyWarnings()", () => {
     expect(warnings(from(selector))).toEqual([expect.stringContaining(text)]);
   });
 
+  test("says that a named port matches no container, unless the destination is a pod", () => {
+    const ports = [{ port: "http" }];
+    const pods = { namespaceSelector: { matchLabels: { "heddle.io/cluster": "prod" } } };
+    expect(warnings({ ingress: [{ from: [pods], ports }] })).toEqual([
+      'policy shop/db, ingress rule 1: only pods have named ports, so port "http" allows no connection to a container; write its number',
+    ]);
+    expect(warnings({ egress: [{ to: [pods], ports }] })).toEqual([]);
+    expect(warnings({ ingress: [{ ports }] }, "prod:shop")).toEqual([]);
+  });
+
+  test("judges a namespaceSelector of Kubernetes by the networks only if it names one", () => {
+    const network = (name: string) => from({ matchLabels: { "heddle.io/network": name } });
+    expect(warnings(from({ matchLabels: { team: "ops" } }), "prod:shop")).toEqual([]);
+    expect(warnings(network("lab"), "prod:shop")).toEqual([]);
+    expect(warnings(network("lba"), "prod:shop")).toEqual([
+      expect.stringContaining('no network is named "lba"'),
+    ]);
+    expect(warnings(network("vault"), "prod:shop")).toEqual([expect.stringContaining("vault is isolated")]);
+    expect(warnings(network("lab"))).toEqual([expect.stringContaining("write kubernetes.io/metadata.name")]);
+  });
+
   test("warns when the policy's own network reaches no other", () => {
     expect(warnings(from({ matchLabels: { stage: "dev" } }), "vault")).toEqual([
       expect.stringContaining("network vault is isolated"),

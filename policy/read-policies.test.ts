@@ -115,7 +115,12 @@ describe("readPolicies", () => {
     ],
     ["a number as label", "spec:\n  podSelector:\n    matchLabels:\n      v: 1\n", 8, "in quotes"],
     ["a port name in capitals", "spec:\n  ingress:\n  - ports:\n    - port: HTTP\n", 8, "lower-case"],
-    ["a range from a name", "spec:\n  ingress:\n  - ports:\n    - port: http\n      endPort: 90\n", 9, "as a number"],
+    [
+      "a range from a name",
+      "spec:\n  ingress:\n  - ports:\n    - port: http\n      endPort: 90\n",
+      9,
+      "as a number",
+    ],
     ["a quoted port", 'spec:\n  ingress:\n  - ports:\n    - port: "80"\n', 8, "remove the quotes"],
     [
       "a label without a value",

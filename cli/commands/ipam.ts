@@ -10,6 +10,7 @@ import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 import { fields, instanceTable, poolTable, sections } from "./address-tables.ts";
+import { containerAddress } from "./container-address.ts";
 
 /** Shows each half if it is known and permitted, and says why the other one is missing. */
 export async function show(network: string | undefined, options: RemoteOptions): Promise<void> {
@@ -27,9 +28,11 @@ export async function show(network: string | undefined, options: RemoteOptions):
   );
 }
 
-export async function who(address: string, options: RemoteOptions): Promise<void> {
+export async function who(text: string, options: RemoteOptions): Promise<void> {
   const client = connect(options);
-  const ip = parseIp(address);
+  // A mistyped address is reported as such, without asking all nodes.
+  const isAddress = /^[\d./]*$|:/.test(text);
+  const ip = parseIp(isAddress ? text : await containerAddress(client, text));
   const found = await attempt(client.json<AddressHolder>("GET", `/v1/heddle/addresses/${ip}`));
   const holder = found instanceof Error ? await onThisNode(client, ip, found) : found;
   print(options, holder, () => describe(holder));

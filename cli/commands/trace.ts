@@ -1,11 +1,12 @@
 /** `heddle trace FROM TO[:PORT]`: one line per hop, and the first broken one with its fix. Exit status 1 if there is one. */
 
-import type { ApiClient, ContainerList, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
+import type { ApiClient, Trace, TraceHop, TraceRequest } from "../../api/index.ts";
 import { isIp } from "../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
+import { containerAddress } from "./container-address.ts";
 
 export async function trace(from: string, to: string, options: RemoteOptions): Promise<void> {
   const found = await traceByNames(connect(options), { from, ...parseTarget(to) });
@@ -19,21 +20,21 @@ async function traceByNames(client: ApiClient, request: TraceRequest): Promise<T
     client.json<Trace>("POST", "/v1/heddle/trace", { ...request, ...ends });
   let { from } = request;
   const found = await send({}).catch(async (error: unknown) => {
-    const address = isFabricError(error, "DAEMON_TRACE_END") && (await containerAddress(client, from));
+    const address = isFabricError(error, "DAEMON_TRACE_END") && (await addressOf(client, from));
     if (!address) throw error;
     from = address;
     return send({ from });
   });
-  const to = found.to ? undefined : await containerAddress(client, request.to);
+  const to = found.to ? undefined : await addressOf(client, request.to);
   return to ? send({ from, to }) : found;
 }
 
-/** Returns an address of the only container with this name, IPv4 if it has one. Without a server there is none. */
-async function containerAddress(client: ApiClient, name: string): Promise<string | undefined> {
-  const list = await client.json<ContainerList>("GET", "/v1/heddle/containers").catch(() => undefined);
-  const [only, ...others] = list?.containers.filter(({ container }) => container?.name === name) ?? [];
-  if (!only || others.length > 0) return undefined;
-  return only.addresses.find((address) => !address.includes(":")) ?? only.addresses[0];
+/** Returns undefined without a server, or if no container has the name. @throws CLI_USAGE if several have it */
+function addressOf(client: ApiClient, name: string): Promise<string | undefined> {
+  return containerAddress(client, name).catch((error: unknown) => {
+    if (isFabricError(error, "CLI_USAGE")) throw error;
+    return undefined;
+  });
 }
 
 /** Parses `TO[:PORT]`. An IPv6 address with a port has brackets. @throws CLI_USAGE */

@@ -15,12 +15,15 @@ export function defineFlows(program: Command): void {
     .option("--dropped", "only refused connections")
     .addOption(new Option("--allowed", "only allowed connections").conflicts("dropped"))
     .option("-f, --follow", "keep printing new connections; with --json, one per line")
-    .option("--from <end>", "client: container, service, node, address or address block")
+    .option(
+      "--from <end>",
+      "client: container, pod (NAMESPACE/NAME), service, node, address or address block",
+    )
     .option("--to <end>", "destination, or the service address that the client dialled")
     .option("--port <port>", "port of the destination, or the one that the client dialled")
     .option("--node <name>", "node of either end")
     .option("--network <name>", "network of either end")
-    .option("--policy <name>", "deciding policy, as NETWORK/NAME or NAME")
+    .option("--policy <name>", "deciding policy, as NAME, NETWORK/NAME or CLUSTER:NAMESPACE/NAME")
     .option("--limit <count>", "maximum number of recent flows, up to 1000", "100")
     .addHelpText(
       "after",

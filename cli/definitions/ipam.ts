@@ -21,8 +21,9 @@ export function defineIpam(program: Command): void {
       "who",
       "show who has an address anywhere in the fabric: a container, a node or a service",
       "heddle ipam who 10.20.3.7",
+      "heddle ipam who shop/web-0",
     ),
   )
-    .argument("<address>", "IPv4 or IPv6 address")
+    .argument("<address>", "IPv4 or IPv6 address, name of a container, or NAMESPACE/NAME of a pod")
     .action(async (address, options) => (await import("../commands/ipam.ts")).who(address, options));
 }

@@ -9,6 +9,7 @@ export function defineTrace(program: Command): void {
       "trace",
       "find out where a connection between two containers breaks",
       "heddle trace web-1 db.service.consul:5432",
+      "heddle trace shop/web-0 shop/db-0:5432",
       "heddle trace 10.72.0.7 10.72.3.2",
     ),
   )
@@ -17,8 +18,9 @@ export function defineTrace(program: Command): void {
     .addHelpText(
       "after",
       `
-A container is given by its name, if no other one has it, or by its address. On its own node, its ID or a prefix
-of its ID works too. The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
+A container is given by its name, if no other one has it, or by its address. A pod's name is NAMESPACE/NAME. On its
+own node, a container's ID or a prefix of it works too.
+The command checks both nodes and sends a packet: to the port if there is one, otherwise a ping.
 It tries every instance of a service, and follows the first one that fails. "!" marks a hop that was not checked.
 A packet to the sender's own host or out of the fabric is sent only if the command runs on the sender's node.
 

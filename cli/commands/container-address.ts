@@ -1,0 +1,34 @@
+/** Finds a container or pod by its name. Only its node knows the name, so the server asks all nodes. */
+import type { ApiClient, ContainerList } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { count } from "../../base/text/index.ts";
+
+/** Holders that the error of an ambiguous name lists. */
+const listedMax = 4;
+
+/** Returns an address of the only container with this name, IPv4 if it has one. @throws CLI_NOT_FOUND, CLI_USAGE */
+export async function containerAddress(client: Pick<ApiClient, "json">, name: string): Promise<string> {
+  const { containers, unobserved } = await client.json<ContainerList>("GET", "/v1/heddle/containers");
+  const found = containers
+    .filter(({ container }) => container?.name === name)
+    .flatMap(({ node, addresses }) => {
+      const address = addresses.find((each) => !each.includes(":")) ?? addresses[0];
+      return address === undefined ? [] : [{ node, address }];
+    });
+  const [only, ...others] = found;
+  if (only && others.length === 0) return only.address;
+  const operation = `find container ${JSON.stringify(name)}`;
+  if (only) {
+    const places = found.slice(0, listedMax).map(({ node, address }) => `${address} on ${node}`);
+    throw new FabricError(
+      "CLI_USAGE",
+      `${operation}: ${found.length} interfaces have this name (${places.join(", ")}); use an address`,
+    );
+  }
+  const gap =
+    unobserved.length > 0 ? `, but ${count(unobserved.length, "node was", "nodes were")} not observed` : "";
+  throw new FabricError(
+    "CLI_NOT_FOUND",
+    `${operation}: no container has this name${gap}; write a pod as NAMESPACE/NAME, or see \`heddle network show\``,
+  );
+}

@@ -23,7 +23,7 @@ export function defineFlows(program: Command): void {
     .option("--port <port>", "port of the destination, or the one that the client dialled")
     .option("--node <name>", "node of either end")
     .option("--network <name>", "network of either end")
-    .option("--policy <name>", "deciding policy, as NAME, NETWORK/NAME or CLUSTER:NAMESPACE/NAME")
+    .option("--policy <name>", "deciding policy, as NAME, NETWORK/NAME or [CLUSTER:]NAMESPACE/NAME")
     .option("--limit <count>", "maximum number of recent flows, up to 1000", "100")
     .addHelpText(
       "after",

@@ -18,6 +18,7 @@ import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
 import { httpPart } from "./http/part.ts";
 import { kubernetesPart } from "./kubernetes/part.ts";
+import { podsPart } from "./kubernetes/pods/part.ts";
 import { leavePart } from "./leave/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
@@ -49,6 +50,7 @@ export const agentParts: readonly AgentPart[] = [
   blocksPart,
   containersPart,
   policyPart,
+  podsPart,
   flowsPart,
   wireguardPart,
   bgpPart,

@@ -15,7 +15,7 @@ import type {
 } from "../../api/index.ts";
 import type { AdmittedDatacenter, LinkStatus, LinkStore } from "../../control/index.ts";
 import type { NetworkRecord, PoolUse } from "../../ipam/index.ts";
-import type { KubernetesPolicy } from "../../policy/index.ts";
+import type { ListedPolicy } from "../../policy/index.ts";
 import type { HistoryRule } from "../../registry/index.ts";
 import { type Feed, PolledFeed, WatchedFeed } from "./feed.ts";
 
@@ -51,7 +51,7 @@ export const sources = {
   instances: new WatchedFeed<InstanceShape>("/v1/heddle/watch/services", keyOnNode),
   nodes: new WatchedFeed<FabricNode>("/v1/heddle/watch/nodes", ({ name }) => name.toLowerCase()),
   networks: new PolledFeed<readonly NetworkRecord[]>("/v1/heddle/networks"),
-  policies: new PolledFeed<readonly KubernetesPolicy[]>("/v1/heddle/policies"),
+  policies: new PolledFeed<readonly ListedPolicy[]>("/v1/heddle/policies"),
   links: new PolledFeed<readonly LinkStatus[]>("/v1/heddle/links"),
   admitted: new PolledFeed<readonly AdmittedDatacenter[]>("/v1/heddle/admitted"),
   exports: new PolledFeed<readonly ExportedService[]>("/v1/heddle/exports"),

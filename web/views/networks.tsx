@@ -10,7 +10,7 @@ import { type Column, Table } from "../widgets/table.tsx";
 import { LinkTo, Nothing, pairsOf, State, Tags } from "../widgets/text.tsx";
 import { Containers } from "./containers.tsx";
 import { Problems } from "./now/problems.tsx";
-import { Policies } from "./policies.tsx";
+import { PodPolicies, Policies, podPoliciesIn } from "./policies.tsx";
 
 /** Never rounds to 0 % or 100 %. */
 export function percentOf(share: number): string {
@@ -123,7 +123,16 @@ const claimColumns: readonly Column<Claim>[] = [
   { title: "Blocks", cell: ({ blocks }) => <Tags tags={blocks} max={16} />, class: "wide" },
 ];
 
+/** Also shows a namespace of Kubernetes, because `CLUSTER:NAMESPACE` takes the network's place in the name of a policy. */
 export function NetworkView({ name }: { name: string }) {
+  const [cluster, namespace] = name.split(":");
+  if (namespace !== undefined)
+    return (
+      <>
+        <Heading title={namespace} note={`namespace of the Kubernetes cluster ${cluster}`} />
+        <Policies scope={name} empty="It has no NetworkPolicy." />
+      </>
+    );
   return (
     <>
       <Heading title={name} note="network" />
@@ -139,6 +148,7 @@ export function NetworkView({ name }: { name: string }) {
 
 function Network(network: NetworkRecord) {
   const { name, backend, policy, mtu, masquerade, advertise, labels } = network;
+  const ofPods = podPoliciesIn(name);
   const claimsOf = (pools: readonly PoolUse[]) =>
     pools.flatMap(({ pool, byNode }) => byNode.map((claim) => ({ ...claim, pool })));
   return (
@@ -156,7 +166,11 @@ function Network(network: NetworkRecord) {
       <Section title="Pools">
         <Table label="Pools" rows={poolRows([network])} columns={poolColumns} keyOf={keyOf} empty="" />
       </Section>
-      <Policies network={name} />
+      <Policies
+        scope={name}
+        empty={ofPods.length > 0 ? "The network has none of its own." : "No policy restricts its containers."}
+      />
+      {ofPods.length > 0 && <PodPolicies policies={ofPods} />}
       <Containers network={name} />
       <Section title="Blocks by node">
         <Loaded feed={sources.pools(name)} what="blocks">

@@ -1,10 +1,11 @@
-/** The policies of a network, as they were applied. */
+/** The policies of a network as they were applied, and the copies of Kubernetes' own. */
 
-import type { KubernetesPolicy } from "../../policy/index.ts";
+import type { ListedPolicy } from "../../policy/index.ts";
 import { sources } from "../live/sources.ts";
 import { Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";
 import { type Column, Table } from "../widgets/table.tsx";
+import { LinkTo, State } from "../widgets/text.tsx";
 
 /** Returns JSON without its quotes, which reads like YAML's flow style. */
 function compact(value: unknown): string {
@@ -13,7 +14,7 @@ function compact(value: unknown): string {
     .replaceAll('"', "");
 }
 
-function Rules({ policy: { spec }, type }: { policy: KubernetesPolicy; type: "Ingress" | "Egress" }) {
+function Rules({ policy: { spec }, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
   const rules: readonly unknown[] = (type === "Ingress" ? spec.ingress : spec.egress) ?? [];
   // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
   const isRestricted = spec.policyTypes?.length
@@ -24,27 +25,74 @@ function Rules({ policy: { spec }, type }: { policy: KubernetesPolicy; type: "In
   return <pre class="output">{rules.map(compact).join("\n")}</pre>;
 }
 
-const columns: readonly Column<KubernetesPolicy>[] = [
-  { title: "Policy", cell: ({ metadata }) => <bdi>{metadata.name}</bdi> },
+function Name({ metadata, origin }: ListedPolicy) {
+  return (
+    <>
+      <bdi>{metadata.name}</bdi>
+      {origin?.problem !== undefined && (
+        <div>
+          <State is="unreadable" tone="bad" /> <span class="muted">It allows nothing: {origin.problem}</span>
+        </div>
+      )}
+    </>
+  );
+}
+
+const columns: readonly Column<ListedPolicy>[] = [
+  { title: "Policy", cell: (policy) => <Name {...policy} /> },
   { title: "Selects", cell: ({ spec }) => <pre class="output">{compact(spec.podSelector ?? {})}</pre> },
   { title: "Allows in", cell: (policy) => <Rules policy={policy} type="Ingress" />, class: "wide" },
   { title: "Allows out", cell: (policy) => <Rules policy={policy} type="Egress" /> },
 ];
 
-export function Policies({ network }: { network: string }) {
+const namespaceColumn: Column<ListedPolicy> = {
+  title: "Namespace",
+  cell: ({ metadata: { namespace = "" } }) => <LinkTo view="networks" name={namespace} />,
+  order: ({ metadata: { namespace = "" } }) => namespace,
+};
+
+const keyOf = ({ metadata }: ListedPolicy) => `${metadata.namespace}/${metadata.name}`;
+
+/** `scope` is a network, or `CLUSTER:NAMESPACE`. */
+export function Policies({ scope, empty }: { scope: string; empty: string }) {
   return (
     <Section title="Policies">
       <Loaded feed={sources.policies} what="policies">
         {(all) => (
           <Table
             label="Policies"
-            rows={all.filter(({ metadata }) => metadata.namespace === network)}
+            rows={all.filter(({ metadata }) => metadata.namespace === scope)}
             columns={columns}
-            keyOf={({ metadata }) => metadata.name}
-            empty="No policy restricts its containers."
+            keyOf={keyOf}
+            empty={empty}
           />
         )}
       </Loaded>
+    </Section>
+  );
+}
+
+/** Returns Kubernetes' policies for the namespaces that have a pod in the network. */
+export function podPoliciesIn(network: string): readonly ListedPolicy[] {
+  const { containers = [] } = sources.containers({ network }).value.value ?? {};
+  const namespaces = new Set(containers.map(({ container }) => /^(.+)\//.exec(container?.name ?? "")?.[1]));
+  return (
+    sources.policies.value.value?.filter(({ origin }) => origin && namespaces.has(origin.namespace)) ?? []
+  );
+}
+
+export function PodPolicies({ policies }: { policies: readonly ListedPolicy[] }) {
+  const title = "Policies of Kubernetes";
+  return (
+    <Section title={title} note="for its pods; change them with kubectl">
+      <Table
+        label={title}
+        rows={policies}
+        columns={[namespaceColumn, ...columns]}
+        keyOf={keyOf}
+        empty=""
+        pageRows={20}
+      />
     </Section>
   );
 }

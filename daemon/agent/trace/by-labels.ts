@@ -2,20 +2,14 @@
  * The fabric's network policies. Each node decides for its own end, because labels do not leave their node: the egress
  * policies on the sender's node, the ingress policies on the receiver's.
  */
-import type { Ip } from "../../../base/addr/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import { hasSegment, type PolicyEndpoint } from "../../../overlay/index.ts";
-import { type NetworkPolicy, nodesLabel, type PolicyEnd } from "../../../policy/index.ts";
+import { type FilterInput, hasSegment } from "../../../overlay/index.ts";
+import { type NetworkPolicy, nodesLabel, type PolicyEnd, parseScope } from "../../../policy/index.ts";
 import { bridgeNetfilterOff, hasBridgeNetfilter } from "../policy/bridge-netfilter.ts";
 import { LocalDecisions } from "../policy/local-decisions.ts";
 import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
 
-export interface LabelPolicies {
-  readonly policies: readonly NetworkPolicy[];
-  /** Endpoints of this node. */
-  readonly endpoints: readonly PolicyEndpoint[];
-  /** Members of a peer group on other nodes; known for the policies that select an endpoint of this node. */
-  readonly remoteMembers: (group: string) => readonly Ip[];
+export interface LabelPolicies extends Omit<FilterInput, "networks"> {
   /** Why the packet filter is not up to date. */
   readonly problem?: string | undefined;
 }
@@ -29,7 +23,12 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
     const endpoint = decisions.endpoint(own.ip);
     // A container and its own node always reach each other.
     if (!endpoint || (other.kind === "node" && other.node === own.node)) return undefined;
-    const { network } = endpoint;
+    const { network, pod } = endpoint;
+    if (pod === "unknown")
+      return {
+        rule: `${own.ip} is closed until this node knows its pod and the policies of its cluster`,
+        fix: `see the row policies of \`heddle status\` on ${own.node}`,
+      };
     const direction = side === "sender" ? "egress" : "ingress";
     const selectsByLabels = (policy: NetworkPolicy) =>
       policy.network === network && policy[direction] && policy.endpoints.length > 0;
@@ -53,11 +52,8 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
         };
       case "refused":
         return {
-          rule: `no ${direction} rule allows ${other.ip}; ${own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
-          fix:
-            other.kind === "node"
-              ? `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"`
-              : `add a rule that selects ${other.ip} by its labels or address, with \`heddle policy apply\``,
+          rule: `no ${direction} rule allows ${other.ip}; ${pod ? `pod ${pod.namespace}/${pod.name}` : own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
+          fix: howToAdmit(other, decision.policies),
         };
       default:
         return decision satisfies never;
@@ -75,6 +71,14 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
       return decision;
     return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.fix };
   };
+}
+
+function howToAdmit(peer: PolicyParty, [first]: readonly NetworkPolicy[]): string {
+  const scope = first && parseScope(first.network);
+  const edit = first && scope && `kubectl -n ${scope.namespace} edit networkpolicy ${first.name}`;
+  if (peer.kind === "node")
+    return `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"${edit ? `, with \`${edit}\`` : ""}`;
+  return `add a rule that selects ${peer.ip} by its labels or address, with \`${edit ?? "heddle policy apply"}\``;
 }
 
 function endOf({ ip, network }: PolicyParty): PolicyEnd {

@@ -15,7 +15,9 @@ export function flowMatcher(filter: FlowFilter): (flow: Flow, pending?: Pending)
   const { verdict, node, network, policy, port } = filter;
   const isFrom = endMatcher(filter.from);
   const isTo = endMatcher(filter.to);
-  const isPolicy = (key: string) => key === policy || key.endsWith(`/${policy}`);
+  // A key is `NETWORK/NAME` or `CLUSTER:NAMESPACE/NAME`; its leading parts may be left out.
+  const isPolicy = (key: string) =>
+    key === policy || key.endsWith(`/${policy}`) || key.endsWith(`:${policy}`);
   return ({ from, to, via, policies = [], ...flow }, pending = {}) =>
     (verdict === undefined || flow.verdict === verdict) &&
     (node === undefined || [flow.node, from.node, to.node].includes(node)) &&

@@ -69,6 +69,7 @@ const sections: readonly Section[] = [
       "definitionPollMs",
       "handOverMs",
       "socketPollMs",
+      "policyCopyLimits",
       "httpsRefreshMs",
       "policyMembersWaitMs",
       "podWaitMs",

@@ -1,0 +1,26 @@
+/** Words the row `pods` of the status, for a node that has pods but no `--kubernetes`. Pure. */
+import type { ComponentStatus } from "../../../../api/index.ts";
+import { count } from "../../../../base/text/index.ts";
+import type { Endpoint } from "../../../../plugins/index.ts";
+import { podReference } from "./pod-reference.ts";
+
+/**
+ * Such a cluster may have no NetworkPolicy, or another program may enforce it. So the row is a fault only if the servers
+ * copy policies from Kubernetes, which shows that the operator relies on Heddle for them.
+ */
+export function unwatchedPods(
+  endpoints: readonly Endpoint[],
+  hasClusterPolicies: boolean,
+): ComponentStatus[] {
+  const pods = new Set(endpoints.flatMap(({ request }) => podReference(request)?.key ?? [])).size;
+  if (pods === 0) return [];
+  const processes = hasClusterPolicies ? "this agent" : "the servers and agents";
+  return [
+    {
+      name: "pods",
+      state: hasClusterPolicies ? "degraded" : "ok",
+      summary: `Heddle does not enforce Kubernetes' NetworkPolicy for ${count(pods, "pod")} of this node; to enforce it, start ${processes} with --kubernetes NAME`,
+      details: { pods },
+    },
+  ];
+}

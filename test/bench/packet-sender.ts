@@ -36,7 +36,7 @@ export async function startPacketSender({ sender, receiver, from, to }: Ends) {
   return {
     async send(packets: number): Promise<Rates> {
       child.stdin.write(`${packets}\n`);
-      return JSON.parse((await answers.next()).value);
+      return JSON.parse((await answers.next()).value ?? "");
     },
     [Symbol.dispose]: () => child.kill(),
   };

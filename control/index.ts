@@ -35,13 +35,18 @@ export {
   type ControlServerEvent,
   type ControlServerOptions,
 } from "./server/control-server.ts";
+export type { ClusterReview } from "./server/listen/secure-listener.ts";
 export type { ReceivedReport } from "./server/session/session-events.ts";
 export {
   AgentTrust,
   type AgentTrustEvent,
   AuthorityRotation,
   CertificateIssuer,
+  ClusterMembers,
+  type ClusterProof,
   certifiedNode,
+  clusterRefused,
+  fabricOfAuthorities,
   fingerprintOf,
   joinNames,
   namesOfNode,

@@ -22,12 +22,12 @@ const defaultPool = [
   "address pools of the first network in a new fabric, or none (default: ranges that this host does not use)",
 ] as const;
 const clusters = [
-  "--kubernetes <name[=kubeconfig]...>",
-  "Kubernetes clusters of this fabric; the same on every server (default kubeconfig: the pod's ServiceAccount)",
+  "--kubernetes <cluster...>",
+  "Kubernetes clusters of this fabric, each as NAME=KUBECONFIG, or as NAME in one of its pods",
 ] as const;
 const agentAccount = [
-  "--kubernetes-account <[cluster=]namespace/name...>",
-  "ServiceAccount with whose tokens the nodes of a cluster may join (default: kube-system/heddle-agent)",
+  "--kubernetes-account <account...>",
+  "ServiceAccount of the agents, as NAMESPACE/NAME or CLUSTER=NAMESPACE/NAME; nodes join with its tokens (default: kube-system/heddle-agent)",
 ] as const;
 
 export function defineProcesses(program: Command): void {
@@ -112,8 +112,8 @@ export function defineProcesses(program: Command): void {
       ).env("HEDDLE_JOIN_TOKEN"),
     )
     .option(
-      "--kubernetes <name[=kubeconfig]...>",
-      "the one Kubernetes cluster of this node, in which --node is its name (default kubeconfig: the pod's ServiceAccount)",
+      "--kubernetes <cluster...>",
+      "the Kubernetes cluster of this node, as NAME in a pod or as NAME=KUBECONFIG; --node is its name there",
     )
     .option(
       "--kubernetes-join-token <file>",

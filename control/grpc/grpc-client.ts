@@ -59,17 +59,19 @@ export class GrpcClient {
   /** Resolves when the server is reachable. @throws CONTROL_UNAVAILABLE when it is not, or a step takes too long */
   async reached(handshakeTimeoutMs: number): Promise<void> {
     const { tls } = this.#options;
+    let isAfterHandshake = false;
     try {
       const tcp = await this.#connect(handshakeTimeoutMs);
       this.remoteAddress = tcp.remoteAddress;
       this.#beginStep(handshakeTimeoutMs, "it does not answer");
       const socket = tls ? await secured(tcp, tls) : tcp;
       this.#socket = socket;
+      isAfterHandshake = tls !== undefined;
       this.#beginStep(handshakeTimeoutMs, "it does not answer");
       this.#session = await settled(socket, tls ? afterHandshake : "the connection ended");
     } catch (error) {
       this.close();
-      throw this.#unreachable(error);
+      throw this.#unreachable(error, isAfterHandshake);
     } finally {
       clearTimeout(this.#step);
     }
@@ -163,7 +165,7 @@ export class GrpcClient {
     }, timeoutMs);
   }
 
-  #unreachable(cause?: unknown): FabricError {
+  #unreachable(cause?: unknown, isAfterHandshake = false): FabricError {
     const { server } = this.#options;
     if (isFabricError(cause)) return cause;
     if (isUnknownAuthority(cause)) return unknownAuthority(server, cause);
@@ -173,7 +175,7 @@ export class GrpcClient {
     return new FabricError(
       "CONTROL_UNAVAILABLE",
       `reach server ${server}: ${why}; the agent retries automatically`,
-      { cause, details: { server } },
+      { cause, details: { server, ...(isAfterHandshake && { isAfterHandshake }) } },
     );
   }
 }

@@ -21,6 +21,7 @@ import { serveCalls } from "./calls/serve-calls.ts";
 import { AdmissionControl } from "./listen/admission-control.ts";
 import { assertMayListen, isExposed, type Listener, listen } from "./listen/listen.ts";
 import {
+  type ClusterReview,
   listenSecurely,
   type SecureListener,
   serveRenewal,
@@ -68,6 +69,8 @@ export interface ControlServerOptions {
   readonly limits?: Partial<ControlServerLimits>;
   /** Certificate authority for nodes that connect over TCP. Without it they connect in plain text. */
   readonly trust?: CertificateIssuer;
+  /** The Kubernetes clusters whose nodes may join, by name. */
+  readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
   /** Allows plain text on addresses that other machines can reach. */
   readonly insecure?: boolean;
   /** No other server uses this store. After a restart, nodes are then kept alive until their agents reconnect. */
@@ -164,6 +167,7 @@ export class ControlServer {
         agentsMax: this.#limits.sessionsMax,
         name,
         trust,
+        clusters: this.#options.clusters,
         registry,
         store,
         log,

@@ -1,9 +1,9 @@
 /**
- * A node's own certificate. The node gets it with a join token, keeps it beside the journal, and renews it before it
+ * A node's own certificate. The node gets it with a join token or the token of its pod, keeps it beside the journal, and renews it before it
  * expires. If it expired while no server was reachable, the node gets a new one by proving that it has the same key.
  *
  * Always holds: the private key never leaves the node. The node trusts a server only if its certificate identifies a
- * server of the same fabric and is signed by a trusted authority: first the one named in the token, later the one that
+ * server of the same fabric and is signed by a trusted authority: first the one named in the token or by its cluster, later the one that
  * admitted the node. Host names and addresses are not checked, so servers may move.
  */
 
@@ -11,7 +11,7 @@ import { X509Certificate } from "node:crypto";
 import { type Clock, type Timer, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
-import { createKeyPair, createRequest, type KeyPair } from "./authority.ts";
+import { createKeyPair, createRequest, fabricOfAuthorities, type KeyPair } from "./authority.ts";
 import {
   askForAuthorities,
   askForServing,
@@ -27,12 +27,23 @@ import { identityOf, type PeerIdentity } from "./peer-identity.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
 import type { TrustSummary } from "./trust-summary.ts";
 
+/** The credentials with which a node of a Kubernetes cluster joins. */
+export interface ClusterProof {
+  readonly cluster: string;
+  /** The ServiceAccount token of the agent's pod. */
+  readonly token: string;
+  /** PEM of the fabric's authorities, according to the cluster. */
+  readonly authority: string;
+}
+
 export interface AgentTrustOptions {
   readonly node: string;
   /** Directory of the certificate; created if missing. */
   readonly directory: IdentityFiles;
   /** Join token from `heddle token create`; needed once. */
   readonly token?: string;
+  /** Used by `joinCluster`, and for the first certificate if there is no join token. */
+  readonly clusterProof?: () => Promise<ClusterProof>;
   /** Servers in order of preference, without sockets of this host. */
   readonly servers: readonly string[];
   readonly clock: Clock;
@@ -135,6 +146,27 @@ export class AgentTrust {
     throw failure;
   }
 
+  /**
+   * Gets a certificate as a member of the node's cluster. A node that has one shows its key, and stays in its fabric.
+   * @throws CONTROL_NO_IDENTITY, CONTROL_IDENTITY_REFUSED, the errors of `clusterProof`, the server's refusal
+   */
+  async joinCluster(server: string): Promise<NodeCertificate> {
+    const { node, clusterProof, directory } = this.#options;
+    if (!clusterProof) throw noIdentity(node);
+    const { cluster, token: secret, authority } = await clusterProof();
+    const current = this.#current;
+    if (current && fabricOfAuthorities(authority) !== nodeOf(current)?.fabric)
+      throw otherFabric(cluster, directory);
+    const { key, request } = await (current ? currentKeyPair(current) : createKeyPair());
+    const reply = await askToEnroll(server, serverTls(authority), { node, cluster, secret, request });
+    return this.#keep({ ...current, ...reply, key, cluster }, "enrolled");
+  }
+
+  /** The cluster of which the node is a member. */
+  get cluster(): string | undefined {
+    return this.#current?.cluster;
+  }
+
   /** Expiry of the node's certificate; undefined before it has one. */
   get untilMs(): number | undefined {
     return this.#current && lifeOf(this.#current).toMs;
@@ -160,7 +192,7 @@ export class AgentTrust {
 
   /** An unused token comes first, because with it an operator asks for a new join. Then the node's certificate is used. */
   async #obtain(server: string): Promise<NodeCertificate> {
-    const { node, log } = this.#options;
+    const { log } = this.#options;
     const current = this.#current;
     let refusal: unknown;
     if (this.#hasNewToken()) {
@@ -173,7 +205,7 @@ export class AgentTrust {
         log?.({ kind: "token refused", error });
       }
     }
-    if (!current) throw noIdentity(node);
+    if (!current) return this.joinCluster(server);
     if (this.#isValid()) return current;
     return this.#readmit(server, current).catch((error: unknown) => {
       throw refusal ?? error;
@@ -189,7 +221,12 @@ export class AgentTrust {
     if (authority === undefined) throw wrongAuthority(server);
     const tls = serverTls(authority);
     const join = async ({ key, request }: KeyPair) => {
-      const reply = await askToEnroll(server, tls, { node, token, request });
+      const reply = await askToEnroll(server, tls, {
+        node,
+        tokenId: token.id,
+        secret: token.secret,
+        request,
+      });
       return this.#keep({ ...reply, key, tokenId: token.id }, "enrolled");
     };
     try {
@@ -305,6 +342,14 @@ function otherName(certificate: string, { node, directory }: AgentTrustOptions):
     "CONTROL_IDENTITY_REFUSED",
     `start node "${node}": the certificate in ${directory} belongs to node "${certificate}"; start with that name, or remove the directory and join with a new token`,
     { details: { node, certificate } },
+  );
+}
+
+function otherFabric(cluster: string, directory: string): FabricError {
+  return new FabricError(
+    "CONTROL_IDENTITY_REFUSED",
+    `join cluster ${cluster}: it belongs to another fabric than this node; restore the servers' store, or remove ${directory} and restart the agent`,
+    { details: { cluster } },
   );
 }
 

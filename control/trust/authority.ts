@@ -6,7 +6,7 @@
  *
  * Wall clocks differ, so a certificate is valid from `skewMs` before it was issued.
  */
-import { createHash, createPrivateKey, generateKeyPair, type KeyObject } from "node:crypto";
+import { createHash, createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
 import { type PeerIdentity, printIdentity } from "./peer-identity.ts";
 import type { ServingNames } from "./serving-names.ts";
@@ -40,6 +40,15 @@ export async function createAuthority(fabric: string, nowMs: number): Promise<Au
   const key = await newKey();
   const certificate = await signAuthority(`Heddle fabric ${fabric}`, key, validFrom(nowMs, authorityLifeMs));
   return { fabric, certificate, key: printKey(key) };
+}
+
+/** Returns the fabric that the first authority in a PEM text belongs to; undefined if it is no authority of Heddle. */
+export function fabricOfAuthorities(pem: string): string | undefined {
+  try {
+    return /Heddle fabric (\S+)/.exec(new X509Certificate(pem).subject)?.[1];
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -5,7 +5,6 @@ import type { CalledMethod } from "../grpc/client-call.ts";
 import { GrpcClient } from "../grpc/grpc-client.ts";
 import { AuthoritiesRequestSchema, EnrollRequestSchema, RenewRequestSchema } from "../proto/gen/fabric_pb.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
-import type { JoinToken } from "./join-token.ts";
 import { type ServerTls, unverifiedTls } from "./server-tls.ts";
 
 const callMs = 10_000;
@@ -41,10 +40,13 @@ export function askToReturn(
 export function askToEnroll(
   server: string,
   tls: ServerTls,
-  { node, token, request }: { readonly node: string; readonly token: JoinToken; readonly request: string },
+  join: { readonly node: string; readonly secret: string; readonly request: string } & (
+    | { readonly tokenId: string }
+    | { readonly cluster: string }
+  ),
 ): Promise<IssuedCertificate> {
-  const message = create(EnrollRequestSchema, { node, tokenId: token.id, secret: token.secret, request });
-  return ask(server, tls, enrollmentService.enroll, message, `admit node "${node}"`);
+  const message = create(EnrollRequestSchema, join);
+  return ask(server, tls, enrollmentService.enroll, message, `admit node "${join.node}"`);
 }
 
 export function askToRenew(

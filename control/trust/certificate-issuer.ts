@@ -7,16 +7,26 @@
  * before a revocation stays valid, and a rotation knows every certificate. The first two do not depend on any clock.
  */
 import type { Clock } from "../../base/clock/index.ts";
-import { canonicalNodeName, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
+import { canonicalNodeName, liveKey, nodeKey, readRelayList, relayListKey } from "../../registry/index.ts";
 import type { Compare, Operation, Store, StoreItem } from "../../store/index.ts";
 import { requestedKey } from "./authority.ts";
 import { type AuthorityState, bridgesOf, trustedAuthorities } from "./authority-state.ts";
 import { AuthorityStore, type StoredAuthority } from "./authority-store.ts";
+import { admitMember, type ClusterNode, type MemberRecord } from "./cluster-members.ts";
 import { contended, triesMax } from "./contention.ts";
 import { checkReturn, type IssuedRecord } from "./issued.ts";
 import { fingerprintOf, isSecret } from "./join-token.ts";
 import { JoinTokens, type TokenRecord, type TokenSpec } from "./join-tokens.ts";
-import { authorityKey, decode, generationsPrefix, get, issuedPrefix, put, tokensPrefix } from "./keys.ts";
+import {
+  authorityKey,
+  decode,
+  generationsPrefix,
+  get,
+  issuedPrefix,
+  membersPrefix,
+  put,
+  tokensPrefix,
+} from "./keys.ts";
 import { type TrustLimits, trustLimits } from "./limits.ts";
 import { linkOfHolder } from "./link-holder.ts";
 import { assertCanonical } from "./node-name.ts";
@@ -108,7 +118,49 @@ export class CertificateIssuer {
           { key, modRevision: token.modRevision },
           { key: generationsPrefix + node, modRevision: generationItem?.modRevision ?? 0 },
         ],
-        writes: [left.usesLeft > 0 ? put(key, left) : { op: "delete", key }],
+        writes: [
+          left.usesLeft > 0 ? put(key, left) : { op: "delete", key },
+          // The holder of the token need not be the member that had this name.
+          { op: "delete", key: membersPrefix + node },
+        ],
+      };
+    });
+  }
+
+  /**
+   * Issues a certificate to a node that its Kubernetes cluster has confirmed, and records it as a member.
+   * @throws CONTROL_TOKEN_REFUSED, CONTROL_REQUEST_INVALID
+   */
+  async enrollMember(join: {
+    readonly claim: ClusterNode;
+    readonly node: string;
+    readonly request: string;
+    readonly isInCatalog: boolean;
+  }): Promise<IssuedCertificate> {
+    const { claim, node, request, isInCatalog } = join;
+    assertCanonical(node);
+    const shown = await requestedKey(request);
+    const compared = [membersPrefix + node, issuedPrefix + node, generationsPrefix + node];
+    return this.#issue(node, request, `admit node "${node}"`, async () => {
+      const keys = [...compared, nodeKey(node), liveKey(node), relayListKey];
+      const items = itemsOf((await this.#store.txn({ success: keys.map(get) })).results);
+      const [member, issued, generationItem, known, live, relays] = items;
+      const before = generationItem ? decode<number>(generationItem) : 0;
+      const generation = admitMember(node, claim, shown, {
+        member: member && decode<MemberRecord>(member),
+        issued: issued && decode<IssuedRecord>(issued),
+        generation: before,
+        isListed: isInCatalog || known !== undefined || (readRelayList(relays)?.includes(node) ?? false),
+        isLive: live !== undefined,
+      });
+      return {
+        generation,
+        keys: [shown],
+        compare: compared.map((key, index) => ({ key, modRevision: items[index]?.modRevision ?? 0 })),
+        writes: [
+          put(membersPrefix + node, { ...claim, generation } satisfies MemberRecord),
+          ...(generation === before ? [] : [put(generationsPrefix + node, generation)]),
+        ],
       };
     });
   }

@@ -19,6 +19,7 @@ const schema = z.object({
   chain: z.string(),
   authority: z.string(),
   tokenId: z.string().exactOptional(),
+  cluster: z.string().exactOptional(),
 });
 
 /** PEM. */
@@ -29,6 +30,8 @@ export interface NodeCertificate {
   readonly authority: string;
   /** Id of the last join token. With a different token an operator asks for a new join. */
   readonly tokenId?: string;
+  /** The Kubernetes cluster of which the node is a member. */
+  readonly cluster?: string;
 }
 
 /** `serving` is the certificate for HTTPS on the node; it is not an identity. */

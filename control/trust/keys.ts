@@ -4,6 +4,7 @@ import type { Operation, StoreItem } from "../../store/index.ts";
 export const authorityKey = "trust/authority";
 export const generationsPrefix = "trust/nodes/";
 export const issuedPrefix = "trust/issued/";
+export const membersPrefix = "trust/members/";
 export const tokensPrefix = "trust/tokens/";
 
 export function get(key: string): Operation {

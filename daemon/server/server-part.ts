@@ -1,6 +1,5 @@
 /** A part of the server; process/part.ts describes the life cycle. A server keeps nothing on its host that needs a purge. */
 import type { EmptyBlocksRequest } from "../../ipam/index.ts";
-import type { Store, Work } from "../../store/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
 
@@ -17,8 +16,6 @@ export interface ServerHooks {
   askNode?(node: string, json: string): Promise<string>;
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
-  /** Starts work that only the elected server performs. The store refuses its writes once another server is elected. */
-  whileElected?(store: Store): Work;
 }
 
 export type ServerPart<Value = unknown> = Part<ServerContext, ServerHooks, Value>;

@@ -34,8 +34,6 @@ export interface SingletonsOptions {
   readonly name: string;
   /** Set by the operator. */
   readonly serviceRanges?: readonly Cidr[];
-  /** Starts the tasks of other parts. */
-  readonly furtherWork?: (store: Store) => readonly Work[];
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -110,7 +108,6 @@ function startWork(options: SingletonsOptions, store: Store): Work {
     onStep: (step) => log.info({ step }, "the rotation of the certificate authority reached its next step"),
     onFailure: failed("continue the rotation of the certificate authority"),
   });
-  const further = options.furtherWork?.(store) ?? [];
   const reclaim = every(reclaimEveryMs, clock, () =>
     pools.reclaimTick(store).then((ended) => {
       for (const { node, epoch, blocks } of ended)
@@ -120,7 +117,7 @@ function startWork(options: SingletonsOptions, store: Store): Work {
   return {
     close: async () => {
       reclaim.cancel();
-      await Promise.all([...workers, authority, ...further].map((worker) => worker.close()));
+      await Promise.all([...workers, authority].map((worker) => worker.close()));
     },
   };
 }

@@ -208,7 +208,8 @@ describe("a link's certificate", () => {
       ask(address, tls, controlService.http, create(HttpRequestSchema), "read"),
     ).rejects.toMatchObject(unimplemented);
     await expect(askToRenew(address, tls, { node: "", request })).rejects.toMatchObject(unimplemented);
-    const asNode = { node: "reader", token: parseToken(await there.token()), request };
+    const { id: tokenId, secret } = parseToken(await there.token());
+    const asNode = { node: "reader", tokenId, secret, request };
     await expect(askToEnroll(address, serverTls(record.authority), asNode)).rejects.toMatchObject({
       code: "CONTROL_TOKEN_REFUSED",
     });

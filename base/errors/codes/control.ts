@@ -149,8 +149,9 @@ export const controlCodes = [
   "CONTROL_TOKEN_NOT_FOUND",
   /**
    * The join token is used up, deleted, expired or for another node, or the fabric already has a node of this
-   * name.
-   * Fix: Create another token. For a name that the fabric knows, use `heddle token create --node NAME`.
+   * name. Or a Kubernetes cluster does not confirm the token of the agent's pod.
+   * Fix: Create another token. For a name that the fabric knows, use `heddle token create --node NAME`. For a pod's token,
+   * follow the message.
    */
   "CONTROL_TOKEN_REFUSED",
   /**

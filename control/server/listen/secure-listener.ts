@@ -23,6 +23,7 @@ import {
   type Admission,
   assertOwnName,
   type CertificateIssuer,
+  clusterRefused,
   namesOfNode,
   Revocations,
   TlsListener,
@@ -34,6 +35,12 @@ import { readNodeName } from "../session/read-hello.ts";
 /** Connections beside those of agents, for links and enrollments. */
 const spareConnections = 500;
 
+/** Verifies the ServiceAccount tokens of one Kubernetes cluster. */
+export interface ClusterReview {
+  /** Returns the name in Kubernetes of the node that joins as `node`. @throws CONTROL_TOKEN_REFUSED, CONTROL_UNAVAILABLE */
+  nodeOf(node: string, token: string): Promise<string>;
+}
+
 export interface SecureListenerOptions {
   /** The control service. */
   readonly grpc: GrpcServer;
@@ -44,6 +51,7 @@ export interface SecureListenerOptions {
   /** Server name in the certificate. */
   readonly name: string;
   readonly trust: CertificateIssuer;
+  readonly clusters: ReadonlyMap<string, ClusterReview> | undefined;
   readonly registry: Pick<RegistryReads, "node">;
   readonly store: Store;
   readonly admission: Admission;
@@ -115,15 +123,25 @@ export async function listenSecurely(
   };
 }
 
-function serveEnrollment(grpc: GrpcServer, { trust, registry, log }: SecureListenerOptions): void {
+function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: SecureListenerOptions): void {
   const failed = (error: unknown) => log({ kind: "enrollFailed", error });
   const authorities = unary(async () => {
     const certificates = [...trustedAuthorities(await trust.authorities.state())];
     return create(AuthoritiesReplySchema, { certificates });
   }, failed);
-  const enroll = unary(async ({ node, tokenId, secret, request }: EnrollRequest) => {
-    const isInCatalog = registry.node(node) !== undefined;
-    const issued = await trust.enroll({ node: readNodeName(node), tokenId, secret, request, isInCatalog });
+  const claimOf = async (node: string, cluster: string, token: string) => {
+    const review = clusters?.get(cluster);
+    if (review) return { cluster, name: await review.nodeOf(node, token) };
+    throw clusterRefused(
+      node,
+      "the server does not know its cluster; use the same name in --kubernetes on both",
+    );
+  };
+  const enroll = unary(async ({ node, tokenId, cluster, secret, request }: EnrollRequest) => {
+    const join = { node: readNodeName(node), request, isInCatalog: registry.node(node) !== undefined };
+    const issued = await (cluster === ""
+      ? trust.enroll({ ...join, tokenId, secret })
+      : trust.enrollMember({ ...join, claim: await claimOf(join.node, cluster, secret) }));
     log({ kind: "enrolled", node });
     return create(CertificateReplySchema, issued);
   }, failed);

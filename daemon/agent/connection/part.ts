@@ -13,6 +13,8 @@ import {
 import { forwardTo } from "../../process/http/forwarding.ts";
 import { LiveSetting } from "../../process/live-setting.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
+import type { ClusterJoin } from "../kubernetes/join.ts";
+import { kubernetesPart } from "../kubernetes/part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import type { Registrations } from "../registrations/registrations.ts";
@@ -46,12 +48,16 @@ export const connectionPart = agentPart({
     journal: journalPart,
     registrations: registrationsPart,
     wireguard: wireguardKeyPart,
+    cluster: kubernetesPart,
   },
-  async open(context, { node, underlay, journal, registrations, wireguard }) {
+  async open(context, { node, underlay, journal, registrations, wireguard, cluster }) {
     const { options, kernel, clock, log, teardown, parts } = context;
     const { servers, zone, vxlanPort, nodeMeta: meta } = options;
     const identityDirectory = join(options.dataDir, "identity");
-    const trust = options.insecure ? undefined : await openTrust(context, node.name, identityDirectory);
+    const trust = options.insecure
+      ? undefined
+      : await openTrust(context, node.name, identityDirectory, cluster?.join);
+    const logEvent = controlLog(log, (error) => wireguard.refused(error));
     const cache = storeViewCache(journal);
     const recordChanges = new Listeners();
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
@@ -69,7 +75,10 @@ export const connectionPart = agentPart({
       onQuestion: (json) => answerByKind(parts.hooks, json),
       registrations: withRecords(registrations, parts.hooks, recordChanges),
       cache,
-      log: controlLog(log, (error) => wireguard.refused(error)),
+      log: (event) => {
+        logEvent(event);
+        if (trust) cluster?.join?.follow(event, trust);
+      },
     });
     teardown.add("control", () => client.close());
     if (trust && servers.some((server) => !isSocket(server))) followAuthorities(trust, client);
@@ -93,7 +102,7 @@ export const connectionPart = agentPart({
         return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
       },
       serve: () => reporter.start(),
-      status: () => [serverComponent(client)],
+      status: () => [serverComponent(client, cluster?.join?.refusal)],
       metrics: () => connectionMetrics({ client, trust, clock }),
     };
   },
@@ -129,6 +138,7 @@ async function openTrust(
   { options: { servers, joinToken }, clock, log, teardown }: AgentContext,
   node: string,
   directory: string,
+  join: ClusterJoin | undefined,
 ): Promise<AgentTrust> {
   const trust = await AgentTrust.open({
     node,
@@ -136,6 +146,7 @@ async function openTrust(
     servers: servers.filter((server) => !isSocket(server)),
     clock,
     ...(joinToken !== undefined && { token: joinToken }),
+    ...(join && { clusterProof: () => join.proof() }),
     log: (event) => logTrust(log, event),
   });
   teardown.add("certificate", () => trust.close());

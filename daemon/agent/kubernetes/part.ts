@@ -2,9 +2,11 @@
  * The part for a node of a Kubernetes cluster. Later parts share its client and its copies of the node's pods and of the
  * namespaces. Its value is undefined without `--kubernetes`.
  */
+import { existsSync } from "node:fs";
 import type { KubernetesClient, Labels, Pod, Watch } from "../../../kubernetes/index.ts";
 import { clusterRow, openCluster } from "../../process/kubernetes.ts";
 import { agentPart } from "../agent-part.ts";
+import type { ClusterJoin } from "./join.ts";
 
 export interface NodeCluster {
   readonly name: string;
@@ -15,6 +17,8 @@ export interface NodeCluster {
   readonly pods: Watch<Pod>;
   /** The labels of all namespaces, by name. */
   readonly namespaces: Watch<Labels>;
+  /** Absent if the node has no token of a pod to join with. */
+  readonly join?: ClusterJoin;
 }
 
 export const kubernetesPart = agentPart({
@@ -22,15 +26,19 @@ export const kubernetesPart = agentPart({
   async open(context) {
     const { cluster } = context.options;
     if (!cluster) return {};
-    const { name, node } = cluster;
+    const { name, node, joinTokenFile: file } = cluster;
     const client = await openCluster(cluster, context);
     const { readLabels, readPod } = await import("../../../kubernetes/index.ts");
+    const { ClusterJoin } = await import("./join.ts");
+    // Without a join token, a missing file is an error that the join reports.
+    const mayJoin = file !== undefined && (context.options.joinToken === undefined || existsSync(file));
     const value: NodeCluster = {
       name,
       node,
       client,
       pods: client.watch({ path: "/api/v1/pods", fieldSelector: `spec.nodeName=${node}`, read: readPod }),
       namespaces: client.watch({ path: "/api/v1/namespaces", metadataOnly: true, read: readLabels }),
+      ...(mayJoin && { join: new ClusterJoin(client, file, context) }),
     };
     return { value: value, status: () => [clusterRow("kubernetes", client)] };
   },

@@ -1,49 +1,34 @@
-/** The part for the Kubernetes clusters of `--kubernetes`. Without that flag it loads nothing. */
-import type { Store, Work } from "../../../store/index.ts";
-import { clusterRow, openCluster } from "../../process/kubernetes.ts";
+/** The part for the Kubernetes clusters of `--kubernetes`. Its value reviews joining nodes. Without the flag it loads nothing. */
+import { openCluster } from "../../process/kubernetes.ts";
 import { issuerPart } from "../parts/backends.ts";
-import { poolsPart, registryPart } from "../parts/state.ts";
+import { poolsPart, registryPart, storePart } from "../parts/state.ts";
+import { serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
-import type { Duty } from "./duty.ts";
+import type { ServedCluster } from "./cluster.ts";
 
 export const kubernetesPart = serverPart({
   name: "kubernetes",
-  needs: { catalog: registryPart, plan: poolsPart, authority: issuerPart },
-  async open(context, { catalog: { registry }, plan: { pools }, authority: { issuer } }) {
-    const { options, clock, log } = context;
-    if (!options.clusters?.length) return {};
-    const { clusterDuties } = await import("./duties.ts");
-    const clusters = await Promise.all(
-      options.clusters.map(async (cluster) => ({
-        account: cluster.account,
-        client: await openCluster(cluster, context),
-        duties: [] as Duty[],
-      })),
-    );
-    const whileElected = (store: Store): Work => {
-      const shared = { store, registry, pools, issuer, clock, log };
-      for (const { client, account, duties } of clusters)
-        duties.push(
-          ...clusterDuties.map((start) => start({ ...shared, cluster: client.name, client, account })),
-        );
-      return {
-        async close() {
-          await Promise.all(
-            clusters.flatMap(({ duties }) => duties.splice(0)).map(async (duty) => duty.close()),
-          );
-        },
-      };
-    };
+  needs: { storage: storePart, catalog: registryPart, plan: poolsPart, authority: issuerPart },
+  async open(context, { storage, catalog: { registry }, plan: { pools }, authority: { issuer } }) {
+    const { options, clock, log, teardown } = context;
+    const shared = { store: storage.store, registry, pools, issuer, clock, log };
+    const clusters = new Map<string, ServedCluster>();
+    for (const given of options.clusters ?? []) {
+      const { ServedCluster } = await import("./cluster.ts");
+      const { name: cluster, account } = given;
+      const client = await openCluster(given, context);
+      clusters.set(cluster, new ServedCluster({ ...shared, cluster, client, account }));
+    }
     return {
-      whileElected,
-      status: () =>
-        clusters.map(({ client, duties }) =>
-          clusterRow(
-            `kubernetes ${client.name}`,
-            client,
-            duties.flatMap((duty) => duty.problems?.() ?? []),
-          ),
-        ),
+      value: new Map([...clusters].map(([name, { review }]) => [name, review])),
+      // A server that cannot listen must not be elected.
+      serve() {
+        for (const [name, cluster] of clusters) {
+          const work = cluster.start(serverIdentity(options).name, storage.shared);
+          teardown.add(`duties of cluster ${name}`, () => work.close());
+        }
+      },
+      status: () => [...clusters.values()].map((cluster) => cluster.status()),
     };
   },
 });

@@ -11,6 +11,7 @@ import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { version } from "../../process/version.ts";
 import { removeLeavingNode } from "../addresses/node-departure.ts";
 import { logControl } from "../control-log.ts";
+import { kubernetesPart } from "../kubernetes/part.ts";
 import { watchRecovery } from "../recovery.ts";
 import { guardedPools } from "../releases.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
@@ -27,8 +28,9 @@ export const controlPart = serverPart({
     federation: federationPart,
     api: backendsPart,
     reports: nodeReportsPart,
+    clusters: kubernetesPart,
   },
-  open({ options, clock, log, teardown }, { storage, plan, authority, federation, api, reports }) {
+  open({ options, clock, log, teardown }, { storage, plan, authority, federation, api, reports, clusters }) {
     const { store, shared } = storage;
     const { insecure, grpc } = options;
     const { registry, writer } = api;
@@ -48,6 +50,7 @@ export const controlPart = serverPart({
       httpStream: serveForwardedStreams(forwarded),
       clock,
       federation,
+      clusters,
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),

@@ -12,7 +12,7 @@ import { serverWatchPart } from "./watch.ts";
 export const singletonsPart = serverPart({
   name: "singletons",
   needs: { storage: storePart, catalog: registryPart, plan: poolsPart, sessions: controlPart },
-  open({ options: { serviceRanges }, clock, log, teardown, parts }, { storage, catalog, plan, sessions }) {
+  open({ options: { serviceRanges }, clock, log, teardown }, { storage, catalog, plan, sessions }) {
     let singletons: Singletons | undefined;
     return {
       value: {
@@ -28,7 +28,6 @@ export const singletonsPart = serverPart({
           registry: catalog.registry,
           pools: plan.pools,
           name: sessions.name,
-          furtherWork: (store) => parts.hooks.flatMap((hooks) => hooks.whileElected?.(store) ?? []),
           clock,
           log,
           ...(serviceRanges && { serviceRanges }),

@@ -1,0 +1,124 @@
+/**
+ * The nodes that joined as members of a Kubernetes cluster. The cluster decides who may use the name of a member, and its
+ * deletion there ends the membership. It has no say over any other node.
+ *
+ * Always holds: a node becomes a member only under a free name, or with the key of its last certificate. A revocation by an
+ * operator lasts until the node is deleted in Kubernetes or joins with a join token.
+ */
+import { FabricError } from "../../base/errors/index.ts";
+import { liveKey } from "../../registry/index.ts";
+import type { Store } from "../../store/index.ts";
+import type { IssuedRecord } from "./issued.ts";
+import { decode, generationsPrefix, get, issuedPrefix, membersPrefix, put } from "./keys.ts";
+
+/** A node as its cluster knows it. */
+export interface ClusterNode {
+  readonly cluster: string;
+  /** Its name in Kubernetes. */
+  readonly name: string;
+}
+
+/** Stored at `trust/members/<node>`, and in backups. */
+export interface MemberRecord extends ClusterNode {
+  /** The generation in which it joined; a later one means that it was revoked. */
+  readonly generation: number;
+  /** Set while the node is being forgotten. */
+  readonly isDeleted?: true;
+}
+
+export interface Member extends MemberRecord {
+  /** Its name in the fabric. */
+  readonly node: string;
+  readonly modRevision: number;
+}
+
+/** The fabric's records of the name that a node asks for. */
+export interface NameRecords {
+  readonly member: MemberRecord | undefined;
+  readonly issued: IssuedRecord | undefined;
+  readonly generation: number;
+  /** The catalog or the list of relays has the name. */
+  readonly isListed: boolean;
+  readonly isLive: boolean;
+}
+
+/**
+ * Returns the generation of the certificate for a node that its cluster has confirmed. A member with a new key has lost its
+ * disk; it gets the next generation, which revokes the certificates on that disk. Pure.
+ * @param key fingerprint of the key in its request
+ * @throws CONTROL_TOKEN_REFUSED
+ */
+export function admitMember(node: string, claim: ClusterNode, key: string, records: NameRecords): number {
+  const { member, issued, generation, isListed, isLive } = records;
+  const refuse = (why: string) => clusterRefused(node, why);
+  if (member?.isDeleted)
+    throw refuse("its deleted predecessor is being forgotten; the agent retries automatically");
+  if (member && member.generation !== generation)
+    throw refuse(
+      "it was revoked; delete the node in Kubernetes, or use a token from `heddle token create --node`",
+    );
+  if (issued?.generation === generation && issued.keys.includes(key)) return generation;
+  if (!member && !issued && !isListed) return generation;
+  if (member?.cluster !== claim.cluster || member.name !== claim.name)
+    throw refuse(
+      `the name belongs to another node of the fabric; rename one, or forget the other with \`heddle node forget\``,
+    );
+  if (isLive) throw refuse("a live node has this name; stop it, and wait until its session expires");
+  return generation + 1;
+}
+
+export function clusterRefused(node: string, why: string): FabricError {
+  return new FabricError("CONTROL_TOKEN_REFUSED", `admit node "${node}": ${why}`, { details: { node } });
+}
+
+export class ClusterMembers {
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  async list(cluster: string): Promise<readonly Member[]> {
+    const { items } = await this.#store.range(membersPrefix);
+    return items
+      .map((item) => ({
+        ...decode<MemberRecord>(item),
+        node: item.key.slice(membersPrefix.length),
+        modRevision: item.modRevision,
+      }))
+      .filter((member) => member.cluster === cluster);
+  }
+
+  /**
+   * Revokes a member, runs `forget`, and frees its name. Returns false if the node is alive, or has joined again since
+   * `list`. After a failure the member is listed with `isDeleted`, and another call completes the removal.
+   */
+  async remove(member: Member, forget: () => Promise<void>): Promise<boolean> {
+    const { node, modRevision, ...record } = member;
+    const key = membersPrefix + node;
+    const generationKey = generationsPrefix + node;
+    const [found] = (await this.#store.txn({ success: [get(generationKey)] })).results;
+    const generation = found?.op === "get" ? found.item : undefined;
+    const marked = await this.#store.txn({
+      compare: [
+        { key, modRevision },
+        { key: generationKey, modRevision: generation?.modRevision ?? 0 },
+        { key: liveKey(node), exists: false },
+      ],
+      success: [
+        put(key, { ...record, isDeleted: true }),
+        put(generationKey, (generation ? decode<number>(generation) : 0) + 1),
+      ],
+    });
+    if (!marked.succeeded) return false;
+    await forget();
+    await this.#store.txn({
+      compare: [{ key, modRevision: marked.revision }],
+      success: [
+        { op: "delete", key },
+        { op: "delete", key: issuedPrefix + node },
+      ],
+    });
+    return true;
+  }
+}

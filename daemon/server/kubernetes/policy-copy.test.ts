@@ -2,9 +2,10 @@ import { expect, test, vi } from "vitest";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import { PolicyCopy, policyCopyLimits } from "./policy-copy.ts";
+import { passLimits } from "./passes.ts";
+import { copyWatchedPolicies } from "./policy-copy.ts";
 
-const { policyCompareEveryMs, policyRetryMaxMs } = policyCopyLimits;
+const { dutyEveryMs, dutyRetryMs } = passLimits;
 
 function setUp() {
   const clock = new ManualClock();
@@ -14,7 +15,7 @@ function setUp() {
     const items = new Map<string, object>();
     const listeners = new Listeners<[[]]>();
     const watch = { items, onChange: listeners.add.bind(listeners), stop: () => listeners.clear() };
-    const duty = new PolicyCopy(watch, { cluster, store, clock, log });
+    const duty = copyWatchedPolicies(watch, { cluster, store, clock, log });
     const list = (...names: readonly string[]) => {
       items.clear();
       for (const name of names) items.set(name, { metadata: { namespace: "shop", name }, spec: {} });
@@ -35,6 +36,7 @@ test("the store gets the last of several changes in a row", async () => {
   const { list } = start("prod");
   list("a", "b");
   list("b", "c");
+  await storedAfter(0);
   expect(await storedAfter(0)).toEqual(["prod:shop/b", "prod:shop/c"]);
 });
 
@@ -44,9 +46,9 @@ test("a newly elected server deletes nothing before its first list, and then wha
   previous.list("a", "b");
   await previous.duty.close();
   const { list } = start("prod");
-  expect(await storedAfter(3 * policyCompareEveryMs)).toEqual(["prod:shop/a", "prod:shop/b"]);
+  expect(await storedAfter(3 * dutyEveryMs)).toEqual(["prod:shop/a", "prod:shop/b"]);
   list("b");
-  expect(await storedAfter(policyCompareEveryMs)).toEqual(["prod:shop/b"]);
+  expect(await storedAfter(dutyEveryMs)).toEqual(["prod:shop/b"]);
 });
 
 test("a cluster leaves the policies of another one alone, also if its name starts the other's", async () => {
@@ -64,10 +66,10 @@ test("a failed copy is repeated, logged once, and reported while it lasts", asyn
   list("a");
   await storedAfter(0);
   expect(duty.problems()).toEqual([]);
-  await storedAfter(policyRetryMaxMs);
+  await storedAfter(dutyRetryMs);
   expect(duty.problems()).toEqual([expect.stringContaining("disk full")]);
   failing.mockRestore();
-  expect(await storedAfter(policyRetryMaxMs)).toEqual(["prod:shop/a"]);
+  expect(await storedAfter(dutyRetryMs)).toEqual(["prod:shop/a"]);
   expect(duty.problems()).toEqual([]);
   expect(log.warn).toHaveBeenCalledOnce();
 });
@@ -79,8 +81,8 @@ test("a store that has lost the policies gets them again, until the duty ends", 
   list("a");
   await storedAfter(0);
   await lose();
-  expect(await storedAfter(policyCompareEveryMs)).toEqual(["prod:shop/a"]);
+  expect(await storedAfter(dutyEveryMs)).toEqual(["prod:shop/a"]);
   await duty.close();
   await lose();
-  expect(await storedAfter(policyCompareEveryMs)).toEqual([]);
+  expect(await storedAfter(dutyEveryMs)).toEqual([]);
 });

@@ -69,7 +69,6 @@ const sections: readonly Section[] = [
       "definitionPollMs",
       "handOverMs",
       "socketPollMs",
-      "policyCopyLimits",
       "httpsRefreshMs",
       "policyMembersWaitMs",
       "podWaitMs",

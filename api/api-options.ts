@@ -18,6 +18,7 @@ import type {
 } from "./heddle/fabric-backend.ts";
 import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
+import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
 import type { ApiHandler, ApiRequest } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
 
@@ -64,6 +65,7 @@ export interface ServerBackends {
   readonly policies?: PolicyBackend;
   readonly autopilot?: AutopilotSettings;
   readonly bgp?: BgpBackend;
+  readonly publicAddresses?: PublicAddressBackend;
   readonly datacenters?: Datacenters;
   readonly links?: LinkStore;
   /** Only for the socket of the server's own host. */

@@ -71,6 +71,7 @@ export type { KvVersionShape } from "./heddle/kv.ts";
 export { attachedContainers, type Container, type NamedLease } from "./heddle/lease-shapes.ts";
 export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
+export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export {
   type CheckShape,

@@ -1,6 +1,6 @@
 /** Options as commander returns them, by command family, and functions that parse their values. */
 
-import { type Cidr, parseCidr } from "../base/addr/index.ts";
+import { type Cidr, type IpRange, parseCidr, parseIpRange } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
 import type { LogFormat, LogLevel, ServerOptions } from "../daemon/index.ts";
@@ -50,6 +50,7 @@ export interface ServerFlags extends ListeningFlags, KubernetesFlags, NamingFlag
   readonly podPool?: readonly string[];
   readonly podBackend?: string;
   readonly serviceRange?: readonly string[];
+  readonly publicRange?: readonly string[];
   readonly store?: string;
   readonly storePrefix: string;
   readonly storeCa?: string;
@@ -170,6 +171,16 @@ export function serviceRangeOption({ serviceRange }: Pick<ServerFlags, "serviceR
   readonly serviceRanges?: readonly Cidr[];
 } {
   return serviceRange === undefined ? {} : { serviceRanges: serviceRange.map(parseCidr) };
+}
+
+/** @throws CLI_USAGE, ADDR_INVALID_IP, ADDR_INVALID_CIDR */
+export function publicRangeOption({ publicRange }: Pick<ServerFlags, "publicRange">): {
+  readonly publicRanges?: readonly IpRange[];
+} {
+  if (publicRange === undefined) return {};
+  if (!publicRange.includes("none")) return { publicRanges: publicRange.map(parseIpRange) };
+  if (publicRange.length === 1) return { publicRanges: [] };
+  throw new FabricError("CLI_USAGE", "read --public-range: give address ranges or none, not both");
 }
 
 /** Parses a whole number within bounds. @throws CLI_USAGE */

@@ -3,7 +3,7 @@
  * every subscriber for nothing.
  *
  * - `fabric`: the store's own keys and values under `ipam/networks/`, `ipam/blocks/`, `ipam/statics/`,
- *   `catalog/nodes/` and `bgp/peers/`
+ *   `catalog/nodes/`, `bgp/peers/` and `service-addresses/public/`
  * - `service/<name>`: `<node>/<id>` (both percent-encoded) → ServiceViewItem
  * - `nodes`: name → NodeListItem, for all nodes of the fabric
  * - `node/<name>`: `node` → NodeViewItem; empty when there is no such node

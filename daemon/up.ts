@@ -16,6 +16,7 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
     | "aclInitialToken"
     | "defaultPool"
     | "serviceRanges"
+    | "publicRanges"
     | "clusters"
   >;
 

@@ -7,7 +7,7 @@
  * suite runs on both.
  */
 
-import type { Family, Ip } from "../base/addr/index.ts";
+import type { Family, Ip, Mac } from "../base/addr/index.ts";
 import type { FabricError } from "../base/errors/index.ts";
 import type { Flow, FlowFilter } from "./conntrack/index.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
@@ -105,11 +105,41 @@ export interface SynSocket {
   close(): void;
 }
 
+export interface LanPortOptions {
+  readonly linkIndex: number;
+  /** The link's own. */
+  readonly mac: Mac;
+  readonly family: Family;
+}
+
+/** An ARP request or a neighbour solicitation to all hosts of a link. With `source` equal to `target`, an announcement. */
+export interface LanMessage {
+  readonly source: Ip;
+  readonly target: Ip;
+  /** Up to 10 bytes that only Heddle reads. */
+  readonly note?: Buffer;
+}
+
+export interface ReceivedLanMessage extends LanMessage {
+  readonly mac: Mac;
+}
+
+export interface LanPort {
+  /** @throws KERNEL_REFUSED, for example on a link that is down */
+  send(message: LanMessage): void;
+  /** Returns the messages of other hosts since the previous call. */
+  receive(): readonly ReceivedLanMessage[];
+  close(): void;
+}
+
 export interface Kernel {
   links(): Promise<readonly Link[]>;
   /** Returns one link by name, without a dump; undefined when there is none. */
   link(name: string): Promise<Link | undefined>;
+  /** Without floating addresses (see `address.put`), which cause no events either. */
   addresses(linkIndex?: number): Promise<readonly Address[]>;
+  /** Absent in a kernel that carries no packets. */
+  floatingAddresses?(): Promise<readonly Address[]>;
   /** In normal form (see `normalRoute`), without types outside of RouteType (broadcast, multicast…). */
   routes(query?: RouteQuery): Promise<readonly Route[]>;
   rules(family: Family): Promise<readonly Rule[]>;
@@ -165,6 +195,9 @@ export interface Kernel {
   /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED, also if another program reads the nflog group */
   openSynSocket?(logGroup: number): SynSocket;
 
+  /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED */
+  openLanPort?(options: LanPortOptions): LanPort;
+
   /** Opens another namespace. @throws KERNEL_NO_NETNS when the path is not a network namespace */
   inside(netns: NetnsPath): Promise<Kernel>;
   /** Identity of this kernel's namespace, `dev:inode`. */
@@ -173,7 +206,10 @@ export interface Kernel {
 }
 
 /** Checks the result of `apply` and throws the first error. */
-export async function applyAll(kernel: Kernel, operations: readonly KernelOperation[]): Promise<void> {
+export async function applyAll(
+  kernel: Pick<Kernel, "apply">,
+  operations: readonly KernelOperation[],
+): Promise<void> {
   const failed = (await kernel.apply(operations)).find((error) => error !== undefined);
   if (failed) throw failed;
 }

@@ -82,6 +82,11 @@ export type KernelOperation =
       readonly prefix: number;
       /** rtnetlink scope, default 0; IPv6 addresses are added without duplicate detection (nodad). */
       readonly scope?: number;
+      /**
+       * An address that moves between hosts. It has the metric 7272 as its mark, gets no route of its prefix, and is
+       * deprecated, so that IPv6 does not choose it as a source. Linux removes it after its lifetime.
+       */
+      readonly floating?: { readonly lifetimeSeconds: number | undefined };
     }
   | { readonly op: "route.put" | "route.delete"; readonly route: RouteSpec }
   /** A delete treats a missing selector as any, so rules should have unique priorities. */

@@ -91,6 +91,8 @@ export interface AnnouncedPrefix {
   readonly cidr: Cidr;
   /** BIRD announces it as the MED: of two nodes, the one with the lower value receives the packets. */
   readonly metric: number;
+  /** A public address. Unlike a block, it has no unused part to refuse. */
+  readonly isServed?: true;
 }
 
 /** The UDP ports of the nodes' tunnels, besides this node's VXLAN port. Containers must not reach them. */
@@ -122,4 +124,8 @@ export interface NodeDesired {
   readonly delegatedPools?: readonly Cidr[];
   /** Ranges of service addresses, at most one per family (service-addresses/). */
   readonly serviceRanges?: readonly Cidr[];
+  /** Ranges of public addresses. */
+  readonly publicRanges?: readonly Cidr[];
+  /** The public addresses that are on no LAN of this node. They get a route like that of `serviceRanges`. */
+  readonly publicRoutes?: readonly Cidr[];
 }

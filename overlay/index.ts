@@ -84,6 +84,14 @@ export {
 } from "./policy/index.ts";
 export type { Problem } from "./problem.ts";
 export {
+  type LanAnnouncer,
+  type LanFacts,
+  lanOf,
+  loadLanAnnouncer,
+  readLans,
+  removeFloatingAddresses,
+} from "./public-addresses/index.ts";
+export {
   type Comparison,
   floodPath,
   Reconciler,
@@ -92,6 +100,7 @@ export {
   rollBackKernel,
 } from "./reconcile/index.ts";
 export {
+  type BalancerChange,
   type BalancerDesired,
   readServiceRanges,
   readServiceTargets,

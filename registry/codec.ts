@@ -308,7 +308,7 @@ function isCidr(value: string): boolean {
   }
 }
 
-function encode(record: unknown): Uint8Array {
+export function encode(record: unknown): Uint8Array {
   return encoder.encode(JSON.stringify(record));
 }
 

@@ -81,6 +81,7 @@ export {
   nodesPrefix,
   parsePolicyKey,
   policyClusterKey,
+  publicAddressPrefix,
   queriesPrefix,
   serviceAddressPrefix,
   serviceKey,
@@ -125,6 +126,15 @@ export {
 } from "./model.ts";
 export { ClusterPolicyWriter, type CopiedPolicies } from "./policy/cluster-policy-writer.ts";
 export { NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
+export {
+  PublicAddressBook,
+  type PublicWish,
+  readPublicRecords,
+  serviceOfOwner,
+  serviceOwner,
+  usableAddresses,
+  wishOf,
+} from "./public-addresses/index.ts";
 export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
@@ -140,8 +150,10 @@ export { ServerPresence } from "./servers/server-presence.ts";
 export { consulServerPort, type ServerRecord, serverService } from "./servers/server-record.ts";
 export {
   AddressAssigner,
+  type BalancedInstance,
   balancedService,
   drawServiceRanges,
+  healthyInstance,
   withVirtualTag,
 } from "./service-addresses/index.ts";
 export { expireSessions } from "./session/expire-sessions.ts";

@@ -27,6 +27,7 @@ export const clusterPoliciesPrefix = "cluster-policies/";
 export const sessionTtlPrefix = "session-ttl/";
 export const serviceAddressPrefix = "service-addresses/";
 export const serviceRangesKey = `${serviceAddressPrefix}ranges`;
+export const publicAddressPrefix = `${serviceAddressPrefix}public/`;
 const assignedPrefix = `${serviceAddressPrefix}names/`;
 
 export function nodeKey(node: string): string {
@@ -157,6 +158,7 @@ export type KeyParts =
   | { readonly kind: "historyCut"; readonly name: string }
   | { readonly kind: "historyRule"; readonly prefix: string }
   | { readonly kind: "serviceRanges" }
+  | { readonly kind: "publicAddress"; readonly id: string }
   | { readonly kind: "serviceAddress"; readonly service: string }
   | { readonly kind: "kv"; readonly key: string };
 
@@ -185,6 +187,8 @@ export function parseKey(storeKey: string): KeyParts | undefined {
   if (storeKey.startsWith(queriesPrefix)) return withId("query", storeKey.slice(queriesPrefix.length));
   if (aclPrefixes.some((prefix) => storeKey.startsWith(prefix))) return { kind: "acl", key: storeKey };
   if (storeKey === serviceRangesKey) return { kind: "serviceRanges" };
+  if (storeKey.startsWith(publicAddressPrefix))
+    return { kind: "publicAddress", id: storeKey.slice(publicAddressPrefix.length) };
   if (storeKey.startsWith(assignedPrefix)) {
     const service = decodeSegment(storeKey.slice(assignedPrefix.length));
     return service ? { kind: "serviceAddress", service } : undefined;

@@ -2,6 +2,7 @@
  * Read interface of the registry. Every read is synchronous, from memory, and sees one complete revision. Names of
  * nodes and services are case-insensitive.
  */
+
 import type { Cidr, Ip } from "../base/addr/index.ts";
 import type { ListedPolicy } from "../policy/index.ts";
 import type { AclReads } from "./acl/acl-state.ts";
@@ -19,6 +20,7 @@ import type {
   ServiceInstance,
   SessionEntry,
 } from "./model.ts";
+import type { PublicReads } from "./public-addresses/public-state.ts";
 import type { ServerEntry } from "./servers/server-record.ts";
 import type { Topic } from "./wait/topic.ts";
 import type { Waiter } from "./wait/waiters.ts";
@@ -112,6 +114,7 @@ export interface RegistryReads {
   addressedServices(): readonly string[];
   /** Ranges of service addresses, at most one per family; empty before the first server has chosen them. */
   readonly serviceRanges: readonly Cidr[];
+  readonly publicAddresses: PublicReads;
   /** Includes the generated instance of `consul` on a server's node. */
   servicesOfNode(node: string): readonly ServiceEntry[];
   /** Returns one stored entry of servicesOfNode, at a cost independent of their number. */

@@ -43,6 +43,7 @@ import { decodeKv } from "./kv/kv-codec.ts";
 import { KvIndex } from "./kv/kv-index.ts";
 import type { EventEntry } from "./model.ts";
 import { decodeNetworkPolicy, type NetworkPolicyEntry } from "./policy/network-policy-codec.ts";
+import { PublicState } from "./public-addresses/index.ts";
 import { QueryIndex } from "./query/query-index.ts";
 import { ServerState } from "./servers/server-state.ts";
 import { AddressState } from "./service-addresses/address-state.ts";
@@ -60,6 +61,7 @@ export class RegistryState {
   readonly acl: AclState;
   readonly coordinates: CoordinateState;
   readonly addresses: AddressState;
+  readonly publicAddresses = new PublicState((service) => this.catalog.serviceChanged(service));
   /** By store key. */
   readonly networkPolicies = new Map<string, NetworkPolicyEntry>();
   readonly #recorder: ChangeRecorder;
@@ -159,6 +161,7 @@ export class RegistryState {
     yield* this.networkPolicies.keys();
     for (const { node, segment } of this.coordinates.list()) yield coordinateKey(node, segment);
     yield* this.addresses.keys();
+    yield* this.publicAddresses.keys();
   }
 
   exists(topic: MarkedTopic): boolean {
@@ -258,6 +261,8 @@ export class RegistryState {
       case "serviceRanges":
       case "serviceAddress":
         return this.addresses.put(parts, item);
+      case "publicAddress":
+        return this.publicAddresses.put(parts.id, item);
       default:
         return parts satisfies never;
     }
@@ -321,6 +326,9 @@ export class RegistryState {
       case "serviceAddress":
         this.addresses.delete(parts);
         break;
+      case "publicAddress":
+        this.publicAddresses.delete(parts.id);
+        break;
       default:
         parts satisfies never;
     }
@@ -370,6 +378,8 @@ export class RegistryState {
       case "serviceRanges":
       case "serviceAddress":
         return this.addresses.revisionOf(parts);
+      case "publicAddress":
+        return this.publicAddresses.revisionOf(parts.id);
       case "acl":
         return this.acl.revisionOf(parts.key);
       case "networkPolicy":

@@ -57,6 +57,7 @@ export class Registry implements RegistryReads {
   readonly datacenter: string;
   readonly storeId: string;
   readonly #state = new RegistryState();
+  readonly publicAddresses: RegistryReads["publicAddresses"] = this.#state.publicAddresses;
   readonly #topicIndexes = new TopicIndexes();
   readonly #waiters: Waiters;
   readonly #freshness: Freshness;

@@ -57,8 +57,10 @@ export interface ContentReads
     | "history"
     | "addressedServices"
     | "serviceRanges"
+    | "publicAddresses"
   > {
   readonly history: Pick<RegistryReads["history"], "versions" | "rules">;
+  readonly publicAddresses: Pick<RegistryReads["publicAddresses"], "ofService">;
 }
 
 export class GuardedReads implements ContentReads {
@@ -125,6 +127,11 @@ export class GuardedReads implements ContentReads {
 
   serviceAddresses(name: string): readonly Ip[] {
     return this.#only(this.#registry.serviceAddresses(name), () => this.#seesService(name));
+  }
+
+  get publicAddresses(): ContentReads["publicAddresses"] {
+    const all = this.#registry.publicAddresses;
+    return { ofService: (name) => this.#only(all.ofService(name), () => this.#seesService(name)) };
   }
 
   servicesOfNode(node: string): readonly ServiceEntry[] {

@@ -44,6 +44,14 @@ export {
   parseIpv6,
   parseZonedIp,
 } from "./ip.ts";
+export {
+  type IpRange,
+  parseIpRange,
+  printIpRange,
+  rangeCidrs,
+  rangeContains,
+  rangeSize,
+} from "./ip-range.ts";
 export { linkLocalFromMac, type Mac, macFromBytes, macToBytes, parseMac, privateMac } from "./mac.ts";
 export { outermostCidrs } from "./outermost.ts";
 export { parseVni, type Vni, vniMax } from "./vni.ts";

@@ -32,6 +32,7 @@ import {
   type ListeningFlags,
   nodeMetaOption,
   podNetworkOption,
+  publicRangeOption,
   type ServerFlags,
   serverAddress,
   serviceRangeOption,
@@ -44,7 +45,7 @@ import { wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
 type UpFlags = AgentFlags &
-  Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange"> & {
+  Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange" | "publicRange"> & {
     readonly grpc?: string;
   };
 type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
@@ -69,6 +70,7 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: strin
       ...aclOption(now),
       ...defaultPoolOption(now),
       ...serviceRangeOption(now),
+      ...publicRangeOption(now),
       store,
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
     }),
@@ -137,6 +139,7 @@ export async function server(
       ...defaultPoolOption(now),
       ...podNetworkOption(now),
       ...serviceRangeOption(now),
+      ...publicRangeOption(now),
       store: storeOf(now),
       storeAccess: storeAccess(now),
       limits: processLimits(now.limits, storeOf(now)),

@@ -1,9 +1,9 @@
 /** `heddle service show NAME`: the instances of a service with their containers, and their checks with output and age. */
 import { isIP } from "node:net";
-import type { ApiClient, CheckShape } from "../../api/index.ts";
+import type { ApiClient, CheckShape, PublicAddressShape } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
-import { count } from "../../base/text/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
 import { registrarMeta } from "../../registry/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
@@ -14,6 +14,7 @@ import {
   healthPath,
   inBatches,
   instanceOf,
+  publicAddressesOf,
   type ServiceOptions,
 } from "./service.ts";
 
@@ -44,8 +45,9 @@ export async function show(name: string, options: ServiceOptions): Promise<void>
   });
   instances.sort((a, b) => severity.indexOf(b.status) - severity.indexOf(a.status));
   const service = instances[0]?.service ?? name;
-  print(options, { service, instances }, () =>
-    [heading(service, instances), ...instances.map(instanceText)].join("\n\n"),
+  const announced = await publicAddressesOf(client, instances);
+  print(options, { service, ...(announced && { public: announced }), instances }, () =>
+    [heading(service, instances, announced), ...instances.map(instanceText)].join("\n\n"),
   );
 }
 
@@ -90,7 +92,11 @@ async function containerAt(client: ApiClient, address: string): Promise<string |
   }
 }
 
-function heading(service: string, instances: readonly Instance[]): string {
+function heading(
+  service: string,
+  instances: readonly Instance[],
+  announced: readonly PublicAddressShape[] = [],
+): string {
   const states = [...Map.groupBy(instances, ({ status }) => status)].map(
     ([status, some]) => `${some.length} ${status}`,
   );
@@ -98,7 +104,19 @@ function heading(service: string, instances: readonly Instance[]): string {
   return [
     `service ${printable(service)}: ${count(instances.length, "instance")}, ${states.join(", ")}`,
     ...field("address", addresses.join(", ")),
+    ...[...new Set(instances.flatMap((each) => each.public ?? []))].flatMap((address) =>
+      field("public", address + announcersText(announced.find((each) => each.address === address))),
+    ),
   ].join("\n");
+}
+
+function announcersText(entry: PublicAddressShape | undefined): string {
+  if (!entry) return "";
+  const ways = [...Map.groupBy(entry.announcers, ({ by }) => by)].map(
+    ([by, some]) => `by ${by.toUpperCase()} from ${someOf(some.map(({ node }) => node))}`,
+  );
+  const state = ways.length > 0 ? `announced ${ways.join(" and ")}` : "not announced";
+  return `, ${state}${entry.problem === undefined ? "" : `: ${entry.problem}`}`;
 }
 
 function instanceText({

@@ -1,6 +1,7 @@
 /** `heddle service ls`: lists every instance with the worst status of its checks. */
 
-import { FabricError, messageOf } from "../../base/errors/index.ts";
+import type { ApiClient, PublicAddressShape } from "../../api/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -33,6 +34,28 @@ function virtualOf({ TaggedAddresses = {} }: HealthEntry["Service"]): { readonly
   return tagged ? { virtual: `${tagged.Address}:${tagged.Port}` } : {};
 }
 
+/** The addresses for outside clients. */
+function publicOf({ TaggedAddresses = {} }: HealthEntry["Service"]): { readonly public?: readonly string[] } {
+  const addresses = [4, 6].flatMap((family) => TaggedAddresses[`heddle-public-ipv${family}`]?.Address ?? []);
+  return addresses.length > 0 ? { public: addresses } : {};
+}
+
+/** Returns undefined if there are none, or the token or the server's release does not allow the question. */
+export async function publicAddressesOf(
+  client: ApiClient,
+  instances: readonly { readonly public?: readonly string[] }[],
+): Promise<readonly PublicAddressShape[] | undefined> {
+  const shown = new Set(instances.flatMap((each) => each.public ?? []));
+  if (shown.size === 0) return undefined;
+  try {
+    const all = await client.json<readonly PublicAddressShape[]>("GET", "/v1/heddle/public-addresses");
+    return all.filter(({ address }) => shown.has(address));
+  } catch (error) {
+    if (isFabricError(error)) return undefined;
+    throw error;
+  }
+}
+
 /** Requests that a command has open at once. */
 const requestsMax = 32;
 
@@ -46,14 +69,32 @@ export async function list(options: ServiceOptions): Promise<void> {
   const entries = await inBatches([...names.values()], (name) =>
     client.json<readonly HealthEntry[]>("GET", healthPath(name, options)),
   );
-  const instances = entries.flat().map(instanceOf);
+  const found = entries.flat().map(instanceOf);
+  const announced = await publicAddressesOf(client, found);
+  const instances = found.map((instance) => {
+    const own = announced?.filter(({ address }) => instance.public?.includes(address)) ?? [];
+    const ways = own.flatMap(({ announcers }) => announcers).filter(({ node }) => node === instance.node);
+    return { ...instance, ...(own.length > 0 && { announces: [...new Set(ways.map(({ by }) => by))] }) };
+  });
+  const isAnyPublic = instances.some((each) => "public" in each);
   const isAnyVirtual = instances.some((each) => "virtual" in each);
   print(options, instances, () =>
     table(
-      ["SERVICE", ...(isAnyVirtual ? ["VIRTUAL"] : []), "ID", "NODE", "ADDRESS", "PORT", "TAGS", "STATUS"],
-      instances.map(({ service, virtual, id, node, address, port, ports, tags, status }) => [
+      [
+        "SERVICE",
+        ...(isAnyVirtual ? ["VIRTUAL"] : []),
+        ...(isAnyPublic ? ["PUBLIC", "ANNOUNCES"] : []),
+        "ID",
+        "NODE",
+        "ADDRESS",
+        "PORT",
+        "TAGS",
+        "STATUS",
+      ],
+      instances.map(({ service, virtual, id, node, address, port, ports, tags, status, ...rest }) => [
         service,
         ...(isAnyVirtual ? [virtual ?? ""] : []),
+        ...(isAnyPublic ? [rest.public?.join(",") ?? "", rest.announces?.join(",") ?? ""] : []),
         id,
         node,
         address,
@@ -73,6 +114,7 @@ export function instanceOf({ Node, Service, Checks }: HealthEntry) {
     address: Service.Address || Node.Address,
     port: Service.Port,
     ...virtualOf(Service),
+    ...publicOf(Service),
     ...(Service.Ports && { ports: Service.Ports.map(({ Name, Port }) => ({ name: Name, port: Port })) }),
     tags: Service.Tags,
     status: severity[Math.max(0, ...Checks.map(({ Status }) => severity.indexOf(Status)))] ?? "critical",

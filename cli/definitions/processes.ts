@@ -17,6 +17,10 @@ const serviceRange = [
   "--service-range <cidr...>",
   "ranges of service addresses, at most one per address family; the same on every server (default: unused ranges)",
 ] as const;
+const publicRange = [
+  "--public-range <range...>",
+  "addresses at which outside clients reach services: CIDR, FIRST-LAST or none; the same on every server (default: the stored ones)",
+] as const;
 const defaultPool = [
   "--default-pool <cidr...>",
   "address pools of the first network in a new fabric, or none (default: ranges that this host does not use)",
@@ -48,6 +52,7 @@ export function defineProcesses(program: Command): void {
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
     .option(...serviceRange)
+    .option(...publicRange)
     .action((_, command) =>
       configured<AgentFlags>(command, async (flags, reread) =>
         (await import("../commands/run.ts")).up(flags, reread, command.getOptionValue("config")),
@@ -77,6 +82,7 @@ export function defineProcesses(program: Command): void {
       ),
     )
     .option(...serviceRange)
+    .option(...publicRange)
     .option(
       "--naming <scheme...>",
       "additional naming schemes; mesos or mesos=DOMAIN also serves the HTTP interface of Mesos-DNS",

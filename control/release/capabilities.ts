@@ -37,6 +37,7 @@ const features = {
   bridge: { title: "the backend bridge", since: "0.2.0", isUsed: (use) => hasBackend(use, "bridge") },
   bgp: { title: "BGP", since: "0.2.0", isUsed: usesBgp },
   wireguard: { title: "WireGuard", since: "0.2.0", isUsed: usesWireguard },
+  "public-addresses": { title: "public addresses", since: "0.4.0" },
   links: { title: "links to datacenters", since: "0.2.0", isUsed: (use) => use.hasLinks },
   "network-labels": { title: "network labels", since: "0.3.0", isUsed: hasNetworkLabels },
   "relay-list": {

@@ -8,6 +8,7 @@ import {
   type NodeRecord,
   networkPoliciesPrefix,
   nodesPrefix,
+  publicAddressPrefix,
   type Release,
 } from "../../registry/index.ts";
 import type { Retention } from "../agent/view-mirror.ts";
@@ -22,6 +23,7 @@ const parts: readonly (readonly [prefix: string, capability: Capability])[] = [
 
 /** Most fabrics have no cluster, so the status names a server without this part only while it is in use. */
 const clusterPart = [clusterPoliciesPrefix, "cluster-policies"] as const;
+const publicPart = [publicAddressPrefix, "public-addresses"] as const;
 
 /** Returns the features whose records the server leaves out of the view. */
 export function withheldBy(server: Pick<Release, "capabilities">): Capability[] {
@@ -29,7 +31,9 @@ export function withheldBy(server: Pick<Release, "capabilities">): Capability[] 
 }
 
 export function fabricRetention(server: Pick<Release, "capabilities">): Retention {
-  const withheld = [...parts, clusterPart].filter(([, capability]) => !offers(server, capability));
+  const withheld = [...parts, clusterPart, publicPart].filter(
+    ([, capability]) => !offers(server, capability),
+  );
   return {
     keeps: (key) => withheld.some(([prefix]) => key.startsWith(prefix)),
     complete: (key, next, previous) =>

@@ -23,6 +23,7 @@ import { leavePart } from "./leave/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { policyPart } from "./policy/part.ts";
+import { publicAddressesPart } from "./public-addresses/part.ts";
 import { registrationsPart } from "./registrations/part.ts";
 import { releasesPart } from "./releases/part.ts";
 import { serviceAddressesPart } from "./service-addresses/part.ts";
@@ -55,6 +56,7 @@ export const agentParts: readonly AgentPart[] = [
   wireguardPart,
   bgpPart,
   pathsPart,
+  publicAddressesPart,
   serviceAddressesPart,
   leavePart,
   cniPart,

@@ -1,6 +1,6 @@
 /** Parsed options of the processes, created by the command line and by tests. */
 
-import type { Cidr } from "../../base/addr/index.ts";
+import type { Cidr, IpRange } from "../../base/addr/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
 import type { EngineAccess } from "../../store/index.ts";
@@ -72,6 +72,8 @@ export interface ServerOptions extends ProcessOptions {
   readonly podNetwork?: PodNetwork;
   /** Ranges of service addresses, at most one per family; absent: those in use, or the default ones. */
   readonly serviceRanges?: readonly Cidr[];
+  /** Ranges of public addresses; absent: those in the store. */
+  readonly publicRanges?: readonly IpRange[];
   /** Address for agents of other hosts; agents of this host use the socket in `runDir`. */
   readonly grpc?: HostPort;
   /** Kubernetes clusters, each with the account of its agents. */

@@ -19,6 +19,7 @@ const fabricRows = [
 const workloadRows = [
   "cni",
   "service addresses",
+  "public addresses",
   "private addresses",
   "policies",
   "flows",

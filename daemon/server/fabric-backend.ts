@@ -18,7 +18,12 @@ export function fabricBackend(
   return {
     networks: () => pools.networks(),
     async createNetwork(spec) {
-      assertNoServiceRange(defineNetwork(spec, 0), registry.serviceRanges, "create");
+      assertNoServiceRange(
+        defineNetwork(spec, 0),
+        registry.serviceRanges,
+        "create",
+        registry.publicAddresses.ranges,
+      );
       assertFabricOffers(registry, `create network "${spec.name}"`, { networks: [spec] });
       return pools.createNetwork(spec);
     },
@@ -30,7 +35,13 @@ export function fabricBackend(
       );
       assertFabricOffers(registry, `label network "${name}"`, { networks: [{ labels }] });
       const network = changes.pools && (await pools.networks()).find((each) => each.name === name);
-      if (network) assertNoServiceRange(changeNetwork(network, changes), registry.serviceRanges, "update");
+      if (network)
+        assertNoServiceRange(
+          changeNetwork(network, changes),
+          registry.serviceRanges,
+          "update",
+          registry.publicAddresses.ranges,
+        );
       return pools.updateNetwork(name, changes);
     },
     deleteNetwork: (name, options) => pools.deleteNetwork(name, options),

@@ -2,7 +2,16 @@
  * The ranges of service addresses. A new fabric gets ranges that neither its networks nor this host use. They are then
  * in the store, so service addresses stay the same whatever else appears. The operator can set others.
  */
-import { type Cidr, cidrFamily, cidrOverlaps, cidrPrefix, familyBits } from "../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFamily,
+  cidrOverlaps,
+  cidrPrefix,
+  familyBits,
+  type IpRange,
+  printIpRange,
+  rangeCidrs,
+} from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { usedRanges } from "../../host/index.ts";
 import {
@@ -20,17 +29,18 @@ export interface ServiceRangesOptions {
   readonly desired: readonly Cidr[] | undefined;
   /** Those in the store; empty for a new fabric. */
   readonly current: readonly Cidr[];
+  readonly publicRanges?: readonly IpRange[];
   /** Default: the ranges used by this host. */
   readonly used?: () => readonly UsedRange[];
 }
 
 /** @throws DAEMON_OPTION_INVALID */
 export async function chooseServiceRanges(options: ServiceRangesOptions): Promise<readonly Cidr[]> {
-  const { pools, desired, current, used = usedRanges } = options;
+  const { pools, desired, current, publicRanges = [], used = usedRanges } = options;
   if (current.length > 0 && (desired === undefined || desired.join() === current.join())) return current;
   const networks = await pools.networks();
   if (desired === undefined) return drawn(networks, used());
-  const problem = faultOf(desired) ?? conflictOf(desired, networks, used());
+  const problem = faultOf(desired) ?? conflictOf(desired, networks, used(), publicRanges);
   if (problem === undefined) return desired;
   throw new FabricError("DAEMON_OPTION_INVALID", `read --service-range ${desired.join(" ")}: ${problem}`, {
     details: { wanted: desired },
@@ -42,15 +52,24 @@ export function assertNoServiceRange(
   { name, pools }: NetworkRecord,
   ranges: readonly Cidr[],
   verb: "create" | "update",
+  publicRanges: readonly IpRange[] = [],
 ): void {
   for (const { cidr: pool } of pools) {
-    const range = ranges.find((each) => cidrOverlaps(each, pool));
-    if (range)
+    const use =
+      ranges
+        .filter((each) => cidrOverlaps(each, pool))
+        .map((range) => `${range}, the range of service addresses`)[0] ?? publicUseOf(pool, publicRanges);
+    if (use)
       throw new FabricError(
         "IPAM_NETWORK_INVALID",
-        `${verb} network ${JSON.stringify(name)}: pool ${pool} overlaps ${range}, the range of service addresses; choose another range`,
+        `${verb} network ${JSON.stringify(name)}: pool ${pool} overlaps ${use}; choose another range`,
       );
   }
+}
+
+function publicUseOf(cidr: Cidr, publicRanges: readonly IpRange[]): string | undefined {
+  const range = publicRanges.find((each) => rangeCidrs(each).some((part) => cidrOverlaps(part, cidr)));
+  return range && `${printIpRange(range)}, a range of public addresses`;
 }
 
 function drawn(networks: readonly NetworkRecord[], used: readonly UsedRange[]): readonly Cidr[] {
@@ -84,8 +103,11 @@ function conflictOf(
   desired: readonly Cidr[],
   networks: readonly NetworkRecord[],
   used: readonly UsedRange[],
+  publicRanges: readonly IpRange[],
 ): string | undefined {
   for (const range of desired) {
+    const publicUse = publicUseOf(range, publicRanges);
+    if (publicUse) return `${range} overlaps ${publicUse}; choose an unused range`;
     const network = networks.find(({ pools }) => pools.some(({ cidr }) => cidrOverlaps(cidr, range)));
     if (network) return `${range} overlaps a pool of network "${network.name}"; choose an unused range`;
     const use = usesOf(range, used).find(({ cidr }) => cidr !== range);

@@ -1,5 +1,6 @@
 /** Synchronous calls into the C library, and code that runs inside another network namespace. */
 export {
+  attachFilter,
   bindSocket,
   closeDescriptor,
   openMemoryFile,

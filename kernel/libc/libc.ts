@@ -3,7 +3,7 @@
  * callbacks run on other threads, and a thread started between two `setns` stays in the wrong namespace. A
  * koffi call costs about 0.3 µs. Symbols come from the process itself, so glibc and musl need no distinction.
  */
-import { errno as lastErrno, load, pointer, struct } from "koffi";
+import { errno as lastErrno, load, pointer, sizeof, struct } from "koffi";
 import { refusal } from "../refusal.ts";
 
 const self = load(null);
@@ -38,6 +38,19 @@ type SetOption = (fd: number, level: number, name: number, value: Uint8Array, le
 const cSetOption = self.func(
   "int setsockopt(int fd, int level, int name, void *value, uint32_t length)",
 ) as SetOption;
+const filterProgram = struct({
+  count: "uint16_t",
+  instructions: pointer(
+    struct({ code: "uint16_t", ifTrue: "uint8_t", ifFalse: "uint8_t", operand: "uint32_t" }),
+  ),
+});
+const cSetFilter = self.func("setsockopt", "int", [
+  "int",
+  "int",
+  "int",
+  pointer(filterProgram),
+  "uint32_t",
+]) as (...args: [fd: number, level: number, name: number, program: object, length: number]) => number;
 
 const cMemoryFile = self.func("int memfd_create(const char *name, unsigned int flags)") as (
   name: string,
@@ -59,6 +72,23 @@ export function bindSocket(fd: number, address: Uint8Array): void {
 export function setSocketOption(fd: number, level: number, name: number, value: Uint8Array): void {
   checked(cSetOption(fd, level, name, value, value.length), `set socket option ${level}/${name}`);
 }
+
+/** Sets a program of classic BPF (SO_ATTACH_FILTER in socket(7)). @throws KERNEL_REFUSED */
+export function attachFilter(
+  fd: number,
+  program: readonly (readonly [number, number, number, number])[],
+): void {
+  const instructions = program.map(([code, ifTrue, ifFalse, operand]) => ({
+    code,
+    ifTrue,
+    ifFalse,
+    operand,
+  }));
+  const value = { count: program.length, instructions };
+  checked(cSetFilter(fd, ...filterOption, value, sizeof(filterProgram)), "attach a socket filter");
+}
+
+const filterOption = [1, 26] as const;
 
 /** Makes `to` a duplicate of `from` and closes the file that `to` had open. */
 export function replaceDescriptor(from: number, to: number): void {

@@ -87,9 +87,11 @@ export const portFlag = { hairpin: 4, suppressesNeighbours: 32 } as const;
 
 export const iflaVxlan = { id: 1, link: 3, local: 4, learning: 7, port: 15, local6: 17 } as const;
 
-export const ifa = { address: 1, local: 2, flags: 8 } as const;
+export const ifa = { address: 1, local: 2, lifetimes: 6, flags: 8, metric: 9 } as const;
 /** IFA_F_NODAD */
 export const noDuplicateDetection = 2;
+/** IFA_F_NOPREFIXROUTE */
+export const noPrefixRoute = 0x200;
 
 export const rta = {
   destination: 1,

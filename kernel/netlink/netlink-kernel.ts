@@ -13,6 +13,7 @@ import type {
   Kernel,
   KernelEvent,
   KernelTopic,
+  LanPortOptions,
   PacketPort,
   PacketPortOptions,
   RoutePath,
@@ -22,10 +23,10 @@ import { type NetnsHandle, openNetns, withinNetns } from "../libc/index.ts";
 import { applyRuleset, listTable, type NftOptions, NftSession, RecentRuns } from "../nft/index.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "../objects.ts";
 import type { KernelOperation } from "../operation.ts";
-import { openPacketPort, openSynSocket } from "../packets/index.ts";
+import { openLanPort, openPacketPort, openSynSocket } from "../packets/index.ts";
 import { refusal, refusedErrno } from "../refusal.ts";
 import { NetlinkTraffic } from "../traffic/index.ts";
-import { readAddress, writeAddressQuery } from "./address-codec.ts";
+import { isFloating, readAddress, writeAddressQuery } from "./address-codec.ts";
 import { applyOperations } from "./apply.ts";
 import { messageType } from "./constants.ts";
 import { seekLink } from "./link-changes.ts";
@@ -94,12 +95,20 @@ export class NetlinkKernel implements Kernel {
   }
 
   async addresses(linkIndex?: number): Promise<readonly Address[]> {
+    return this.#addresses(false, linkIndex);
+  }
+
+  async floatingAddresses(): Promise<readonly Address[]> {
+    return this.#addresses(true);
+  }
+
+  #addresses(floating: boolean, linkIndex?: number): readonly Address[] {
     return orNone("ENODEV", () =>
       this.#socket.dump(
         "list addresses",
         messageType.getAddress,
         (writer) => writeAddressQuery(writer, linkIndex),
-        readAddress,
+        (body) => (isFloating(body) === floating ? readAddress(body) : undefined),
       ),
     );
   }
@@ -246,6 +255,10 @@ export class NetlinkKernel implements Kernel {
 
   openPacketPort(options: PacketPortOptions, receive: (source: Ip, payload: Uint8Array) => void): PacketPort {
     return this.#within(() => openPacketPort(options, receive));
+  }
+
+  openLanPort(options: LanPortOptions) {
+    return this.#within(() => openLanPort(options));
   }
 
   openSynSocket(logGroup: number) {

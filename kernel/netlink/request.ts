@@ -40,7 +40,8 @@ export function requestOf(operation: EntryOperation, indexOf: (ref: LinkRef) => 
     case "address.put":
     case "address.delete": {
       const entry = { linkIndex: indexOf(operation.link), ip: operation.ip, prefix: operation.prefix };
-      const write = (writer: MessageWriter) => writeAddress(writer, entry, operation.scope);
+      const write = (writer: MessageWriter) =>
+        writeAddress(writer, entry, operation.scope, operation.floating);
       return operation.op === "address.put"
         ? { type: messageType.newAddress, flags: put, write, settled: [] }
         : remove(messageType.deleteAddress, write, ["EADDRNOTAVAIL", "ENODEV"]);

@@ -1,7 +1,7 @@
 /** Converts rtnetlink notifications (NETLINK_ROUTE multicast groups, rtnetlink(7)) to topics. */
 import type { EventFeed } from "../event-feed.ts";
 import type { EntryChange, KernelTopic, NftTopic } from "../kernel.ts";
-import { readAddress } from "./address-codec.ts";
+import { isFloating, readAddress } from "./address-codec.ts";
 import { messageType } from "./constants.ts";
 import type { NetlinkMessage } from "./message-reader.ts";
 import { readFdbEntry, readNeighbour } from "./neighbour-codec.ts";
@@ -51,6 +51,8 @@ export function routeSource(topics: readonly KernelTopic[], feed: EventFeed): No
     restartDelayMs: routeRestartDelayMs,
     onMessage: (message) => {
       const topic = topicOfType.get(message.type);
+      // Floating addresses are renewed every second.
+      if (topic === "address" && isFloating(message.body)) return;
       if (topic !== undefined) feed.change(topic, () => entryOf(message));
     },
     lost: () => feed.overrun(),

@@ -1,6 +1,7 @@
-/** UDP packets whose addresses and next hop the caller chooses. */
+/** Packets whose addresses and next hop the caller chooses. */
 
 export { tryConnect } from "./connect.ts";
 export { echo, type ProbeOptions, type ProbeResult } from "./echo.ts";
+export { openLanPort } from "./lan-port.ts";
 export { openPacketPort } from "./packet-port.ts";
 export { openSynSocket } from "./syn-socket.ts";

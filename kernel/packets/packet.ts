@@ -58,7 +58,7 @@ export function readReset(packet: Buffer): ReceivedReset | undefined {
   return { source, ack: packet.readUInt32BE(tcpAt + 8) };
 }
 
-function withIpHeader(source: Ip, destination: Ip, transport: Transport, body: Buffer): Buffer {
+export function withIpHeader(source: Ip, destination: Ip, transport: Transport, body: Buffer): Buffer {
   const addresses = Buffer.concat([ipToBytes(source), ipToBytes(destination)]);
   const sum = sumOfWords(addresses) + transport.protocol + body.length + sumOfWords(body);
   body.writeUInt16BE(~folded(sum) & 0xffff || 0xffff, transport.checksumAt);

@@ -122,7 +122,9 @@ export class FlowSweeper {
   balanced({ ranges, isWhole, removed, services }: BalancerChange): void {
     if (isWhole) this.#services.clear();
     for (const { addresses } of removed) for (const ip of addresses) this.#services.delete(ip);
-    for (const service of services) for (const ip of service.addresses) this.#services.set(ip, service);
+    // Another program translates the ports that the table passes.
+    const own = services.filter(({ outside }) => outside?.kind !== "passed");
+    for (const service of own) for (const ip of service.addresses) this.#services.set(ip, service);
     const former = this.#ranges.filter((range) => !ranges.includes(range));
     this.#ranges = ranges;
     this.#translations = { ...this.#translations, serviceRanges: ranges };

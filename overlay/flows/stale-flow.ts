@@ -58,8 +58,8 @@ export function isStale(flow: Flow, facts: FlowFacts): boolean {
   const { translations, ended } = facts;
   if (hasAddress(flow, ended.addresses) || hasRemoteRelease(flow, facts)) return true;
   if (isConnection(flow)) return false;
-  if (isWithin(translations.serviceRanges, original.destination)) {
-    const service = translations.services.get(original.destination);
+  const service = translations.services.get(original.destination);
+  if (service || isWithin(translations.serviceRanges, original.destination)) {
     // Without an instance, the rules keep the destination, and the node refuses the packet.
     return offers(service, flow) ? !leadsToInstance(service, flow) : isRedirected(flow);
   }

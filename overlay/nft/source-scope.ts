@@ -13,7 +13,10 @@ import { meshProbePort } from "../wireguard/index.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { addressSet, type NftObject, plainSet, protocols } from "./syntax.ts";
 
-export type SourceInput = Pick<NodeDesired, "networks" | "sharedPools" | "serviceRanges" | "tunnelPorts"> &
+export type SourceInput = Pick<
+  NodeDesired,
+  "networks" | "sharedPools" | "serviceRanges" | "publicRanges" | "tunnelPorts"
+> &
   Partial<HostFacts> & {
     readonly self: Pick<NodeDesired["self"], "underlay" | "vxlanPort" | "wireguard">;
   };
@@ -33,12 +36,13 @@ export interface SourceScope {
   readonly segment?: { readonly bridge: string; readonly pools: readonly Cidr[] };
   readonly underlay: readonly Ip[];
   readonly serviceRanges: readonly Cidr[];
+  readonly publicRanges: readonly Cidr[];
   readonly endpoints: readonly UdpEndpoint[];
   readonly hasWireguard: boolean;
 }
 
 export function sourceScopes(input: SourceInput, stage: Stage): SourceScope[] {
-  const { self, serviceRanges = [], tunnelPorts } = input;
+  const { self, serviceRanges = [], publicRanges = [], tunnelPorts } = input;
   return protocols.map(([family, ip]) => ({
     stage,
     family,
@@ -46,6 +50,7 @@ export function sourceScopes(input: SourceInput, stage: Stage): SourceScope[] {
     sets: poolSets(input, family),
     underlay: self.underlay.filter((each) => familyOf(each) === family),
     serviceRanges: serviceRanges.filter((range) => cidrFamily(range) === family),
+    publicRanges: publicRanges.filter((range) => cidrFamily(range) === family),
     endpoints: endpointsOf(tunnelPorts, family),
     hasWireguard: self.wireguard !== undefined,
   }));

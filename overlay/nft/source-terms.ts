@@ -100,7 +100,7 @@ export const to = {
   }),
   nodePort: term("a tunnel or probe port of any node, at an address outside the pools", nodePort),
   balancedNodePort: term("a tunnel or probe port of any node, by a service address", (scope) =>
-    scope.serviceRanges.flatMap((range) =>
+    [...scope.serviceRanges, ...scope.publicRanges].flatMap((range) =>
       both(nodePort(scope), [[match("==", originalDestination(scope), cidrElement(range))]]),
     ),
   ),

@@ -31,10 +31,10 @@ export function announcedEntries(
     ...segments.flatMap((network) => network.pools),
     ...ofHost.filter((to) => isWithin(pools, to)),
   ];
-  return announced.flatMap(({ cidr: to, metric }): TableEntry[] => {
+  return announced.flatMap(({ cidr: to, metric, isServed }): TableEntry[] => {
     const announcement = { to, type: "blackhole", protocol, table: announcedTable, metric } as const;
     const refusal = { to, type: "unreachable", protocol, table: mainTable, metric: hostMetricMax } as const;
-    const routes = isWithin(onBridges, to) ? [announcement] : [refusal, announcement];
+    const routes = isServed || isWithin(onBridges, to) ? [announcement] : [refusal, announcement];
     return routes.map((route) => ({ kind: "route", route }));
   });
 }

@@ -63,7 +63,8 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   }
   for (const entry of loopbackRoutes(desired.published ?? [], endpoints)) put("published ports", entry);
   put("gateway", gatewayEntry);
-  for (const entry of serviceRoutes(desired.serviceRanges ?? [], desired.self, observed.addresses))
+  const balanced = [...(desired.serviceRanges ?? []), ...(desired.publicRoutes ?? [])];
+  for (const entry of serviceRoutes(balanced, desired.self, observed.addresses))
     put("service addresses", entry);
   const shared = new Set(desired.sharedPools);
   for (const network of desired.networks) {

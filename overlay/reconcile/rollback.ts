@@ -15,6 +15,7 @@ import { planPurge } from "../host/index.ts";
 import { deleteTable } from "../nft/index.ts";
 import { observe, PathCache, type TablesObserved } from "../observed/index.ts";
 import { policyTableName, segmentFamily } from "../policy/index.ts";
+import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 
 /** The releases to which a node can return. */
@@ -53,6 +54,8 @@ export async function rollBackKernel(
   const operations = removals(unknown, observed);
   const listed = await Promise.all(unknown.tables.map(([family, name]) => kernel.nftTable(family, name)));
   const tables = unknown.tables.filter((_table, i) => listed[i] !== undefined);
+  // No earlier release has public addresses. Each removes their routes and rules itself.
+  const addresses = await removeFloatingAddresses(kernel, isDryRun);
   if (!isDryRun) {
     await applyAll(kernel, operations);
     if (tables.length > 0)
@@ -60,6 +63,7 @@ export async function rollBackKernel(
   }
   const names = new Map(observed.links.map(({ index, name }) => [index, name]));
   return [
+    ...addresses,
     ...operations.map((operation) => describeOperation(operation, (index) => names.get(index))),
     ...tables.map(([family, name]) => `nft delete table ${family} ${name}`),
   ];

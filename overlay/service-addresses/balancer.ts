@@ -56,7 +56,7 @@ export interface BalancerChange {
 interface Loaded {
   readonly place: string;
   readonly services: Map<string, { readonly service: ServiceAddress; readonly elements: ServiceElements }>;
-  readonly chains: Set<number>;
+  readonly chains: Set<string>;
 }
 
 /** Minimum time between two whole tables because of other programs' changes. */
@@ -165,7 +165,7 @@ export class ServiceBalancer {
     else await this.#change(this.#loaded, place.ranges, services);
   }
 
-  /** Without ranges there is no table. */
+  /** Without ranges and public addresses there is no table. */
   async #replace(place: BalancingPlace, text: string, services: BalancerDesired["services"]): Promise<void> {
     this.#loaded = undefined;
     const loaded = new Map(
@@ -174,12 +174,12 @@ export class ServiceBalancer {
       ),
     );
     const after = [...loaded.values()].map(({ elements }) => elements);
-    if (place.ranges.length > 0) {
+    if (place.ranges.length > 0 || place.hasPublic) {
       if (!(await this.#refill(place, after))) await this.#kernel.nftApply(replaceScript(place, after));
     } else if (await this.#kernel.nftTable(nftFamily, servicesTableName))
       await this.#kernel.nftApply(removalScript);
     this.#writtenAtMs = this.#clock.monotonicMs();
-    const chains = new Set(after.flatMap(({ sizes }) => [...sizes]));
+    const chains = new Set(after.flatMap((elements) => [...elements.chains]));
     this.#loaded = { place: text, services: loaded, chains };
     const all = [...loaded.values()].map(({ service }) => service);
     this.#onLoaded?.({ ranges: place.ranges, isWhole: true, removed: [], services: all });
@@ -219,7 +219,7 @@ export class ServiceBalancer {
     for (const [name] of gone) loaded.services.delete(name);
     for (const [name, entry] of made) {
       loaded.services.set(name, entry);
-      for (const size of entry.elements.sizes) loaded.chains.add(size);
+      for (const chain of entry.elements.chains) loaded.chains.add(chain);
     }
     this.#onLoaded?.({ ranges, isWhole: false, removed, services: made.map(([, { service }]) => service) });
   }

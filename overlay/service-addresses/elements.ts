@@ -7,52 +7,64 @@ import { type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import type { ServiceAddress, ServiceTarget } from "./service-address.ts";
 import { hashedSlots, weightedSlots } from "./slots.ts";
 
-export const mapNames = ["services4", "services6", "instances4", "instances6", "own4", "own6"] as const;
+/** They exist only while the node has a public address. */
+export const publicMapNames = ["public4", "public6", "outside4", "outside6"] as const;
+export const mapNames = [
+  "services4",
+  "services6",
+  "instances4",
+  "instances6",
+  "own4",
+  "own6",
+  ...publicMapNames,
+] as const;
 export type MapName = (typeof mapNames)[number];
 
 export interface ServiceElements {
-  /** Key → value; the value is empty in a set. */
-  readonly maps: Readonly<Record<MapName, ReadonlyMap<string, string>>>;
-  /** Numbers of slots among which a random one is drawn. */
-  readonly sizes: ReadonlySet<number>;
+  /** Key → value; the value is empty in a set. Absent maps have no elements. */
+  readonly maps: Readonly<Partial<Record<MapName, ReadonlyMap<string, string>>>>;
+  /** The chains that draw its slots, except `sticky`, which always exists. */
+  readonly chains: ReadonlySet<string>;
 }
 
-export function serviceElements({ addresses, isSticky, targets }: ServiceAddress): ServiceElements {
-  const maps = {
-    services4: new Map<string, string>(),
-    services6: new Map<string, string>(),
-    instances4: new Map<string, string>(),
-    instances6: new Map<string, string>(),
-    own4: new Map<string, string>(),
-    own6: new Map<string, string>(),
+export const stickyChain = "sticky";
+/** The slots for outside clients follow all others, and their chains have this prefix. */
+export const localSlots = { first: 0x8000, prefix: "local_" } as const;
+
+export function serviceElements({ addresses, isSticky, targets, outside }: ServiceAddress): ServiceElements {
+  const maps: Partial<Record<MapName, Map<string, string>>> = {};
+  const chains = new Set<string>();
+  const put = (name: MapName, key: string, value = "") => {
+    maps[name] = (maps[name] ?? new Map()).set(key, value);
   };
-  const sizes = new Set<number>();
-  for (const to of addresses) {
+  const balance = (to: Ip, among: readonly ServiceTarget[], isLocal: boolean) => {
     const family = familyOf(to);
-    for (const [port, reached] of reachedByPort(targets, family)) {
+    const { first, prefix } = isLocal ? localSlots : { first: 0, prefix: "" };
+    for (const [port, reached] of reachedByPort(among, family)) {
       const slots = isSticky ? hashedSlots(reached) : weightedSlots(reached);
-      if (!isSticky) sizes.add(slots.length);
-      const chain = isSticky ? stickyChain : randomChain(slots.length);
-      maps[`services${family}`].set(`${to} . ${port}`, `goto ${chain}`);
+      const chain = prefix + (isSticky ? stickyChain : `random_${slots.length}`);
+      if (chain !== stickyChain) chains.add(chain);
+      put(`${isLocal ? "outside" : "services"}${family}`, `${to} . ${port}`, `goto ${chain}`);
       for (const [slot, target] of slots.entries())
-        maps[`instances${family}`].set(
-          `${to} . ${port} . ${slotText(slot)}`,
+        put(
+          `instances${family}`,
+          `${to} . ${port} . ${slotText(first + slot)}`,
           `${target.ip} . ${target.port}`,
         );
-      for (const { ip } of reached) maps[`own${family}`].set(`${to} . ${ip} . ${ip}`, "");
+      for (const { ip } of reached) put(`own${family}`, `${to} . ${ip} . ${ip}`);
     }
+  };
+  for (const to of addresses) {
+    balance(to, targets, false);
+    if (outside) put(`public${familyOf(to)}`, to);
+    if (outside?.kind === "local") balance(to, outside.targets, true);
+    else for (const port of outside?.ports ?? []) put(`services${familyOf(to)}`, `${to} . ${port}`, "accept");
   }
-  return { maps, sizes };
+  return { maps, chains };
 }
 
 /** A service that does not exist. */
 export const noElements = serviceElements({ addresses: [], isSticky: false, targets: [] });
-
-export const stickyChain = "sticky";
-
-export function randomChain(size: number): string {
-  return `random_${size}`;
-}
 
 interface Reached {
   readonly key: string;
@@ -76,6 +88,6 @@ function reachedByPort(targets: readonly ServiceTarget[], family: Family): Reado
 }
 
 /** The packet's priority in the syntax of a traffic class, which is how nft writes that type. */
-function slotText(slot: number): string {
+export function slotText(slot: number): string {
   return slot === 0 ? "none" : `0:${slot.toString(16)}`;
 }

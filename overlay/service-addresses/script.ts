@@ -11,15 +11,25 @@
  * - `source` changes the source where replies would not pass this node's NAT. An instance that reaches itself would reply
  *   to itself directly. The node has chosen its own source for the service address, and not for the path to the instance.
  *   A host that uses the node as its gateway would get the replies of other nodes directly.
+ * - Public addresses have the same rules, by the sets `public…` instead of a range. A client that is no container of this
+ *   node is looked up in `outside…` first, whose `local_…` chains draw among this node's instances.
  *
  * A packet that is inside a chain during a commit continues with the previous rules, but finds the new elements. A chain
  * of the same transaction is empty for it, and a deleted map has no elements; it would be refused. So new chains get a
  * transaction of their own, and an existing table is refilled.
  */
-import { type Cidr, cidrFamily, familyOf, type Ip } from "../../base/addr/index.ts";
+import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { type MapName, mapNames, randomChain, type ServiceElements, stickyChain } from "./elements.ts";
+import {
+  localSlots,
+  type MapName,
+  mapNames,
+  publicMapNames,
+  type ServiceElements,
+  slotText,
+  stickyChain,
+} from "./elements.ts";
 import { serviceSlots } from "./slots.ts";
 
 export const servicesTableName = "heddle_services";
@@ -31,6 +41,7 @@ const sourcePriority = 99;
 const seed = "0x7272";
 const transport = "meta l4proto { tcp, udp }";
 const fixedNames = new Set([...mapNames, stickyChain, "prerouting", "output", "refuse", "source"]);
+const drawingName = /^(local_)?(?:sticky|random_(\d+))$/;
 const protocols = { 4: "ip", 6: "ip6" } as const;
 
 /** The inputs of the rules; a change replaces the whole table. */
@@ -43,6 +54,8 @@ export interface BalancingPlace {
   readonly fabric: readonly Ip[];
   /** Pools in which a policy grants the node more than others. Outside clients keep their own address there. */
   readonly guarded?: readonly Cidr[];
+  /** Some service has `outside`. */
+  readonly hasPublic?: true;
 }
 
 /** Succeeds also when there is no such table. */
@@ -65,26 +78,30 @@ export function refillScripts(
   const names = (listed as readonly Partial<Record<"chain" | "set" | "map", { name: string }>>[]).flatMap(
     ({ chain, set, map }) => (chain ?? set ?? map)?.name ?? [],
   );
-  const isOwn = (name: string) => fixedNames.has(name) || /^random_\d+$/.test(name);
+  const isOwn = (name: string) => fixedNames.has(name) || drawingName.test(name);
   if (!names.every(isOwn)) return undefined;
-  const sizes = new Set(services.flatMap((each) => [...each.sizes]));
-  const flushes = mapNames.map((name) => `flush ${isSet(name) ? "set" : "map"} ${table} ${name}`);
-  return transactions(randomChains(sizes), [`flush table ${table}`, ...flushes, contents(place, services)]);
+  const flushes = mapNames
+    .filter((name) => names.includes(name))
+    .map((name) => `flush ${isSet(name) ? "set" : "map"} ${table} ${name}`);
+  return transactions(drawingChains(chainsOf(services)), [
+    `flush table ${table}`,
+    ...flushes,
+    contents(place, services),
+  ]);
 }
 
 function contents(place: BalancingPlace, all: readonly ServiceElements[]): string {
-  const sizes = new Set(all.flatMap((each) => [...each.sizes]));
+  const needed = mapNames.filter((name) => place.hasPublic || !publicMapNames.some((each) => each === name));
   return [
     `add table ${table}`,
-    ...mapNames.map((name) => `add ${isSet(name) ? "set" : "map"} ${table} ${name} { ${types[name]} }`),
-    ...drawingChain(stickyChain, stickySlot),
-    ...randomChains(sizes),
+    ...needed.map((name) => `add ${isSet(name) ? "set" : "map"} ${table} ${name} { ${types[name]} }`),
+    ...drawingChains([stickyChain, ...chainsOf(all)]),
     ...hooks(place),
     ...mapNames.flatMap((name) =>
       elementLines(
         "add",
         name,
-        all.flatMap(({ maps }) => [...maps[name]]),
+        all.flatMap(({ maps }) => [...(maps[name] ?? [])]),
       ),
     ),
     "",
@@ -99,28 +116,28 @@ export interface ElementChange {
 
 /**
  * Returns the transactions that change elements; none when nothing changed. Chains that no service needs any more stay;
- * `chains` are the sizes of those that exist.
+ * `chains` are those that exist.
  */
 export function changeScripts(
   changes: readonly ElementChange[],
-  chains: ReadonlySet<number>,
+  chains: ReadonlySet<string>,
 ): readonly string[] {
   const deletes: string[] = [];
   const adds: string[] = [];
   for (const name of mapNames) {
-    const isOther = (map: ReadonlyMap<string, string>) => (element: readonly [string, string]) =>
-      map.get(element[0]) !== element[1];
+    const isOther = (map: ReadonlyMap<string, string> | undefined) => (element: readonly [string, string]) =>
+      map?.get(element[0]) !== element[1];
     const gone = changes.flatMap(({ before, after }) =>
-      [...before.maps[name]].filter(isOther(after.maps[name])),
+      [...(before.maps[name] ?? [])].filter(isOther(after.maps[name])),
     );
     const made = changes.flatMap(({ before, after }) =>
-      [...after.maps[name]].filter(isOther(before.maps[name])),
+      [...(after.maps[name] ?? [])].filter(isOther(before.maps[name])),
     );
     deletes.push(...elementLines("delete", name, gone));
     adds.push(...elementLines("add", name, made));
   }
-  const sizes = new Set(changes.flatMap(({ after }) => [...after.sizes]).filter((size) => !chains.has(size)));
-  return transactions(randomChains(sizes), [...deletes, ...adds]);
+  const missing = chainsOf(changes.map(({ after }) => after)).filter((chain) => !chains.has(chain));
+  return transactions(drawingChains(missing), [...deletes, ...adds]);
 }
 
 function transactions(...scripts: readonly (readonly string[])[]): readonly string[] {
@@ -134,44 +151,59 @@ const types: Readonly<Record<MapName, string>> = {
   instances6: "type ipv6_addr . inet_service . classid : ipv6_addr . inet_service;",
   own4: "type ipv4_addr . ipv4_addr . ipv4_addr;",
   own6: "type ipv6_addr . ipv6_addr . ipv6_addr;",
+  public4: "type ipv4_addr;",
+  public6: "type ipv6_addr;",
+  outside4: "type ipv4_addr . inet_service : verdict;",
+  outside6: "type ipv6_addr . inet_service : verdict;",
 };
 
 function isSet(name: MapName): boolean {
-  return name === "own4" || name === "own6";
+  return name.startsWith("own") || name.startsWith("public");
+}
+
+/** The addresses that the table balances: a CIDR, or a set. */
+interface Destination {
+  readonly range: string;
+  readonly family: Family;
 }
 
 function hooks(place: BalancingPlace): readonly string[] {
-  const families = place.ranges.map((range) => {
-    const family = cidrFamily(range);
-    return { range, family, ip: protocols[family] };
-  });
+  const publicFamilies = place.hasPublic ? ([4, 6] as const) : [];
+  const destinations = [
+    ...place.ranges.map((range) => ({ range, family: cidrFamily(range) })),
+    ...publicFamilies.map((family) => ({ range: `@public${family}`, family })),
+  ].map((destination) => ({ ...destination, ip: protocols[destination.family] }));
+  const lookup = (map: string, family: Family) =>
+    `${transport} ${protocols[family]} daddr . th dport vmap @${map}${family}`;
   const translate = (hook: "prerouting" | "output") => [
     `add chain ${table} ${hook} { type nat hook ${hook} priority ${natPriority}; policy accept; }`,
-    ...families.map(
-      ({ family, ip }) =>
-        `add rule ${table} ${hook} ${transport} ${ip} daddr . th dport vmap @services${family}`,
-    ),
-    ...families.map(
-      ({ range, ip }) => `add rule ${table} ${hook} ${ip} daddr ${range} dnat ${ip} to ${ip} daddr`,
-    ),
+    ...[
+      ...(hook === "prerouting" ? publicFamilies : []).map(
+        (family) => `iifname != "${hostPrefix}*" ${lookup("outside", family)}`,
+      ),
+      ...[...new Set(destinations.map(({ family }) => family))].map((family) => lookup("services", family)),
+      ...destinations.map(({ range, ip }) => `${ip} daddr ${range} dnat ${ip} to ${ip} daddr`),
+    ].map((rule) => `add rule ${table} ${hook} ${rule}`),
   ];
   return [
     ...translate("prerouting"),
     ...translate("output"),
     `add chain ${table} refuse { type filter hook input priority ${refusePriority}; policy accept; }`,
-    ...families.flatMap(({ range, ip }) => [
+    ...destinations.flatMap(({ range, ip }) => [
       `add rule ${table} refuse ${ip} daddr ${range} ct state new meta l4proto tcp reject with tcp reset`,
       `add rule ${table} refuse ${ip} daddr ${range} ct state new meta l4proto != { icmp, ipv6-icmp } reject`,
     ]),
     `add chain ${table} source { type nat hook postrouting priority ${sourcePriority}; policy accept; }`,
-    ...place.ranges
-      .flatMap((range) => sourceRules(range, place))
+    ...destinations
+      .flatMap((destination) => sourceRules(destination, place))
       .map((rule) => `add rule ${table} source ${rule}`),
   ];
 }
 
-function sourceRules(range: Cidr, { pools, fabric, guarded = [] }: BalancingPlace): readonly string[] {
-  const family = cidrFamily(range);
+function sourceRules(
+  { range, family }: Destination,
+  { pools, fabric, guarded = [] }: BalancingPlace,
+): readonly string[] {
   const ip = protocols[family];
   const address = fabric.find((each) => familyOf(each) === family);
   /** Returns no rule for an empty list, which nft refuses. */
@@ -192,24 +224,29 @@ function sourceRules(range: Cidr, { pools, fabric, guarded = [] }: BalancingPlac
   ];
 }
 
-function randomChains(sizes: ReadonlySet<number>): readonly string[] {
-  return [...sizes].flatMap((size) =>
-    drawingChain(randomChain(size), [`meta priority set numgen random mod ${size}`]),
-  );
+function chainsOf(services: readonly ServiceElements[]): readonly string[] {
+  return [...new Set(services.flatMap(({ chains }) => [...chains]))];
 }
 
-const stickySlot = (["ip", "ip6"] as const).map(
-  (ip) => `meta priority set jhash ${ip} saddr mod ${serviceSlots.stickySlots} seed ${seed}`,
-);
-
-function drawingChain(chain: string, draw: readonly string[]): readonly string[] {
+/** The name of a chain determines its rules. */
+function drawingChains(names: readonly string[]): readonly string[] {
   const lookups = ([4, 6] as const).map((family) => {
     const ip = protocols[family];
     const key = `${ip} daddr . th dport . meta priority`;
     return `${transport} dnat ${ip} to ${key} map @instances${family}`;
   });
-  const rules = [...draw, ...lookups, "meta priority set none", ...lookups];
-  return [`add chain ${table} ${chain}`, ...rules.map((rule) => `add rule ${table} ${chain} ${rule}`)];
+  return names.flatMap((chain) => {
+    const [, local, size] = drawingName.exec(chain) ?? [];
+    const first = local ? localSlots.first : 0;
+    const numbers = size
+      ? [`numgen random mod ${size}`]
+      : Object.values(protocols).map(
+          (ip) => `jhash ${ip} saddr mod ${serviceSlots.stickySlots} seed ${seed}`,
+        );
+    const draw = numbers.map((number) => `meta priority set ${number}${local ? ` offset ${first}` : ""}`);
+    const rules = [...draw, ...lookups, `meta priority set ${slotText(first)}`, ...lookups];
+    return [`add chain ${table} ${chain}`, ...rules.map((rule) => `add rule ${table} ${chain} ${rule}`)];
+  });
 }
 
 function elementLines(

@@ -19,4 +19,12 @@ export interface ServiceAddress {
   readonly isSticky: boolean;
   /** Healthy instances only. */
   readonly targets: readonly ServiceTarget[];
+  /** Present for public addresses, which are outside of the ranges. */
+  readonly outside?: OutsideClients;
 }
+
+export type OutsideClients =
+  /** They reach these instances of this node, and so keep their address. Without one, they reach `targets`. */
+  | { readonly kind: "local"; readonly targets: readonly ServiceTarget[] }
+  /** Another program, such as kube-proxy, balances these ports for all clients. */
+  | { readonly kind: "passed"; readonly ports: readonly number[] };

@@ -5,11 +5,20 @@
  *   heddle-virtual-sticky   true: a client stays with its instance
  *   heddle-virtual-ports    ports of the address: see port-map.ts
  *
+ * A service with a public address (../public-addresses/service-wish.ts) has an address of its own too.
+ *
  * During a rollout, one instance with the metadata is enough. The address leads to every instance that is not critical
  * and has an IP address, as DNS answers them.
  */
 import { type Family, familyOf, type Ip, isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
-import { addressOfNode, type ServiceInstance, worstStatus } from "../model.ts";
+import {
+  addressOfNode,
+  type CheckStatus,
+  type NodeRecord,
+  type ServiceInstance,
+  type ServiceRecord,
+  worstStatus,
+} from "../model.ts";
 import { portMap } from "./port-map.ts";
 
 export interface BalancedInstance {
@@ -23,6 +32,15 @@ export interface BalancedInstance {
   readonly weight: number;
 }
 
+/** An instance of the catalog, or one that an agent knows from its own registrations. */
+interface InstanceFacts {
+  readonly node: Pick<NodeRecord, "address"> & {
+    readonly fabric?: { readonly underlay: readonly Ip[] } | undefined;
+  };
+  readonly service: ServiceRecord;
+  readonly checks: readonly { readonly status: CheckStatus }[];
+}
+
 export interface BalancedService {
   readonly isSticky: boolean;
   /** Families in which any instance has an address, healthy or not: the address of the service keeps them. */
@@ -34,26 +52,35 @@ export interface BalancedService {
 export function balancedService(all: readonly ServiceInstance[]): BalancedService | undefined {
   if (!isBalanced(all)) return undefined;
   const families = new Set(all.flatMap((instance) => addressesOf(instance).map(familyOf)));
-  const instances = all.flatMap((instance): BalancedInstance[] => {
-    const { service, checks } = instance;
-    const status = worstStatus(checks);
-    const addresses = addressesOf(instance);
-    const ports = [...portMap(service.meta[metaKeys.ports], service)];
-    if (status === "critical" || addresses.length === 0 || ports.length === 0) return [];
-    const weight = Math.max(1, status === "warning" ? service.weights.warning : service.weights.passing);
-    return [{ node: service.node, id: service.id, addresses, ports, weight }];
-  });
+  const instances = all.flatMap((instance) => healthyInstance(instance) ?? []);
   return { isSticky: all.some(has(metaKeys.sticky)), families: [...families].toSorted(), instances };
 }
 
+/** Returns undefined for an instance that gets no connections. */
+export function healthyInstance(instance: InstanceFacts): BalancedInstance | undefined {
+  const { service, checks } = instance;
+  const status = worstStatus(checks);
+  const addresses = addressesOf(instance);
+  const ports = [...portMap(service.meta[metaKeys.ports], service)];
+  if (status === "critical" || addresses.length === 0 || ports.length === 0) return undefined;
+  const weight = Math.max(1, status === "warning" ? service.weights.warning : service.weights.passing);
+  return { node: service.node, id: service.id, addresses, ports, weight };
+}
+
 export function isBalanced(instances: readonly ServiceInstance[]): boolean {
-  return instances.some(has(metaKeys.address));
+  return instances.some(has(metaKeys.address)) || isAdvertised(instances);
+}
+
+export function isAdvertised(instances: readonly ServiceInstance[]): boolean {
+  return instances.some(has(metaKeys.advertise));
 }
 
 export const metaKeys = {
   address: "heddle-virtual",
   sticky: "heddle-virtual-sticky",
   ports: "heddle-virtual-ports",
+  advertise: "heddle-virtual-advertise",
+  wished: "heddle-virtual-advertise-address",
 } as const;
 
 function has(key: string): (instance: ServiceInstance) => boolean {
@@ -61,7 +88,7 @@ function has(key: string): (instance: ServiceInstance) => boolean {
 }
 
 /** A tagged address replaces the one of its family. Loopback addresses mean another host on each node. */
-function addressesOf({ node, service }: ServiceInstance): readonly Ip[] {
+function addressesOf({ node, service }: InstanceFacts): readonly Ip[] {
   const tagged = ["lan_ipv4", "lan_ipv6"].map((tag) => service.taggedAddresses[tag]?.address ?? "");
   const candidates =
     service.address === "" ? [addressOfNode(node), ...(node.fabric?.underlay ?? [])] : [service.address];

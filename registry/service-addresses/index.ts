@@ -1,6 +1,12 @@
 /** Addresses of services: which service has one, and where it leads. */
 export { AddressAssigner, serviceAddressHoldMs } from "./address-assigner.ts";
 export { drawServiceRanges, serviceAddressesMax } from "./address-plan.ts";
-export { balancedService } from "./balanced-service.ts";
+export {
+  type BalancedInstance,
+  balancedService,
+  healthyInstance,
+  isAdvertised,
+  metaKeys,
+} from "./balanced-service.ts";
 export { virtualPortsMax } from "./port-map.ts";
 export { withVirtualTag } from "./virtual-tag.ts";

@@ -116,6 +116,7 @@ export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
     case "kvVersion":
     case "historyCut":
     case "event":
+    case "publicAddress":
     case "serviceRanges":
     case "serviceAddress":
     // Snapshots are passed around; access rights must not be.

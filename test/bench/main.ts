@@ -83,6 +83,10 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "a health change on one node until a service address follows it on another",
     measure: async () => (await import("./services.ts")).measureServices(),
   },
+  public: {
+    title: "failover of a public address for outside clients, by ARP and by BGP",
+    measure: async () => (await import("./public.ts")).measurePublic(),
+  },
   flows: {
     title: "a search for stale flows among 100 and 100,000 tracked ones",
     measure: async () => (await import("./flows.ts")).measureFlows(),

@@ -54,6 +54,12 @@ export const registryCodes = [
    */
   "REGISTRY_NODE_NOT_FOUND",
   /**
+   * A service gets no public address: there is no range of its family, the range is exhausted, or the wished address is
+   * not free.
+   * Fix: Add a range to `--public-range` of the servers, or wish another address.
+   */
+  "REGISTRY_PUBLIC_ADDRESS",
+  /**
    * The token of the request does not allow this operation. A request without a token uses the anonymous token.
    * The message names the missing right. `bootstrap` also returns this error when it was already used.
    * Fix: Give the token a policy with that right, or send another token (docs/guides/acl.md).

@@ -8,7 +8,12 @@ import type { Clock } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import { peersPrefix } from "../../../bgp/index.ts";
 import { ipamKeys } from "../../../ipam/index.ts";
-import { clusterPoliciesPrefix, networkPoliciesPrefix, nodesPrefix } from "../../../registry/index.ts";
+import {
+  clusterPoliciesPrefix,
+  networkPoliciesPrefix,
+  nodesPrefix,
+  publicAddressPrefix,
+} from "../../../registry/index.ts";
 import { RevisionWaiters, type Store, type StoreItem, type WatchBatch } from "../../../store/index.ts";
 import { fabricView } from "../../view-items.ts";
 import type { ViewFeed, ViewSink, ViewSource } from "./view-source.ts";
@@ -21,6 +26,7 @@ const prefixes: readonly string[] = [
   networkPoliciesPrefix,
   clusterPoliciesPrefix,
   peersPrefix,
+  publicAddressPrefix,
 ];
 const retryMs = 500;
 const pageItems = 1000;

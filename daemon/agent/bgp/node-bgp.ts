@@ -77,6 +77,9 @@ export class NodeBgp {
   /** `#claimed`, while the node may use them. */
   #ownPrefixes = nothing;
   #announced = nothing;
+  /** Addresses of this node's peers that are no nodes. */
+  #routers: readonly string[] = [];
+  #routedFamilies: readonly Family[] = [];
 
   constructor({ kernel, clock, runDir, servers = [], log, program }: NodeBgpOptions) {
     this.#servers = new ServerAddresses(servers, clock);
@@ -103,16 +106,30 @@ export class NodeBgp {
     return this.#announced;
   }
 
-  /** Empty for a node without a peer. */
-  async components(): Promise<readonly ComponentStatus[]> {
+  get hasRouter(): boolean {
+    return this.#routers.length > 0;
+  }
+
+  /** Returns true if a router got routes of this family at the last call of `components`. */
+  reachesRouter(family: Family): boolean {
+    return this.#routedFamilies.includes(family);
+  }
+
+  /** Empty for a node without a peer. `served` are the public addresses that another part announces. */
+  async components(served: readonly Cidr[] = []): Promise<readonly ComponentStatus[]> {
     const status = await this.#speaker.status();
+    this.#routedFamilies = (status?.sessions ?? [])
+      .filter(({ address, isEstablished }) => isEstablished && this.#routers.includes(address))
+      .flatMap(({ families }) =>
+        families.flatMap(({ family, announced }) => (announced > 0 ? [family] : [])),
+      );
     if (!status) return [];
     const announced = new Set(this.#announced.map(({ cidr }) => cidr));
     const prefixes = this.#claimed.map(({ cidr }) => cidr).filter((cidr) => !announced.has(cidr));
     const reason = this.#last?.isMember ? "the node is in maintenance" : "the node's lease has ended";
     return [
       bgpComponent(status, {
-        announced: [...announced],
+        announced: [...announced, ...served],
         ...(prefixes.length > 0 && { withdrawn: { prefixes, reason } }),
       }),
     ];
@@ -127,6 +144,7 @@ export class NodeBgp {
     this.#last = situation;
     const { view, self, items, isMember } = situation;
     const hasPeer = view.peers.some((peer) => isPeerOf(peer, self));
+    this.#routers = routersOf(view, self);
     this.#claimed = hasPeer ? announcedBy(self.name, view, items) : nothing;
     this.#ownPrefixes = isMember ? this.#claimed : nothing;
     this.#speaker.setDesired(hasPeer ? () => this.#desired(situation) : undefined);
@@ -143,7 +161,7 @@ export class NodeBgp {
     const others = [...view.nodes.values()].flatMap(({ name, fabric }) =>
       fabric && name !== self.name ? [{ name, zone: fabric.zone, underlay: fabric.underlay }] : [],
     );
-    const routers = view.peers.filter((peer) => isPeerOf(peer, self)).flatMap(({ address }) => address ?? []);
+    const routers = routersOf(view, self);
     const poolsOf = (isLearnedByBgp: boolean) =>
       [...view.networks.values()]
         .filter((network) => (isMember && backendOf(network)?.usesBgp === true) === isLearnedByBgp)
@@ -162,6 +180,10 @@ export class NodeBgp {
       },
     };
   }
+}
+
+function routersOf({ peers }: FabricView, self: PeeringNode): readonly Ip[] {
+  return peers.filter((peer) => isPeerOf(peer, self)).flatMap(({ address }) => address ?? []);
 }
 
 /** Returns the node's claims in networks that are announced. A newer claim of the same prefix has a lower metric. */

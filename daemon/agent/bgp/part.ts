@@ -1,4 +1,5 @@
 /** The part that runs BIRD and adds the announced prefixes to the desired state. */
+import type { AnnouncedPrefix } from "../../../overlay/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { NodeBgp } from "./node-bgp.ts";
@@ -10,6 +11,7 @@ export const bgpPart = agentPart({
   open({ options: { runDir, servers }, kernel, clock, log, teardown }, { connection }) {
     const bgp = new NodeBgp({ kernel, clock, runDir, servers, log });
     teardown.add("BGP", () => bgp.close());
+    let applied: readonly AnnouncedPrefix[] = [];
     return {
       value: bgp,
       desired: (state, { view, isMember, isDraining }) => ({
@@ -22,7 +24,10 @@ export const bgpPart = agentPart({
           ...(isDraining && { remaining: state.endpoints.flatMap(({ addresses }) => addresses) }),
         }),
       }),
-      status: () => bgp.components(),
+      applied: ({ announced = [] }) => {
+        applied = announced;
+      },
+      status: () => bgp.components(applied.flatMap(({ cidr, isServed }) => (isServed ? [cidr] : []))),
     };
   },
   purge: ({ runDir }) => ({ undo: (isDryRun) => purgeBgp(runDir, isDryRun) }),

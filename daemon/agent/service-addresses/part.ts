@@ -7,6 +7,7 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { flowsPart } from "../flows/part.ts";
 import { rangesPart } from "../host/part.ts";
 import { policyPart } from "../policy/part.ts";
+import { publicAddressesPart } from "../public-addresses/part.ts";
 import { wireguardPart } from "../wireguard/part.ts";
 import { ServiceAddresses } from "./service-addresses.ts";
 import { UnreachableNodes } from "./unreachable-nodes.ts";
@@ -18,13 +19,24 @@ export const serviceAddressesPart = agentPart({
     dataplane: dataplanePart,
     hostRanges: rangesPart,
     policies: policyPart,
+    publicAddresses: publicAddressesPart,
     sweeper: flowsPart,
     wireguard: wireguardPart,
   },
-  open({ kernel, clock, teardown }, { connection, dataplane, hostRanges, policies, sweeper, wireguard }) {
+  open(
+    { kernel, clock, teardown },
+    { connection, dataplane, hostRanges, policies, publicAddresses, sweeper, wireguard },
+  ) {
     const unreachable = new UnreachableNodes({ wireguard, clock, view: () => dataplane.view });
     teardown.add("unreachable nodes", () => unreachable.close());
-    const balancer = new ServiceBalancer({ kernel, clock, onLoaded: (change) => sweeper.balanced(change) });
+    const balancer = new ServiceBalancer({
+      kernel,
+      clock,
+      onLoaded: (change) => {
+        sweeper.balanced(change);
+        publicAddresses.balanced(change);
+      },
+    });
     teardown.add("service addresses", () => balancer.stop());
     const services = new ServiceAddresses({
       view: connection.client.subscribe(serviceAddressesView),
@@ -32,6 +44,7 @@ export const serviceAddressesPart = agentPart({
       unreachable,
       hostRanges,
       policies,
+      publicAddresses,
       onRanges: () => dataplane.apply(),
     });
     return {

@@ -21,7 +21,9 @@ import { isInside, type SharedRange, serviceRangesName } from "../../../host/ind
 import type { NodeDesired, ServiceAddress, ServiceBalancer, ServiceTarget } from "../../../overlay/index.ts";
 import type { RangeWatch } from "../host/range-watch.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
+import type { PublicAddresses } from "../public-addresses/public-addresses.ts";
 import { GuardedNetworks } from "./guarded-networks.ts";
+import { PublicServices } from "./public-services.ts";
 import type { UnreachableNodes } from "./unreachable-nodes.ts";
 
 interface KnownService {
@@ -37,6 +39,7 @@ export interface ServiceAddressesOptions {
   readonly hostRanges: Pick<RangeWatch, "onChange">;
   /** An outside client must not pass these policies under this node's address. */
   readonly policies: Pick<NodePolicies, "all" | "onChange">;
+  readonly publicAddresses?: Pick<PublicAddresses, "entries" | "onChange">;
   /** Called when the ranges that this node balances have changed. */
   readonly onRanges: () => void;
 }
@@ -48,6 +51,7 @@ export class ServiceAddresses {
   readonly #services = new Map<string, ServiceAddress>();
   /** Service → the nodes of its instances that are left out. */
   readonly #leftOut = new Map<string, readonly string[]>();
+  readonly #public = new PublicServices();
   #guarded: GuardedNetworks;
   #offered: readonly Cidr[] = [];
   #shared: readonly SharedRange[] = [];
@@ -70,6 +74,7 @@ export class ServiceAddresses {
       for (const service of this.#known.keys()) this.#update(service);
       this.#balance();
     });
+    options.publicAddresses?.onChange(() => this.#balance());
     view.onChange((change) => this.#read(change));
     if (view.ready) this.#read({ puts: view.items, deletes: [] });
     // A server of an earlier version refuses the view. There are no service addresses then.
@@ -106,8 +111,8 @@ export class ServiceAddresses {
 
   /** Empty while no service has an address. */
   #balancing(): readonly ComponentStatus[] {
-    if (this.#offered.length === 0) return [];
-    const { services, problem } = this.#options.balancer.status;
+    const { problem } = this.#options.balancer.status;
+    if (this.#offered.length === 0 && !(problem && this.#options.publicAddresses?.entries.size)) return [];
     const [shared] = this.#shared;
     const trouble =
       problem?.message ??
@@ -118,7 +123,7 @@ export class ServiceAddresses {
       {
         name: serviceRangesName,
         state: trouble === undefined ? "ok" : "degraded",
-        summary: trouble ?? `${count(services, "service")} in ${this.#ranges.join(" and ")}`,
+        summary: trouble ?? `${count(this.#services.size, "service")} in ${this.#ranges.join(" and ")}`,
       },
     ];
   }
@@ -184,12 +189,15 @@ export class ServiceAddresses {
     if (!view.ready || !this.#place) return;
     const { networks, self } = this.#place;
     const guarded = this.#guarded.of(self);
+    const entries = this.#options.publicAddresses?.entries ?? new Map();
+    const isRemote = (target: ServiceTarget) => nodeOf(target).toLowerCase() !== self.name.toLowerCase();
     balancer.set({
       ranges: this.#ranges,
       pools: networks.flatMap(({ pools }) => pools),
       fabric: self.fabric ?? [],
       guarded: networks.flatMap(({ name, pools }) => (guarded.has(name) ? pools : [])),
-      services: this.#services,
+      ...(entries.size > 0 && { hasPublic: true }),
+      services: this.#public.add(this.#services, entries, isRemote),
     });
   }
 }

@@ -12,7 +12,7 @@ import { connectionPart, rightsPart } from "../connection/part.ts";
 import { nodeStatus } from "./node-status.ts";
 
 /** These rows repeat what servers know themselves. */
-const ofServers = ["server", "redundancy", "links", "releases"];
+const ofServers = ["server", "redundancy", "links", "releases", "public addresses"];
 
 export const statusPart = agentPart({
   name: "redundancy",

@@ -52,12 +52,29 @@ export const standbyShape = z.array(
 
 export type UnreachableServer = z.infer<typeof standbyShape>[number];
 
+export const announcedShare = "publicAddresses";
+export const publicAddressesRow = "public addresses";
+
+/** The public addresses that a node announces by ARP or NDP, and by BGP. */
+export const announcedShape = z.object({
+  lan: z.array(z.string()),
+  bgp: z.array(z.string()),
+  /** `reason` completes "node h1 …". In a conflict, another host answers for the address. */
+  obstacles: z.array(z.object({ address: z.string(), reason: z.string(), isConflict: z.boolean() })),
+});
+
+export type Announced = z.infer<typeof announcedShape>;
+
+const rowShape = z.object({ state: z.enum(["ok", "degraded"]), summary: z.string() });
+
 /** The report of a server to its agents. */
 export const serverReportShape = z.object({
   /** The running servers. */
   servers: z.array(z.object({ name: z.string(), version: z.string(), capabilities: z.array(z.string()) })),
   /** The row of that name; absent with an embedded store. */
-  redundancy: z.object({ state: z.enum(["ok", "degraded"]), summary: z.string() }).exactOptional(),
+  redundancy: rowShape.exactOptional(),
+  /** The row `public addresses`; absent in a fabric without any. */
+  publicAddresses: rowShape.exactOptional(),
 });
 
 export type ServerReport = z.infer<typeof serverReportShape>;

@@ -22,6 +22,7 @@ import { fabricStatusBackend } from "../fabric-status/backend.ts";
 import { fullBackup } from "../full-backup.ts";
 import { mesosBackend } from "../mesos-backend.ts";
 import { policyBackend } from "../policy-backend.ts";
+import { announcementsPart } from "../public-addresses/part.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp, serverReleaseComponents } from "../releases.ts";
 import { serverPart } from "../server-part.ts";
@@ -76,10 +77,21 @@ export const backendsPart = serverPart({
     reports: nodeReportsPart,
     questions: questionsPart,
     watch: serverWatchPart,
+    publicAddresses: announcementsPart,
   },
   async open(
     { options, clock, log },
-    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, watch },
+    {
+      storage: { store },
+      catalog,
+      plan: { pools },
+      authority,
+      federation,
+      reports,
+      questions,
+      watch,
+      publicAddresses,
+    },
   ) {
     const { registry, writer } = catalog;
     const mesos = mesosOf(options, registry);
@@ -97,6 +109,7 @@ export const backendsPart = serverPart({
         addresses: addressBackend({ pools, registry, issuer: authority.issuer, questions }),
         fabric,
         bgp,
+        publicAddresses,
         fabricStatus: fabricStatusBackend({
           registry,
           watch,

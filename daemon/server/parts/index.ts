@@ -7,6 +7,7 @@ import { httpsCertificatePart } from "../../process/status/https-part.ts";
 import { questionsPart } from "../addresses/part.ts";
 import { kubernetesPart } from "../kubernetes/part.ts";
 import { podNetworkPart } from "../pod-network.ts";
+import { announcementsPart, publicAddressesPart } from "../public-addresses/part.ts";
 import type { ServerPart } from "../server-part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
@@ -25,6 +26,8 @@ export const serverParts: readonly ServerPart[] = [
   serverWatchPart,
   poolsPart,
   podNetworkPart,
+  publicAddressesPart,
+  announcementsPart,
   issuerPart,
   federationPart,
   questionsPart,

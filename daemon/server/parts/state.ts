@@ -112,7 +112,12 @@ export const poolsPart = serverPart({
     });
     // An invalid option ends the start.
     if (serviceRanges)
-      await chooseServiceRanges({ pools, current: registry.serviceRanges, desired: serviceRanges });
+      await chooseServiceRanges({
+        pools,
+        current: registry.serviceRanges,
+        desired: serviceRanges,
+        publicRanges: options.publicRanges ?? registry.publicAddresses.ranges,
+      });
     return { value: { pools, containerPools } };
   },
 });

@@ -11,7 +11,7 @@ import { releaseOfServer } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
-import type { ServerReport } from "../../process/status/shares.ts";
+import { publicAddressesRow, type ServerReport } from "../../process/status/shares.ts";
 import { isLost, type MemberWatch } from "./member-watch.ts";
 import { Onsets } from "./onsets.ts";
 import type { ServerRoster } from "./server-roster.ts";
@@ -33,6 +33,7 @@ export class ServerWatch {
   readonly downNodes = new Onsets();
   readonly #options: ServerWatchOptions;
   readonly #rows = new RowWatch();
+  #publicAddresses: Pick<ComponentStatus, "state" | "summary"> | undefined;
   #timer: Timer | undefined;
   #writing: Promise<void> | undefined;
 
@@ -84,6 +85,8 @@ export class ServerWatch {
     const { rows, clock } = this.#options;
     this.#noteDownNodes();
     const own = (await rows()).filter(({ name }) => name !== "redundancy");
+    const row = own.find(({ name }) => name === publicAddressesRow);
+    this.#publicAddresses = row && { state: row.state, summary: row.summary };
     const failing = this.#rows.update(own, clock.wallMs());
     // A write can wait for seconds just when the other facts matter.
     this.#writing ??= this.roster.update(failing).finally(() => {
@@ -104,6 +107,8 @@ export class ServerWatch {
   #reportToAgents(): void {
     const { registry, reportToAgents } = this.#options;
     const servers = registry.servers().map((server) => ({ name: server.name, ...releaseOfServer(server) }));
-    reportToAgents(JSON.stringify({ servers, redundancy: this.redundancy() }));
+    reportToAgents(
+      JSON.stringify({ servers, redundancy: this.redundancy(), publicAddresses: this.#publicAddresses }),
+    );
   }
 }

@@ -1,0 +1,36 @@
+/** `/v1/heddle/public-addresses`: the addresses for outside clients, and the nodes that announce them. */
+import * as z from "zod";
+import { json } from "../http/route.ts";
+import { type Operation, operation } from "./operation.ts";
+import { models } from "./shapes.ts";
+
+const publicAddress = z
+  .strictObject({
+    address: z.string(),
+    owner: z.string().describe("`service/NAME`, or `kubernetes/CLUSTER/NAMESPACE/NAME`."),
+    service: z
+      .string()
+      .exactOptional()
+      .describe("The owner's name in lower case, if it is a service of the catalog."),
+    announcers: z.array(z.strictObject({ node: z.string(), by: z.enum(["arp", "ndp", "bgp"]) })),
+    problem: z.string().exactOptional().describe("Why no node announces it, or which other host uses it."),
+  })
+  .register(models, { id: "PublicAddress" });
+
+export type PublicAddressShape = z.infer<typeof publicAddress>;
+
+export interface PublicAddressBackend {
+  list(): readonly PublicAddressShape[];
+}
+
+export function publicAddressesOperation(backend: PublicAddressBackend): Operation {
+  return operation({
+    id: "listPublicAddresses",
+    needs: "operator:read",
+    method: "GET",
+    path: "/v1/heddle/public-addresses",
+    summary: "All public addresses, with the nodes that announce them.",
+    answers: { 200: { description: "Sorted by address.", schema: z.array(publicAddress) } },
+    handle: (call) => json(call, backend.list()),
+  });
+}

@@ -1,0 +1,70 @@
+/**
+ * What this node does for each public address. Pure. The health of its instances comes from its own registrations, so a
+ * failover needs no server.
+ */
+import { familyOf, type Ip } from "../../../base/addr/index.ts";
+import type { ServiceTarget } from "../../../overlay/index.ts";
+import { type AgentState, healthyInstance, serviceOfOwner } from "../../../registry/index.ts";
+import type { Offers } from "./offers.ts";
+
+/** The public addresses of one owner. */
+export type PublicEntry = { readonly addresses: readonly Ip[] } & (
+  | { readonly kind: "service"; readonly service: string; readonly local: readonly ServiceTarget[] }
+  | { readonly kind: "offer"; readonly ports: readonly number[] }
+);
+
+export interface PlanFacts {
+  readonly owners: ReadonlyMap<Ip, string>;
+  readonly registrations: Pick<AgentState, "services" | "checks">;
+  readonly offers: Offers;
+  readonly underlay: readonly Ip[];
+}
+
+/** Returns the entries by owner. Every node has one per service of the catalog, because its containers are clients. */
+export function planEntries(facts: PlanFacts): ReadonlyMap<string, PublicEntry> {
+  const { owners, offers } = facts;
+  const byOwner = Map.groupBy(owners.keys(), (ip) => owners.get(ip) ?? "");
+  const targets = localTargets(
+    new Set([...byOwner.keys()].flatMap((owner) => serviceOfOwner(owner) ?? [])),
+    facts,
+  );
+  const entries = new Map<string, PublicEntry>();
+  for (const [owner, addresses] of byOwner) {
+    const service = serviceOfOwner(owner);
+    const ports = offers.get(owner)?.ports;
+    if (service !== undefined)
+      entries.set(owner, { kind: "service", addresses, service, local: targets.get(service) ?? [] });
+    else if (ports) entries.set(owner, { kind: "offer", addresses, ports });
+  }
+  return entries;
+}
+
+/** Returns the addresses at which outside clients reach an instance through this node. */
+export function servedAddresses(entry: PublicEntry): readonly Ip[] {
+  if (entry.kind === "offer") return entry.addresses;
+  const families = entry.local.flatMap(({ addresses }) => addresses.map(familyOf));
+  return entry.addresses.filter((ip) => families.includes(familyOf(ip)));
+}
+
+function localTargets(names: ReadonlySet<string>, { registrations, underlay }: PlanFacts) {
+  const targets = new Map([...names].map((name) => [name, [] as ServiceTarget[]]));
+  const [address] = underlay;
+  if (names.size === 0 || address === undefined) return targets;
+  const checks = Map.groupBy(
+    registrations.checks().map(({ record }) => record),
+    ({ serviceId }) => serviceId,
+  );
+  for (const service of registrations.services()) {
+    const name = service.name.toLowerCase();
+    if (!names.has(name)) continue;
+    const own = [...(checks.get("") ?? []), ...(checks.get(service.id) ?? [])];
+    const instance = healthyInstance({ node: { address, fabric: { underlay } }, service, checks: own });
+    if (!instance) continue;
+    const { node, id, ...target } = instance;
+    // The key of the view `service-addresses`, so that a sticky service chooses alike on all nodes.
+    targets
+      .get(name)
+      ?.push({ key: ["instance", name, node, id].map(encodeURIComponent).join("/"), ...target });
+  }
+  return targets;
+}

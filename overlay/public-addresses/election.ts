@@ -1,0 +1,192 @@
+/**
+ * One node's part in the election for one public address on one LAN (docs/internals/decisions/056-public-addresses.md).
+ * Pure: time and messages are parameters, and every method returns the actions to take. It exists only while the node
+ * can serve the address.
+ *
+ * - A `standby` node waits while the holder's heartbeats arrive. It never takes the address from a holder that answers.
+ * - A `claiming` node asks the LAN for the address. The holder's kernel answers even while its agent is away. Of several
+ *   claimants, the one with the highest score continues, which spreads addresses over the nodes.
+ * - The `holding` node has the address on its link. While a standby node exists, the address expires unless it is renewed,
+ *   so a node whose agent has died gives it up.
+ * - Of two holders after a partition, the higher term stays. A claim raises the term only if other hosts answered at that
+ *   time. So the node that was cut off yields, whether it had the address before or not.
+ */
+import { createHash } from "node:crypto";
+import type { Ip, Mac } from "../../base/addr/index.ts";
+
+/** Limits and intervals of the election for a public address. */
+export const electionLimits = {
+  /** Interval of the holder's heartbeats, each of which renews its address. */
+  heartbeatMs: 1000,
+  /** Silence of the holder after which a standby node claims the address. */
+  holderSilenceMs: 2200,
+  /** Number of unanswered queries after which a node takes the address. */
+  claimQueries: 3,
+  /** Time to wait for an answer to each of them. */
+  claimQueryMs: 90,
+  /** Interval at which a standby node reminds the holder that it exists. */
+  standbyEveryMs: 10_000,
+  /** Time for which the address outlasts a killed agent, if another node can take it. */
+  addressLifetimeSeconds: 5,
+  /** The same after a regular stop, as for an upgrade. */
+  stoppedLifetimeSeconds: 15,
+  /** Announcements after a takeover repeat at doubling intervals, up to this one. */
+  announceEveryMaxMs: 64_000,
+} as const;
+const limits = electionLimits;
+
+export const signalKinds = ["claim", "standby", "heartbeat", "resign"] as const;
+
+/** A message between agents. */
+export interface Signal {
+  readonly kind: (typeof signalKinds)[number];
+  readonly term: number;
+}
+
+export type Action =
+  /** Asks the LAN who has the address, which changes no host's cache. */
+  | { readonly kind: "query"; readonly signal: Signal }
+  /** Points the caches of all hosts to this node. */
+  | { readonly kind: "announce"; readonly signal: Signal }
+  | { readonly kind: "ask witnesses" }
+  /** Without a lifetime, the address stays. */
+  | { readonly kind: "put"; readonly lifetimeSeconds: number | undefined }
+  | { readonly kind: "delete" };
+
+type State =
+  | { readonly kind: "standby"; untilMs: number }
+  | { readonly kind: "claiming"; readonly sinceMs: number; queries: number; nextMs: number }
+  | { readonly kind: "holding"; heartbeatAtMs: number; announceAtMs: number; announceEveryMs: number };
+
+const never = Number.NEGATIVE_INFINITY;
+/** Leaves room for terms that fall. */
+const firstTerm = 1000;
+export const termMax = 2 ** 32 - 1;
+
+export class Election {
+  readonly #address: Ip;
+  readonly #mac: Mac;
+  #state: State;
+  #term = firstTerm;
+  /** The holder that knows of this node, and since when. */
+  #notified: { readonly mac: Mac; readonly atMs: number } | undefined;
+  #standbyAtMs = never;
+  #answer: { readonly mac: Mac; readonly atMs: number } | undefined;
+
+  /** @param isHeld the link has the address from an earlier run of the agent */
+  constructor(address: Ip, mac: Mac, isHeld: boolean) {
+    this.#address = address;
+    this.#mac = mac;
+    this.#state = isHeld ? holding() : { kind: "standby", untilMs: never };
+  }
+
+  get isHolding(): boolean {
+    return this.#state.kind === "holding";
+  }
+
+  /** Returns the MAC of a host that answers for the address, and has no agent that sends heartbeats for it. */
+  rival(nowMs: number): Mac | undefined {
+    return this.#answer && nowMs - this.#answer.atMs < 2 * limits.holderSilenceMs
+      ? this.#answer.mac
+      : undefined;
+  }
+
+  /** @param contactAtMs time of the last frame of any other host on the LAN */
+  tick(nowMs: number, contactAtMs: number): readonly Action[] {
+    const state = this.#state;
+    switch (state.kind) {
+      case "standby":
+        if (nowMs < state.untilMs) return [];
+        this.#state = { kind: "claiming", sinceMs: nowMs, queries: 0, nextMs: nowMs };
+        this.#notified = undefined;
+        return [{ kind: "ask witnesses" }, ...this.tick(nowMs, contactAtMs)];
+      case "claiming":
+        if (nowMs < state.nextMs) return [];
+        state.nextMs = nowMs + limits.claimQueryMs;
+        if (state.queries++ < limits.claimQueries) return [this.#query("claim")];
+        this.#term = Math.min(termMax, Math.max(0, this.#term + (contactAtMs >= state.sinceMs ? 1 : -1)));
+        this.#state = holding();
+        this.#answer = undefined;
+        return this.tick(nowMs, contactAtMs);
+      case "holding":
+        return this.#hold(state, nowMs);
+      default:
+        return state satisfies never;
+    }
+  }
+
+  /** Handles an ordinary frame in which another host uses the address. */
+  answered(mac: Mac, nowMs: number): void {
+    // A holder's kernel also answers the queries of nodes that have just become eligible.
+    if (this.#notified?.mac === mac && !this.isHolding) return;
+    this.#answer = { mac, atMs: nowMs };
+    if (!this.isHolding) this.#wait(nowMs);
+  }
+
+  receive(mac: Mac, { kind, term }: Signal, nowMs: number): readonly Action[] {
+    const state = this.#state;
+    if (kind === "heartbeat" && this.#answer?.mac === mac) this.#answer = undefined;
+    if (state.kind === "holding") {
+      if (kind === "claim" || kind === "standby") this.#standbyAtMs = nowMs;
+      // Clients may have learned the other holder's MAC.
+      else if (kind === "resign" || !this.#outranks(mac, term)) this.#state = holding();
+      else return [...this.resign(), ...this.#follow(mac, term, nowMs)];
+      return kind === "claim" ? [this.#query("heartbeat")] : [];
+    }
+    if (kind === "heartbeat") return this.#follow(mac, term, nowMs);
+    if (kind === "resign" && state.kind === "standby") state.untilMs = nowMs;
+    if (kind === "claim" && state.kind === "claiming" && this.#outranks(mac, this.#term)) this.#wait(nowMs);
+    return [];
+  }
+
+  /** Gives up the address, so that a standby node takes it at once. */
+  resign(): readonly Action[] {
+    return this.isHolding ? [{ kind: "delete" }, this.#query("resign")] : [];
+  }
+
+  /** Keeps the address for an agent that stops and may return. */
+  suspend(nowMs: number): readonly Action[] {
+    return this.isHolding ? [this.#put(limits.stoppedLifetimeSeconds, nowMs)] : [];
+  }
+
+  #hold(state: Extract<State, { readonly kind: "holding" }>, nowMs: number): readonly Action[] {
+    if (nowMs < state.heartbeatAtMs) return [];
+    state.heartbeatAtMs = nowMs + limits.heartbeatMs;
+    const put = this.#put(limits.addressLifetimeSeconds, nowMs);
+    if (nowMs < state.announceAtMs) return [put, this.#query("heartbeat")];
+    state.announceAtMs = nowMs + state.announceEveryMs;
+    state.announceEveryMs = Math.min(2 * state.announceEveryMs, limits.announceEveryMaxMs);
+    return [put, { kind: "announce", signal: { kind: "heartbeat", term: this.#term } }];
+  }
+
+  #follow(mac: Mac, term: number, nowMs: number): readonly Action[] {
+    this.#term = term;
+    this.#wait(nowMs);
+    if (this.#notified?.mac === mac && nowMs - this.#notified.atMs < limits.standbyEveryMs) return [];
+    this.#notified = { mac, atMs: nowMs };
+    return [this.#query("standby")];
+  }
+
+  #wait(nowMs: number): void {
+    this.#state = { kind: "standby", untilMs: nowMs + limits.holderSilenceMs };
+  }
+
+  #put(lifetimeSeconds: number, nowMs: number): Action {
+    const hasStandby = nowMs - this.#standbyAtMs < 3 * limits.standbyEveryMs;
+    return { kind: "put", lifetimeSeconds: hasStandby ? lifetimeSeconds : undefined };
+  }
+
+  #query(kind: Signal["kind"]): Action {
+    return { kind: "query", signal: { kind, term: this.#term } };
+  }
+
+  /** Returns true if the other node has the better right to the address. */
+  #outranks(mac: Mac, term: number): boolean {
+    const score = (of: Mac) => createHash("sha256").update(`${this.#address} ${of}`).digest("hex");
+    return term === this.#term ? score(mac) > score(this.#mac) : term > this.#term;
+  }
+}
+
+function holding(): State {
+  return { kind: "holding", heartbeatAtMs: never, announceAtMs: never, announceEveryMs: limits.heartbeatMs };
+}

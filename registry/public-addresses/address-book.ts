@@ -1,0 +1,124 @@
+/**
+ * Claims and releases public addresses. Any server may do so at any time: each write compares the revisions of the
+ * records that it changes, so no address gets two owners.
+ *
+ * Cost: a claim that changes nothing reads only the registry's memory.
+ */
+import { type Family, familyOf, type Ip, type IpRange } from "../../base/addr/index.ts";
+import type { Clock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import type { Store, Write } from "../../store/index.ts";
+import { encode } from "../codec.ts";
+import { publicAddressPrefix } from "../keys.ts";
+import type { RegistryReads } from "../reads.ts";
+import { type PublicFacts, type PublicWish, planClaim } from "./plan-claim.ts";
+import { rangesId } from "./public-record.ts";
+
+export interface PublicAddressBookOptions {
+  readonly store: Pick<Store, "txn">;
+  readonly registry: Pick<RegistryReads, "publicAddresses" | "nodes" | "applied">;
+  readonly clock: Clock;
+}
+
+const attemptsMax = 16;
+
+export class PublicAddressBook {
+  readonly #options: PublicAddressBookOptions;
+  readonly #refusals = new Map<string, string>();
+
+  constructor(options: PublicAddressBookOptions) {
+    this.#options = options;
+  }
+
+  /** The families that have a range. */
+  get families(): readonly Family[] {
+    const { ranges } = this.#options.registry.publicAddresses;
+    return [...new Set(ranges.map(({ first }) => familyOf(first)))].toSorted();
+  }
+
+  /** Why the latest claim of an owner on this server was refused, by owner. */
+  get refusals(): ReadonlyMap<string, string> {
+    return this.#refusals;
+  }
+
+  facts(): PublicFacts {
+    const { registry } = this.#options;
+    const { ranges, records } = registry.publicAddresses;
+    const nodes = registry
+      .nodes()
+      .flatMap(({ name, fabric }) => (fabric?.underlay ?? []).map((ip) => [ip, name] as const));
+    return { ranges, records, nodes: new Map(nodes) };
+  }
+
+  /** Returns the owners with this prefix that have an address or were refused one. */
+  owners(prefix: string): readonly string[] {
+    const records = [...this.#options.registry.publicAddresses.records.values()];
+    const holders = records.flatMap(({ owner, releasedAtMs }) => (releasedAtMs === undefined ? [owner] : []));
+    return [...new Set([...holders, ...this.#refusals.keys()])].filter((owner) => owner.startsWith(prefix));
+  }
+
+  /** Calls the listener after ranges or addresses have changed. Returns a function that unsubscribes. */
+  onChange(listener: () => void): () => void {
+    return this.#options.registry.publicAddresses.onChange(() => queueMicrotask(listener));
+  }
+
+  /**
+   * Returns one address per family, in their order, and releases the owner's others. If one family is refused, the owner
+   * still holds its addresses in the others. @throws REGISTRY_PUBLIC_ADDRESS, REGISTRY_CONTENDED, errors of the store
+   */
+  async claim(owner: string, wish: PublicWish): Promise<readonly Ip[]> {
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      const { addresses, writes, refusal } = planClaim(
+        owner,
+        wish,
+        this.facts(),
+        this.#options.clock.wallMs(),
+      );
+      if (writes.size > 0 && !(await this.#write(writes))) continue;
+      if (refusal !== undefined) throw this.refuse(owner, refusal);
+      this.#refusals.delete(owner);
+      return addresses;
+    }
+    throw new FabricError(
+      "REGISTRY_CONTENDED",
+      `give ${owner} a public address: other servers wrote first; try again`,
+    );
+  }
+
+  /** Records for the status that the owner gets no address, and returns the error. */
+  refuse(owner: string, reason: string): FabricError {
+    this.#refusals.set(owner, reason);
+    return new FabricError("REGISTRY_PUBLIC_ADDRESS", `give ${owner} a public address: ${reason}`);
+  }
+
+  /** @throws REGISTRY_CONTENDED, errors of the store */
+  async release(owner: string): Promise<void> {
+    await this.claim(owner, { families: [] });
+  }
+
+  /** Owners keep addresses outside of the new ranges until their next claim. @throws errors of the store */
+  async setRanges(ranges: readonly IpRange[]): Promise<void> {
+    const { store, registry } = this.#options;
+    const { revision } = await store.txn({ success: [writeOf(rangesId, ranges)] });
+    await registry.applied(revision);
+  }
+
+  /** Returns false if another write came first. Either way, the registry then has the store's current records. */
+  async #write(values: ReadonlyMap<string, object | undefined>): Promise<boolean> {
+    const { store, registry } = this.#options;
+    const { revision, succeeded } = await store.txn({
+      compare: [...values.keys()].map((id) => ({
+        key: publicAddressPrefix + id,
+        modRevision: registry.publicAddresses.revisionOf(id),
+      })),
+      success: [...values].map(([id, value]) => writeOf(id, value)),
+    });
+    await registry.applied(revision);
+    return succeeded;
+  }
+}
+
+function writeOf(id: string, value: object | undefined): Write {
+  const key = publicAddressPrefix + id;
+  return value === undefined ? { op: "delete", key } : { op: "put", key, value: encode(value) };
+}

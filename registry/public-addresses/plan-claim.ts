@@ -1,0 +1,150 @@
+/**
+ * Chooses the public addresses of an owner. Pure, so every server makes the same choice from the same records.
+ *
+ * In each family the owner gets the address that it wishes, or else the one that it has or had. A new address is derived
+ * from the owner's name, so that a fabric whose store was lost mostly gives the same addresses again. Clients and DNS may
+ * still know a released address, so it is used again only when no other is left, the oldest first.
+ */
+import { createHash } from "node:crypto";
+import {
+  type Family,
+  familyOf,
+  type Ip,
+  type IpRange,
+  ipAdd,
+  printIpRange,
+  rangeContains,
+  rangeSize,
+} from "../../base/addr/index.ts";
+import type { PublicRecord } from "./public-record.ts";
+
+/** Maximum number of public addresses of a fabric, in both families together. */
+export const publicAddressesMax = 512;
+
+export interface PublicWish {
+  /** The owner gets one address in each. */
+  readonly families: readonly Family[];
+  /** At most one per family. An owner that cannot have its wished address gets no other. */
+  readonly wished?: readonly Ip[];
+}
+
+export interface PublicFacts {
+  readonly ranges: readonly IpRange[];
+  readonly records: ReadonlyMap<Ip, PublicRecord>;
+  /** The names of nodes by their addresses, which nobody gets. */
+  readonly nodes: ReadonlyMap<Ip, string>;
+}
+
+export interface ClaimPlan {
+  readonly addresses: readonly Ip[];
+  /** Undefined deletes the record. */
+  readonly writes: ReadonlyMap<Ip, PublicRecord | undefined>;
+  /** Why a family lacks its address: `<cause>; <what to do>`. */
+  readonly refusal: string | undefined;
+}
+
+type Choice = { readonly ip: Ip } | { readonly refusal: string };
+
+export function planClaim(owner: string, wish: PublicWish, facts: PublicFacts, nowMs: number): ClaimPlan {
+  const records = new Map(facts.records);
+  const current = { ...facts, records };
+  const held = [...records.keys()].filter((ip) => isHeldBy(records.get(ip), owner));
+  const addresses: Ip[] = [];
+  let refusal: string | undefined;
+  for (const family of new Set(wish.families)) {
+    const wished = wish.wished?.find((ip) => familyOf(ip) === family);
+    const choice = wished ? chooseWished(owner, wished, current) : choose(owner, family, current);
+    if ("refusal" in choice) refusal ??= choice.refusal;
+    // A mistake in a new wish must not take away the address that clients use.
+    const ip =
+      "ip" in choice ? choice.ip : held.find((each) => familyOf(each) === family && isUsable(each, facts));
+    if (ip === undefined) continue;
+    addresses.push(ip);
+    if (!held.includes(ip)) records.set(ip, { owner });
+  }
+  for (const ip of held) if (!addresses.includes(ip)) records.set(ip, { owner, releasedAtMs: nowMs });
+  for (const ip of released(records).slice(0, Math.max(0, records.size - publicAddressesMax)))
+    records.delete(ip);
+  const touched = [...new Set([...facts.records.keys(), ...records.keys()])];
+  const changed = touched.filter((ip) => records.get(ip) !== facts.records.get(ip));
+  return { addresses, refusal, writes: new Map(changed.map((ip) => [ip, records.get(ip)])) };
+}
+
+/** Returns the number of addresses of a family in the ranges, which must not overlap. */
+export function usableAddresses(family: Family, { ranges, nodes }: Omit<PublicFacts, "records">): bigint {
+  const own = ranges.filter(({ first }) => familyOf(first) === family);
+  const ofNodes = [...nodes.keys()].filter((ip) => own.some((range) => rangeContains(range, ip)));
+  return own.reduce((sum, range) => sum + rangeSize(range), 0n) - BigInt(ofNodes.length);
+}
+
+function chooseWished(owner: string, ip: Ip, facts: PublicFacts): Choice {
+  const record = facts.records.get(ip);
+  const node = facts.nodes.get(ip);
+  if (node !== undefined) return { refusal: `${ip} is the address of node ${node}; choose another one` };
+  if (!isUsable(ip, facts))
+    return { refusal: `${ip} is in no public range; choose another one, or add it to --public-range` };
+  if (isHeldBy(record, owner)) return { ip };
+  if (record && record.releasedAtMs === undefined)
+    return { refusal: `${ip} belongs to ${record.owner}; choose another one` };
+  return limitOf(facts) ?? { ip };
+}
+
+function choose(owner: string, family: Family, facts: PublicFacts): Choice {
+  const { records } = facts;
+  const fits = (ip: Ip) => familyOf(ip) === family && isUsable(ip, facts);
+  const held = [...records.keys()].find((ip) => isHeldBy(records.get(ip), owner) && fits(ip));
+  if (held) return { ip: held };
+  const ranges = facts.ranges.filter(({ first }) => familyOf(first) === family);
+  if (ranges.length === 0)
+    return { refusal: `there is no public IPv${family} range; start the servers with --public-range` };
+  const free = released(records).filter(fits);
+  const ip =
+    free.findLast((each) => records.get(each)?.owner === owner) ?? unused(owner, ranges, facts) ?? free[0];
+  if (ip) return limitOf(facts) ?? { ip };
+  const names = ranges.map(printIpRange).join(", ");
+  return { refusal: `the public range ${names} is exhausted; add a range to --public-range` };
+}
+
+/** The search ends after one more attempt than there are records and nodes. */
+function unused(owner: string, ranges: readonly IpRange[], { records, nodes }: PublicFacts): Ip | undefined {
+  const total = ranges.reduce((sum, range) => sum + rangeSize(range), 0n);
+  // Sixteen bits keep the text of an IPv6 address short.
+  const start = BigInt(createHash("sha256").update(owner).digest().readUInt16BE());
+  for (let tries = 0n; tries < total; tries++) {
+    const ip = nth(ranges, (start + tries) % total);
+    if (ip && !records.has(ip) && !nodes.has(ip)) return ip;
+  }
+  return undefined;
+}
+
+function nth(ranges: readonly IpRange[], index: bigint): Ip | undefined {
+  let rest = index;
+  for (const range of ranges) {
+    if (rest < rangeSize(range)) return ipAdd(range.first, rest);
+    rest -= rangeSize(range);
+  }
+  return undefined;
+}
+
+function limitOf({ records }: PublicFacts): Choice | undefined {
+  if (records.size - released(records).length < publicAddressesMax) return undefined;
+  return {
+    refusal: `the fabric has the maximum of ${publicAddressesMax} public addresses; remove unused ones`,
+  };
+}
+
+/** The oldest first. */
+function released(records: PublicFacts["records"]): readonly Ip[] {
+  return [...records]
+    .flatMap(([ip, { releasedAtMs }]) => (releasedAtMs === undefined ? [] : [{ ip, releasedAtMs }]))
+    .toSorted((a, b) => a.releasedAtMs - b.releasedAtMs || (a.ip < b.ip ? -1 : 1))
+    .map(({ ip }) => ip);
+}
+
+function isHeldBy(record: PublicRecord | undefined, owner: string): boolean {
+  return record?.owner === owner && record.releasedAtMs === undefined;
+}
+
+function isUsable(ip: Ip, { ranges, nodes }: PublicFacts): boolean {
+  return !nodes.has(ip) && ranges.some((range) => rangeContains(range, ip));
+}

@@ -1,0 +1,30 @@
+/**
+ * The public addresses that a service of the catalog asks for, from the metadata of its instances:
+ *
+ *   heddle-virtual-advertise           true: one address in each family that its instances and the ranges have
+ *   heddle-virtual-advertise-address   the wished addresses, separated by commas or blanks
+ */
+import { familyOf, type IpRange, isIp, parseIp } from "../../base/addr/index.ts";
+import type { ServiceInstance } from "../model.ts";
+import { balancedService, isAdvertised, metaKeys } from "../service-addresses/index.ts";
+import type { PublicWish } from "./plan-claim.ts";
+
+/** Returns undefined for a service that asks for none, and `<cause>; <what to do>` for invalid metadata. */
+export function wishOf(
+  instances: readonly ServiceInstance[],
+  ranges: readonly IpRange[],
+): PublicWish | string | undefined {
+  if (!isAdvertised(instances)) return undefined;
+  const texts = instances.flatMap(({ service }) => service.meta[metaKeys.wished]?.split(/[\s,]+/) ?? []);
+  const invalid = texts.find((text) => text !== "" && !isIp(text));
+  if (invalid !== undefined)
+    return `${metaKeys.wished} has ${JSON.stringify(invalid.slice(0, 64))}, which is no IP address; correct it`;
+  const wished = [...new Set(texts.filter((text) => text !== "").map((text) => parseIp(text)))];
+  if (new Set(wished.map(familyOf)).size < wished.length)
+    return `${metaKeys.wished} names several addresses of one family; give all instances the same one`;
+  const own = balancedService(instances)?.families ?? [];
+  if (own.length === 0) return "no instance has an IP address; register one that is not a loopback address";
+  const offered = own.filter((family) => ranges.some(({ first }) => familyOf(first) === family));
+  const families = new Set([...(offered.length > 0 ? offered : own), ...wished.map(familyOf)]);
+  return { families: [...families].toSorted(), wished };
+}

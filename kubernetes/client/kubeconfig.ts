@@ -8,7 +8,7 @@ import { dirname, resolve } from "node:path";
 import * as yaml from "yaml";
 import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
-import { parseYaml, readPem, readText, readValue } from "../../base/files/index.ts";
+import { oneValue, parseYaml, readPem, readText, readValue } from "../../base/files/index.ts";
 import type { CredentialSource, Credentials } from "./credentials.ts";
 
 type Settings = Readonly<Record<string, unknown>>;
@@ -87,7 +87,10 @@ function credentialsOf(chosen: Settings, directory: string, fail: Fail): Credent
   if (!server.startsWith("https://") || !URL.canParse(server))
     throw fail("server is not an HTTPS URL; use the form https://192.0.2.10:6443");
   const tokenFile = text("tokenFile");
-  const token = tokenFile ? readValue("tokenFile", resolve(directory, tokenFile)) : text("token");
+  const inline = text("token");
+  const token = tokenFile
+    ? readValue("tokenFile", resolve(directory, tokenFile))
+    : inline && oneValue("the token of the kubeconfig", inline);
   const cert = pem("client-certificate", "certificate");
   const key = pem("client-key", "key");
   if ((cert === undefined) !== (key === undefined))

@@ -52,19 +52,8 @@ export class Transport {
   lines(request: ApiRequest, onOpen: () => void, onLine: (line: unknown) => void): Promise<void> {
     return this.#exchange(request, this.#streams, async (response) => {
       onOpen();
-      let parts: Buffer[] = [];
-      let bytes = 0;
-      for await (let rest of response as AsyncIterable<Buffer>) {
-        for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
-          onLine(documentOf(request, Buffer.concat([...parts, rest.subarray(0, end)])));
-          parts = [];
-          bytes = 0;
-          rest = rest.subarray(end + 1);
-        }
-        parts.push(rest);
-        bytes += rest.length;
-        this.#assertSize(request, bytes);
-      }
+      for await (const line of linesOf(response, (bytes) => this.#assertSize(request, bytes)))
+        onLine(documentOf(request, line));
     });
   }
 
@@ -131,6 +120,26 @@ export class Transport {
 
   #assertSize({ action }: ApiRequest, bytes: number): void {
     if (bytes > this.#bytesMax) throw unexpected(action, `more than ${this.#bytesMax} bytes`);
+  }
+}
+
+/** Yields the complete lines of a stream. `onPending` gets the size of the line that is not complete yet, and may throw. */
+export async function* linesOf(
+  chunks: AsyncIterable<Buffer>,
+  onPending: (bytes: number) => void,
+): AsyncGenerator<Buffer> {
+  let parts: Buffer[] = [];
+  let bytes = 0;
+  for await (let rest of chunks) {
+    for (let end = rest.indexOf(newline); end >= 0; end = rest.indexOf(newline)) {
+      yield Buffer.concat([...parts, rest.subarray(0, end)]);
+      parts = [];
+      bytes = 0;
+      rest = rest.subarray(end + 1);
+    }
+    parts.push(rest);
+    bytes += rest.length;
+    onPending(bytes);
   }
 }
 

@@ -102,7 +102,7 @@ export const connectionPart = agentPart({
         return connectedOnce(client, fabric, clock, lease()?.worksAlone() ? knownNodeWaitMs : newNodeWaitMs);
       },
       serve: () => reporter.start(),
-      status: () => [serverComponent(client, cluster?.join?.refusal)],
+      status: () => [serverComponent(client, cluster?.join?.refusalOf(client.state.address))],
       metrics: () => connectionMetrics({ client, trust, clock }),
     };
   },

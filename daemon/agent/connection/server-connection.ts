@@ -81,7 +81,7 @@ export async function whenConnected(client: Pick<ControlClient, "state" | "onSta
 }
 
 /** @param refusal explains a rejected certificate better than the error of the connection */
-export function serverComponent({ state }: ControlClient, refusal?: Error): ComponentStatus {
+export function serverComponent({ state }: ControlClient, refusal?: string): ComponentStatus {
   const { connected, address, lastContactMs, storeSilentMs, welcome, error, views } = state;
   const contact = lastContactMs === undefined ? "never heard" : `last contact ${ago(lastContactMs)}`;
   const lostStore =
@@ -93,7 +93,7 @@ export function serverComponent({ state }: ControlClient, refusal?: Error): Comp
     state: connected && storeSilentMs === undefined ? "ok" : "degraded",
     summary: connected
       ? `connected to ${welcome?.server} at ${address}${lostStore}`
-      : `not connected (${contact}): ${(refusal ?? error)?.message ?? address}`,
+      : `not connected (${contact}): ${refusal ?? error?.message ?? address}`,
     details: { address, views, revision: welcome?.revision, lastContactMs },
   };
 }

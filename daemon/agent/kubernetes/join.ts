@@ -1,7 +1,6 @@
 /** Lets a node join with the token of its pod, and join again when the servers no longer accept its certificate. */
 import * as z from "zod";
-import { Backoff, type Clock } from "../../../base/clock/index.ts";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { readValue } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import { type AgentTrust, type ClusterProof, type ControlEvent, isSocket } from "../../../control/index.ts";
@@ -12,28 +11,23 @@ import type { Log } from "../../process/log.ts";
 const claimsShape = z.object({ "kubernetes.io": z.object({ namespace: z.string().regex(/^[a-z0-9-]+$/) }) });
 const mapShape = z.object({ data: z.object({ [authorityMap.key]: z.string().min(1) }) });
 
-const retryMinMs = 2000;
-const retryMaxMs = 30_000;
-
 export class ClusterJoin {
-  /** The error of the last attempt to join again, while servers reject the certificate. */
-  refusal: FabricError | undefined;
   readonly #client: Pick<KubernetesClient, "name" | "request">;
   readonly #tokenFile: string;
-  readonly #clock: Clock;
   readonly #log: Log;
-  readonly #backoff = new Backoff(retryMinMs, retryMaxMs);
-  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  /** The servers with an attempt in progress. Each has its own, because only some may know the cluster. */
+  readonly #asked = new Set<string>();
+  readonly #refusals = new Map<string, string>();
 
-  constructor(
-    client: Pick<KubernetesClient, "name" | "request">,
-    tokenFile: string,
-    { clock, log }: { readonly clock: Clock; readonly log: Log },
-  ) {
+  constructor(client: Pick<KubernetesClient, "name" | "request">, tokenFile: string, log: Log) {
     this.#client = client;
     this.#tokenFile = tokenFile;
-    this.#clock = clock;
     this.#log = log;
+  }
+
+  /** Returns the reason why a server that rejects the node's certificate gave it no new one. */
+  refusalOf(server: string): string | undefined {
+    return this.#refusals.get(server);
   }
 
   /**
@@ -67,29 +61,26 @@ export class ClusterJoin {
    * join token becomes a member once it is connected. Connections never wait for either, so they work without the API server.
    */
   follow(event: ControlEvent, trust: Pick<AgentTrust, "cluster" | "untilMs" | "joinCluster">): void {
-    if (event.kind === "refused" && isRejection(event.error)) {
-      if (trust.untilMs !== undefined) void this.#join(event.address, trust);
-      return;
-    }
-    this.refusal = undefined;
-    if (event.kind !== "connected") return;
-    this.#backoff.reset();
-    if (trust.cluster !== this.#client.name) void this.#join(event.address, trust);
+    if (!("address" in event) || isSocket(event.address)) return;
+    const isRejected = event.kind === "refused" && trust.untilMs !== undefined && isRejection(event.error);
+    if (!isRejected) this.#refusals.delete(event.address);
+    if (isRejected || (event.kind === "connected" && trust.cluster !== this.#client.name))
+      void this.#join(event.address, trust);
   }
 
   async #join(server: string, trust: Pick<AgentTrust, "joinCluster">): Promise<void> {
-    if (isSocket(server) || this.#clock.monotonicMs() < this.#notBeforeMs) return;
-    this.#notBeforeMs = Number.POSITIVE_INFINITY;
+    if (this.#asked.has(server)) return;
+    this.#asked.add(server);
     try {
       await trust.joinCluster(server);
-      this.refusal = undefined;
+      this.#refusals.clear();
     } catch (error) {
-      const refusal = isFabricError(error) ? error : undefined;
-      if (!refusal || refusal.message !== this.refusal?.message)
-        this.#log.warn({ error }, "join as a member of the Kubernetes cluster");
-      this.refusal = refusal;
+      if (messageOf(error) !== this.#refusals.get(server))
+        this.#log.warn({ error, address: server }, "join as a member of the Kubernetes cluster");
+      this.#refusals.set(server, messageOf(error));
+    } finally {
+      this.#asked.delete(server);
     }
-    this.#notBeforeMs = this.#clock.monotonicMs() + this.#backoff.nextMs();
   }
 }
 

@@ -38,7 +38,7 @@ export const kubernetesPart = agentPart({
       client,
       pods: client.watch({ path: "/api/v1/pods", fieldSelector: `spec.nodeName=${node}`, read: readPod }),
       namespaces: client.watch({ path: "/api/v1/namespaces", metadataOnly: true, read: readLabels }),
-      ...(mayJoin && { join: new ClusterJoin(client, file, context) }),
+      ...(mayJoin && { join: new ClusterJoin(client, file, context.log) }),
     };
     return { value: value, status: () => [clusterRow("kubernetes", client)] };
   },

@@ -163,9 +163,9 @@ export class ApiServer {
     return file;
   }
 
-  /** Restarts with the data of a snapshot, so resource versions go back. */
-  async restore(file: string): Promise<void> {
-    await this.stop();
+  /** Restarts with the data of a snapshot, so resource versions go back. `etcdOnly` leaves the API server running. */
+  async restore(file: string, { etcdOnly = false } = {}): Promise<void> {
+    await (etcdOnly ? this.#etcd?.killHard() : this.stop());
     rmSync(join(this.directory, "etcd"), { recursive: true });
     this.#etcdctl("snapshot", "restore", file, ...this.#etcdIdentity());
     await this.resume();

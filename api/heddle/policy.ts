@@ -13,6 +13,8 @@ export interface PolicyBackend {
   applyPolicies(policies: readonly KubernetesPolicy[]): Promise<void>;
   /** @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
   removePolicy(network: string, name: string): Promise<void>;
+  /** Removes the copies from a cluster that has left the fabric. @throws POLICY_NOT_FOUND, POLICY_READ_ONLY */
+  removeClusterPolicies(cluster: string): Promise<void>;
 }
 
 const policy = listedPolicyShape.register(models, {
@@ -51,11 +53,12 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       method: "DELETE",
       path: "/v1/heddle/policies/{policy}",
       summary: "Removes a network policy.",
-      argument: { description: "Network and name, separated by a slash." },
+      argument: { description: "Network and name, separated by a slash; or `CLUSTER:*` for all policies of a Kubernetes cluster that has left the fabric." },
       answers: { 204: { description: "It is gone." } },
       handle: async ({ rest }) => {
         const slash = rest.lastIndexOf("/");
-        await backend.removePolicy(rest.slice(0, Math.max(slash, 0)), rest.slice(slash + 1));
+        if (slash < 0 && rest.endsWith(":*")) await backend.removeClusterPolicies(rest.slice(0, -2));
+        else await backend.removePolicy(rest.slice(0, Math.max(slash, 0)), rest.slice(slash + 1));
         return empty(204);
       },
     }),

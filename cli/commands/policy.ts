@@ -68,12 +68,13 @@ export async function list(options: RemoteOptions): Promise<void> {
 }
 
 export async function remove(given: string, options: RemoteOptions): Promise<void> {
-  const name = qualified(given);
+  const isCluster = given.endsWith(":*");
+  const name = isCluster ? given : qualified(given);
   await connect(options).send(
     "DELETE",
     `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`,
   );
-  print(options, { removed: name }, () => `deleted policy ${name}`);
+  print(options, { removed: name }, () => isCluster ? `deleted the policies of cluster ${name.slice(0, -2)}` : `deleted policy ${name}`);
 }
 
 export function qualified(name: string): string {

@@ -42,8 +42,8 @@ export function definePolicy(program: Command): void {
     )
     .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
   remote(
-    define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access"),
+    define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access", "heddle policy rm 'prod:*'"),
   )
-    .argument("<name>", "NETWORK/NAME of the policy, or NAME in the network default")
+    .argument("<name>", "NETWORK/NAME, NAME in the network default, or CLUSTER:* for a Kubernetes cluster that has left the fabric")
     .action(async (name, options) => (await import("../commands/policy.ts")).remove(name, options));
 }

@@ -233,6 +233,19 @@ test("a pod that is not known is closed even without a policy, and an open pod n
   await filter.stop();
 });
 
+test.each([
+  [{ protocol: "SCTP", port: 80 }, [80]],
+  [{ protocol: "SCTP" }, [80, 81]],
+  [{ protocol: "SCTP", port: "signal" }, [81]],
+  [{ protocol: "UDP" }, []],
+])("the port %j admits SCTP at %j", async (port, arriving) => {
+  const namedPorts = [{ name: "signal", protocol: "sctp", port: 81 } as const];
+  const server = pod(1, "k:a", {});
+  const all = [{ ...server, pod: { ...(server.pod as Pod), namedPorts } }];
+  await load(inputOf([writtenPolicy("k:a", "sctp", { ingress: [{ ports: [port] }] })], all));
+  expect(rig.probeSctp(outside, server)).toEqual(arriving);
+});
+
 test("a closed endpoint reaches itself by a published port, and nobody else does", async () => {
   const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => inputOf([closed]) });
   await filter.update();

@@ -53,6 +53,15 @@ export class ClusterPolicyWriter {
     return this.#calls.run("policies of a cluster", () => this.#replace(objects));
   }
 
+  /** Removes all copies, and returns false if there were none. Remaining pods of the cluster are closed then. */
+  async remove(): Promise<boolean> {
+    const { store, cluster } = this.#options;
+    const { results } = await store.txn({ success: [{ op: "delete", key: policyClusterKey(cluster) }] });
+    const deletes = [...(await this.#stored()).keys()].map((key): Write => ({ op: "delete", key }));
+    if (deletes.length > 0) for (const part of inTransactions(deletes)) await store.txn(transaction([], part));
+    return deletes.length > 0 || results.some((result) => result.op === "delete" && result.deleted > 0);
+  }
+
   async #replace(objects: readonly unknown[]): Promise<CopiedPolicies> {
     const { store, cluster } = this.#options;
     const entries = this.#withinLimit(objects.map((object) => this.#entryOf(Object(object))));

@@ -79,6 +79,11 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "1,000 network policies over 1,000 endpoints, whole and one change",
     measure: async () => (await import("./policy.ts")).measurePolicy(),
   },
+  "pod-labels": {
+    title: "a label's change in Kubernetes until packets on another node follow it, with 1,000 pods and 200 policies",
+    options: { rounds: "21" },
+    measure: async ({ rounds = "21" }) => (await import("./pod-labels.ts")).measurePodLabels(Number(rounds)),
+  },
   services: {
     title: "a health change on one node until a service address follows it on another",
     measure: async () => (await import("./services.ts")).measureServices(),
@@ -129,6 +134,7 @@ async function main(): Promise<number> {
   if (!insideSandbox()) {
     installFor("bench");
     if ("store" in values) (await import("../lab/releases.ts")).buildEarlierReleases();
+    if (name === "pod-labels") (await import("../lab/programs.ts")).installPrograms();
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }

@@ -28,6 +28,8 @@ export const probedPorts = [80, 81];
 const node = "filter-node";
 const wildcards = { 4: parseIp("0.0.0.0"), 6: parseIp("::") } as const;
 const datagramsWithoutBlocking = 2 | 0x800;
+const rawWithoutBlocking = 3 | 0x800;
+const sctp = 132;
 const buffer = Buffer.alloc(64);
 
 export class FilterRig {
@@ -80,6 +82,20 @@ export class FilterRig {
     closeDescriptor(socket);
   }
 
+  /** Returns the ports at which an SCTP packet over IPv4 arrives. Raw sockets need no SCTP in the kernel. */
+  probeSctp(from: RigMember, to: RigMember): number[] {
+    const [source, sink] = [from, to].map(({ name }) => socketIn(name, () => openSocket(addressFamily[4], rawWithoutBlocking, sctp))) as [number, number];
+    const arrived = probedPorts.filter((port) => {
+      const header = Buffer.alloc(16);
+      header.writeUInt16BE(port, 2);
+      sendTo(source, header, socketAddress(ipOf(to, 4) ?? wildcards[4], 0));
+      this.received();
+      return receive(sink, buffer) >= 0;
+    });
+    for (const socket of [source, sink]) closeDescriptor(socket);
+    return arrived;
+  }
+
   /** Returns the texts that have arrived since the last call, sorted. */
   received(): string[] {
     const arrived: string[] = [];
@@ -111,11 +127,11 @@ function next(socket: number): string {
 }
 
 function open(netns: string, ip: Ip, port: number): number {
-  return withNetns(`/run/netns/${netns}`, (fd) =>
-    withinNetns(fd, () => {
-      const socket = openSocket(addressFamily[familyOf(ip)], datagramsWithoutBlocking, 0);
-      bindSocket(socket, socketAddress(ip, port));
-      return socket;
-    }),
-  );
+  const socket = socketIn(netns, () => openSocket(addressFamily[familyOf(ip)], datagramsWithoutBlocking, 0));
+  bindSocket(socket, socketAddress(ip, port));
+  return socket;
+}
+
+function socketIn(netns: string, create: () => number): number {
+  return withNetns(`/run/netns/${netns}`, (fd) => withinNetns(fd, create));
 }

@@ -8,7 +8,6 @@ import { isGathering, Recovery } from "../../../ipam/index.ts";
 import {
   AutopilotSettings,
   fabricNodeName,
-  NetworkPolicyWriter,
   type Registry,
 } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
@@ -124,7 +123,7 @@ export const backendsPart = serverPart({
         datacenters: federation,
         links: federation.linkStore,
         recovery: recoveryBackend(new Recovery(store, clock), writer),
-        policies: policyBackend(new NetworkPolicyWriter({ store, registry, clock }), registry, pools),
+        policies: policyBackend({ store, registry, pools, clock, clusters: options.clusters }),
         authorities,
         ...options.limits?.api,
         ...(mesos && { mesos }),

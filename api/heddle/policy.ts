@@ -53,7 +53,10 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       method: "DELETE",
       path: "/v1/heddle/policies/{policy}",
       summary: "Removes a network policy.",
-      argument: { description: "Network and name, separated by a slash; or `CLUSTER:*` for all policies of a Kubernetes cluster that has left the fabric." },
+      argument: {
+        description:
+          "Network and name, separated by a slash; or `CLUSTER:*` for all policies of a Kubernetes cluster that has left the fabric.",
+      },
       answers: { 204: { description: "It is gone." } },
       handle: async ({ rest }) => {
         const slash = rest.lastIndexOf("/");

@@ -74,7 +74,9 @@ export async function remove(given: string, options: RemoteOptions): Promise<voi
     "DELETE",
     `${policiesPath}/${name.split("/").map(encodeURIComponent).join("/")}`,
   );
-  print(options, { removed: name }, () => isCluster ? `deleted the policies of cluster ${name.slice(0, -2)}` : `deleted policy ${name}`);
+  print(options, { removed: name }, () =>
+    isCluster ? `deleted the policies of cluster ${name.slice(0, -2)}` : `deleted policy ${name}`,
+  );
 }
 
 export function qualified(name: string): string {

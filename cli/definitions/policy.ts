@@ -42,8 +42,18 @@ export function definePolicy(program: Command): void {
     )
     .action(async (name, options) => (await import("../commands/policy-show.ts")).show(name, options));
   remote(
-    define(policy, "rm", "delete a policy", "heddle policy rm db-access", "heddle policy rm shop/db-access", "heddle policy rm 'prod:*'"),
+    define(
+      policy,
+      "rm",
+      "delete a policy",
+      "heddle policy rm db-access",
+      "heddle policy rm shop/db-access",
+      "heddle policy rm 'prod:*'",
+    ),
   )
-    .argument("<name>", "NETWORK/NAME, NAME in the network default, or CLUSTER:* for a Kubernetes cluster that has left the fabric")
+    .argument(
+      "<name>",
+      "NETWORK/NAME, NAME in the network default, or CLUSTER:* for a Kubernetes cluster that has left the fabric",
+    )
     .action(async (name, options) => (await import("../commands/policy.ts")).remove(name, options));
 }

@@ -17,7 +17,13 @@ export interface PolicyBackendOptions {
   readonly clusters: readonly { readonly name: string }[] | undefined;
 }
 
-export function policyBackend({ store, registry, pools, clock, clusters }: PolicyBackendOptions): PolicyBackend {
+export function policyBackend({
+  store,
+  registry,
+  pools,
+  clock,
+  clusters,
+}: PolicyBackendOptions): PolicyBackend {
   const writer = new NetworkPolicyWriter({ store, registry, clock });
   return {
     async policies() {
@@ -39,7 +45,10 @@ export function policyBackend({ store, registry, pools, clock, clusters }: Polic
           { details: { cluster } },
         );
       if (!(await new ClusterPolicyWriter({ store, cluster }).remove()))
-        throw new FabricError("POLICY_NOT_FOUND", `${action}: there are none; \`heddle policy ls\` lists all policies`);
+        throw new FabricError(
+          "POLICY_NOT_FOUND",
+          `${action}: there are none; \`heddle policy ls\` lists all policies`,
+        );
     },
   };
 }

@@ -58,7 +58,8 @@ export class ClusterPolicyWriter {
     const { store, cluster } = this.#options;
     const { results } = await store.txn({ success: [{ op: "delete", key: policyClusterKey(cluster) }] });
     const deletes = [...(await this.#stored()).keys()].map((key): Write => ({ op: "delete", key }));
-    if (deletes.length > 0) for (const part of inTransactions(deletes)) await store.txn(transaction([], part));
+    if (deletes.length > 0)
+      for (const part of inTransactions(deletes)) await store.txn(transaction([], part));
     return deletes.length > 0 || results.some((result) => result.op === "delete" && result.deleted > 0);
   }
 

@@ -80,7 +80,8 @@ const benches: Readonly<Record<string, Bench>> = {
     measure: async () => (await import("./policy.ts")).measurePolicy(),
   },
   "pod-labels": {
-    title: "a label's change in Kubernetes until packets on another node follow it, with 1,000 pods and 200 policies",
+    title:
+      "a label's change in Kubernetes until packets on another node follow it, with 1,000 pods and 200 policies",
     options: { rounds: "21" },
     measure: async ({ rounds = "21" }) => (await import("./pod-labels.ts")).measurePodLabels(Number(rounds)),
   },

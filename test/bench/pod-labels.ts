@@ -38,8 +38,20 @@ export async function measurePodLabels(rounds: number): Promise<BenchResult> {
     datagrams.listen(target.container, port);
     // Apps 1 and 5 begin on the same node, so replicas 0 and 1 are on different ones.
     const changes: readonly Change[] = [
-      { name: "pod", client: pod("ns0/a5-1"), path: "ns0/pods/a5-1", opening: { app: "a0" }, closing: { app: "a5" } },
-      { name: "namespace", client: pod("ns1/a5-1"), path: "ns1", opening: { role: "monitor" }, closing: { role: null } },
+      {
+        name: "pod",
+        client: pod("ns0/a5-1"),
+        path: "ns0/pods/a5-1",
+        opening: { app: "a0" },
+        closing: { app: "a5" },
+      },
+      {
+        name: "namespace",
+        client: pod("ns1/a5-1"),
+        path: "ns1",
+        opening: { role: "monitor" },
+        closing: { role: null },
+      },
     ];
     const tookMs = new Map<string, number[]>();
     const prober = new Prober(datagrams, target);
@@ -76,9 +88,16 @@ async function populate(pods: PodFabric): Promise<ReadonlyMap<string, Attached>>
     const namespace = `ns${Math.floor(i / apps)}`;
     const app = i % apps;
     if (app === 0) await pods.request("POST", "/api/v1/namespaces", { metadata: { name: namespace } });
-    const from = [{ podSelector: selector(app - 1) }, { namespaceSelector: { matchLabels: { role: "monitor" } } }];
+    const from = [
+      { podSelector: selector(app - 1) },
+      { namespaceSelector: { matchLabels: { role: "monitor" } } },
+    ];
     const egress = [{ to: [{ namespaceSelector: {} }], ports }];
-    await pods.createPolicy(namespace, `a${app}`, { podSelector: selector(app), ingress: [{ from, ports }], egress });
+    await pods.createPolicy(namespace, `a${app}`, {
+      podSelector: selector(app),
+      ingress: [{ from, ports }],
+      egress,
+    });
     for (let replica = 0; replica < replicas; replica++) {
       const spec = { namespace, name: `a${app}-${replica}`, labels: selector(app).matchLabels, port };
       const host = (i + replica) % 2 === 0 ? pods.h1 : pods.h2;
@@ -105,7 +124,11 @@ class Prober {
   }
 
   /** Returns the time until the first connection that arrives, or until the first after the last that does. */
-  async timeOf(request: () => Promise<unknown>, { container }: Attached, effect: "opening" | "closing"): Promise<number> {
+  async timeOf(
+    request: () => Promise<unknown>,
+    { container }: Attached,
+    effect: "opening" | "closing",
+  ): Promise<number> {
     const sent: { readonly atMs: number; readonly sender: ReturnType<Datagrams["sender"]> }[] = [];
     const startMs = performance.now();
     const requested = request();
@@ -119,7 +142,8 @@ class Prober {
         await sleep(1);
         const last = sent.findLastIndex((each) => each.sender.arrival());
         const first = effect === "opening" ? sent.find((each) => each.sender.arrival()) : sent[last + 1];
-        if (first && (effect === "opening" || (last >= 0 && atMs - first.atMs >= silenceMs))) return first.atMs;
+        if (first && (effect === "opening" || (last >= 0 && atMs - first.atMs >= silenceMs)))
+          return first.atMs;
       }
       throw new Error(`the ${effect} label had no effect in ${changeMaxMs} ms`);
     } finally {

@@ -84,7 +84,9 @@ export class FilterRig {
 
   /** Returns the ports at which an SCTP packet over IPv4 arrives. Raw sockets need no SCTP in the kernel. */
   probeSctp(from: RigMember, to: RigMember): number[] {
-    const [source, sink] = [from, to].map(({ name }) => socketIn(name, () => openSocket(addressFamily[4], rawWithoutBlocking, sctp))) as [number, number];
+    const [source, sink] = [from, to].map(({ name }) =>
+      socketIn(name, () => openSocket(addressFamily[4], rawWithoutBlocking, sctp)),
+    ) as [number, number];
     const arrived = probedPorts.filter((port) => {
       const header = Buffer.alloc(16);
       header.writeUInt16BE(port, 2);

@@ -42,9 +42,15 @@ export class PodFabric {
   async start(serverOptions: readonly string[] = this.clusterFlags): Promise<void> {
     const { api, fabric, h1, h2 } = this;
     await api.resume();
-    this.#client = await KubernetesClient.open({ name: "prod", kubeconfig: api.kubeconfig, clock: systemClock });
+    this.#client = await KubernetesClient.open({
+      name: "prod",
+      kubeconfig: api.kubeconfig,
+      clock: systemClock,
+    });
     for (const { name } of [h1, h2]) await this.request("POST", "/api/v1/nodes", { metadata: { name } });
-    await this.request("POST", "/api/v1/namespaces/kube-system/configmaps", { metadata: { name: "heddle-authority" } });
+    await this.request("POST", "/api/v1/namespaces/kube-system/configmaps", {
+      metadata: { name: "heddle-authority" },
+    });
     await fabric.startServer("--pod-pool", ...podPools, ...serverOptions);
     for (const host of [h1, h2]) await this.startAgent(host);
     for (const host of [h1, h2]) await this.prepare(host);
@@ -56,8 +62,21 @@ export class PodFabric {
 
   /** Waits until the host's agent has a server, and installs the CNI plugin. */
   async prepare(host: Host): Promise<void> {
-    await waitFor(`${host.name} to reach the server`, () => this.fabric.component(host, "server")?.state === "ok");
-    this.fabric.ask(host, "cni", "install", "--network", "pods", "--bin-dir", host.binDir, "--conf-dir", host.confDir);
+    await waitFor(
+      `${host.name} to reach the server`,
+      () => this.fabric.component(host, "server")?.state === "ok",
+    );
+    this.fabric.ask(
+      host,
+      "cni",
+      "install",
+      "--network",
+      "pods",
+      "--bin-dir",
+      host.binDir,
+      "--conf-dir",
+      host.confDir,
+    );
   }
 
   /** Sends a request as the administrator, over a connection that stays open. */
@@ -75,8 +94,14 @@ export class PodFabric {
     const ports = port === undefined ? [] : [{ name: "api", protocol: "UDP", containerPort: port }];
     const spec = { nodeName: host.name, containers: [{ name: "main", image: "none", ports }] };
     const path = `/api/v1/namespaces/${namespace}/pods`;
-    const { metadata } = (await this.request("POST", path, { metadata: { name, labels }, spec })) as { metadata: { uid: string } };
-    return this.attach(host, "pods", `K8S_POD_NAMESPACE=${namespace};K8S_POD_NAME=${name};K8S_POD_UID=${metadata.uid}`);
+    const { metadata } = (await this.request("POST", path, { metadata: { name, labels }, spec })) as {
+      metadata: { uid: string };
+    };
+    return this.attach(
+      host,
+      "pods",
+      `K8S_POD_NAMESPACE=${namespace};K8S_POD_NAME=${name};K8S_POD_UID=${metadata.uid}`,
+    );
   }
 
   /** Attaches a container. `args` are its labels, in the form `app=web;tier=front`. */
@@ -84,8 +109,15 @@ export class PodFabric {
     const container = host.addContainer(`c${this.#containers++}`);
     const binDirs = [host.binDir];
     const installed = new CniRuntime({ binDirs, conf: host.confDir }).list;
-    const conf = { ...installed, name: network, plugins: [{ ...installed.plugins[0], type: "heddle", network }] };
-    const { ips = [] } = await new CniRuntime({ binDirs, conf, enter: host.enter }).add({ ...container.attachment, args });
+    const conf = {
+      ...installed,
+      name: network,
+      plugins: [{ ...installed.plugins[0], type: "heddle", network }],
+    };
+    const { ips = [] } = await new CniRuntime({ binDirs, conf, enter: host.enter }).add({
+      ...container.attachment,
+      args,
+    });
     return { container, addresses: ips.map(({ address }) => address.split("/")[0] ?? "") };
   }
 

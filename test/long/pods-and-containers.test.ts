@@ -33,7 +33,10 @@ type Target = Pick<Attached, "addresses">;
 type Source = Pick<Attached, "container"> | Host;
 
 const app = (name: string) => ({ matchLabels: { app: name } });
-const inside = (matchLabels: object, podSelector?: object) => ({ namespaceSelector: { matchLabels }, podSelector });
+const inside = (matchLabels: object, podSelector?: object) => ({
+  namespaceSelector: { matchLabels },
+  podSelector,
+});
 const heddle = (...args: readonly string[]) => h1.tryRun(h1.heddle(...args));
 const rowsOf = (host: Host, command = host.heddle("status", "--json")) =>
   (JSON.parse(host.tryRun(command).stdout) as ProcessStatus).components;
@@ -68,7 +71,10 @@ async function isClosed(from: Source, to: Target, port?: number): Promise<void> 
 
 function apply(document: object) {
   const file = join(h1.dataDir, "policy.json");
-  writeFileSync(file, JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", ...document }));
+  writeFileSync(
+    file,
+    JSON.stringify({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", ...document }),
+  );
   return heddle("policy", "apply", file);
 }
 
@@ -83,24 +89,38 @@ test("pods are closed from their first packet until a server has copied the clus
   fabric.ask(h1, "network", "create", "default", "--pool", "10.91.0.0/16", "fd91::/64", "--policy", "open");
   const neighbour = listening(await pods.attach(h1, "pods", "app=web"));
   [db, web] = await Promise.all([
-    pods.startPod(h1, { namespace: "default", name: "db", labels: { app: "db" }, port: 5432 }).then(listening),
+    pods
+      .startPod(h1, { namespace: "default", name: "db", labels: { app: "db" }, port: 5432 })
+      .then(listening),
     pods.startPod(h2, { namespace: "default", name: "web", labels: { app: "web" } }).then(listening),
   ]);
   await Promise.all([isClosed(db, neighbour), isClosed(neighbour, db)]);
   await expect
     .poll(() => row(h1, "policies"), poll)
-    .toMatchObject({ state: "degraded", summary: expect.stringContaining("servers run with --kubernetes prod") });
+    .toMatchObject({
+      state: "degraded",
+      summary: expect.stringContaining("servers run with --kubernetes prod"),
+    });
   await fabric.server.killHard();
   await fabric.startServer(...pods.clusterFlags);
   await Promise.all([opens(db, neighbour), opens(neighbour, db), opens(web, db)]);
-  await pods.createPolicy("default", "db", { podSelector: app("db"), ingress: [{ from: [inside({})], ports: [{ protocol: "UDP", port: "api" }] }] });
+  await pods.createPolicy("default", "db", {
+    podSelector: app("db"),
+    ingress: [{ from: [inside({})], ports: [{ protocol: "UDP", port: "api" }] }],
+  });
   await closes(neighbour, db);
   await opens(web, db);
   await isClosed(web, db, 80);
 });
 
 test("an agent of the previous release ignores the cluster's policies, and no status complains", async () => {
-  const previous = (...args: readonly string[]) => [programOf(earlierReleases.previous), ...args, "--run-dir", h3.runDir, "--json"];
+  const previous = (...args: readonly string[]) => [
+    programOf(earlierReleases.previous),
+    ...args,
+    "--run-dir",
+    h3.runDir,
+    "--json",
+  ];
   const { token } = fabric.ask(h1, "token", "create") as { token: string };
   const joining = ["--node", "h3", "--server", `${h1.address}:8502`, "--join-token", token];
   const agent = h3.start(previous("agent", ...joining, "--no-docker", "--data-dir", h3.dataDir));
@@ -114,14 +134,29 @@ test("an agent of the previous release ignores the cluster's policies, and no st
   expect(row(h2, "releases")?.state).toBe("ok");
   expect(JSON.parse(h3.run(previous("network", "show", "default"))).policies).toEqual([]);
 
-  const named = { podSelector: app("db"), ingress: [{ ports: [{ protocol: "UDP", port: "api" }, { protocol: "UDP", port: 80 }] }] };
+  const named = {
+    podSelector: app("db"),
+    ingress: [
+      {
+        ports: [
+          { protocol: "UDP", port: "api" },
+          { protocol: "UDP", port: 80 },
+        ],
+      },
+    ],
+  };
   const metadata = { name: "named", finalizers: ["example.org/keep"], uid: "1" };
-  expect(apply({ metadata, spec: named })).toMatchObject({ status: 0, stderr: expect.stringContaining("only pods have named ports") });
+  expect(apply({ metadata, spec: named })).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining("only pods have named ports"),
+  });
   await closes(web, other);
   await opens(web, other, 80);
   heddle("policy", "rm", "named");
   const toPods = { ingress: [{ from: [inside({ "heddle.io/cluster": "prod" })] }] };
-  expect(apply({ metadata, spec: toPods }).stderr).toContain("node h3 (0.3.0) lacks policies between pods and containers");
+  expect(apply({ metadata, spec: toPods }).stderr).toContain(
+    "node h3 (0.3.0) lacks policies between pods and containers",
+  );
   await agent.killHard();
   await fabric.startAgent(h3, "--no-docker");
   await pods.prepare(h3);
@@ -131,13 +166,18 @@ test("a policy in Kubernetes admits a container and a node to a pod, and the pod
   const reports = inside({ "heddle.io/network": "default" }, app("report"));
   const node = inside({ "heddle.io/nodes": "true" }, { matchLabels: { "kubernetes.io/hostname": "h3" } });
   await Promise.all([isClosed(report, db), isClosed(h3, db)]);
-  await pods.createPolicy("default", "reports", { podSelector: app("db"), ingress: [{ from: [reports, node] }], egress: [{ to: [reports] }] });
+  await pods.createPolicy("default", "reports", {
+    podSelector: app("db"),
+    ingress: [{ from: [reports, node] }],
+    egress: [{ to: [reports] }],
+  });
   await Promise.all([opens(report, db), opens(h3, db), closes(db, other), opens(db, report)]);
   await Promise.all([isClosed(other, db), isClosed(h2, db)]);
 });
 
 test("a policy of a network admits chosen pods to a container, and the container to their named port", async () => {
-  const prod = (name: string) => inside({ "heddle.io/cluster": "prod", "kubernetes.io/metadata.name": "default" }, app(name));
+  const prod = (name: string) =>
+    inside({ "heddle.io/cluster": "prod", "kubernetes.io/metadata.name": "default" }, app(name));
   const egress = [{ to: [prod("db")], ports: [{ protocol: "UDP", port: "api" }] }];
   const spec = { podSelector: app("report"), ingress: [{ from: [prod("web")] }], egress };
   await opens(report, db, 80);
@@ -149,9 +189,15 @@ test("a policy of a network admits chosen pods to a container, and the container
 
 test("a Service of kube-proxy leads only where both policies allow its endpoint", async () => {
   const limits = ["--conntrack-max-per-core=0", "--oom-score-adj=0"];
-  const identity = ["--kubeconfig", pods.api.kubeconfig, "--hostname-override=h2", `--cluster-cidr=${podPools.join()}`];
+  const identity = [
+    "--kubeconfig",
+    pods.api.kubeconfig,
+    "--hostname-override=h2",
+    `--cluster-cidr=${podPools.join()}`,
+  ];
   h2.start([programs("kube-proxy")["kube-proxy"], "--proxy-mode=nftables", ...identity, ...limits]);
-  const ports = (...numbers: number[]) => numbers.map((port, i) => ({ name: `p${i}`, protocol: "UDP", port }));
+  const ports = (...numbers: number[]) =>
+    numbers.map((port, i) => ({ name: `p${i}`, protocol: "UDP", port }));
   const service = { addresses: ["10.96.0.50"] };
   await pods.request("POST", "/api/v1/namespaces/default/services", {
     metadata: { name: "db" },
@@ -175,8 +221,13 @@ test("commands list the cluster's policies with their origin, and refuse to chan
   expect(listed).toMatch(/^prod:default +db +app In db +1 rule +open +kubernetes$/m);
   expect(listed).toMatch(/^default +report .* heddle$/m);
   const shown = heddle("policy", "show", "prod:default/reports").stdout;
-  expect(shown).toMatch(/# origin +Kubernetes cluster prod.*now 1 pod\n# +default\/db on h1.*containers with app=report in network default/s);
-  const refusal = { status: 1, stderr: expect.stringMatching(/belongs to Kubernetes cluster prod; run `kubectl --namespace default/) };
+  expect(shown).toMatch(
+    /# origin +Kubernetes cluster prod.*now 1 pod\n# +default\/db on h1.*containers with app=report in network default/s,
+  );
+  const refusal = {
+    status: 1,
+    stderr: expect.stringMatching(/belongs to Kubernetes cluster prod; run `kubectl --namespace default/),
+  };
   expect(h1.tryRun(h1.heddle("policy", "apply", "-"), { input: shown })).toMatchObject(refusal);
   expect(heddle("policy", "rm", "prod:default/db")).toMatchObject(refusal);
   expect(heddle("policy", "rm", "prod:*").stderr).toContain("remove --kubernetes prod");

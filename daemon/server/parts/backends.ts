@@ -5,11 +5,7 @@ import { PeerStore } from "../../../bgp/index.ts";
 import { CertificateIssuer, Federation } from "../../../control/index.ts";
 import { hostNetworks } from "../../../host/index.ts";
 import { isGathering, Recovery } from "../../../ipam/index.ts";
-import {
-  AutopilotSettings,
-  fabricNodeName,
-  type Registry,
-} from "../../../registry/index.ts";
+import { AutopilotSettings, fabricNodeName, type Registry } from "../../../registry/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { createInitialToken, serverAcl } from "../acl.ts";

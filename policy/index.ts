@@ -5,8 +5,6 @@
 export { allows, decide, type PolicyEnd, selects } from "./allows.ts";
 export { GroupIndex } from "./group-index.ts";
 export {
-  assertNetworksExist,
-  assertNotOfCluster,
   defaultPolicyNetwork,
   type KubernetesPolicy,
   plainPolicy,
@@ -57,6 +55,7 @@ export {
   parseScope,
   scopeOf,
 } from "./pod.ts";
+export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
 export { policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 export {

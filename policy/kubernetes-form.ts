@@ -13,11 +13,10 @@ import {
   cidrPrefix,
   parseIpWithPrefix,
 } from "../base/addr/index.ts";
-import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
 import { type LabelSelector, labelSelector, requiresLabel } from "./label-selector.ts";
 import {
   allPorts,
-  type LabelledNetwork,
   type NamedPort,
   type NetworkPolicy,
   networkNameLabel,
@@ -203,37 +202,6 @@ export function plainPolicy(
     metadata: { name: metadata.name, namespace: metadata.namespace || network },
     spec,
   };
-}
-
-/** Refuses to change a policy that Kubernetes owns. @throws POLICY_READ_ONLY */
-export function assertNotOfCluster(action: "apply" | "remove", scope: string, name: string): void {
-  const origin = parseScope(scope);
-  if (!origin) return;
-  const { cluster, namespace } = origin;
-  const command = `kubectl --namespace ${namespace} ${action === "apply" ? "edit" : "delete"} networkpolicy ${name}`;
-  throw new FabricError(
-    "POLICY_READ_ONLY",
-    `${action} policy ${scope}/${name}: it belongs to Kubernetes cluster ${cluster}; run \`${command}\` there`,
-    { details: { cluster, namespace } },
-  );
-}
-
-/** A misspelt network would leave open what the policy closes. @throws IPAM_NETWORK_NOT_FOUND, POLICY_READ_ONLY */
-export function assertNetworksExist(
-  policies: readonly KubernetesPolicy[],
-  networks: readonly LabelledNetwork[],
-): void {
-  const names = new Set(networks.map(({ name }) => name));
-  for (const { metadata } of policies) {
-    const network = metadata.namespace || defaultPolicyNetwork;
-    assertNotOfCluster("apply", network, metadata.name);
-    if (names.has(network)) continue;
-    throw new FabricError(
-      "IPAM_NETWORK_NOT_FOUND",
-      `apply policy "${metadata.name}": there is no network "${network}", its namespace; correct it, or create the network first`,
-      { details: { network } },
-    );
-  }
 }
 
 export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {

@@ -8,6 +8,7 @@ import {
   type KubernetesPolicy,
   type ListedPolicy,
   loadPolicyReader,
+  namesakeScope,
   policyOf,
   policyWarnings,
 } from "../../policy/index.ts";
@@ -31,10 +32,18 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
   const { policies, skipped } = readPolicies(files, options.network);
   const agent = connect(options);
   const networks = await agent.networks();
+  const listed = await agent.json<readonly ListedPolicy[]>("GET", policiesPath);
+  const ofClusters = listed.filter(({ origin }) => origin);
   // The server checks this too, but only for one part at a time.
-  assertNetworksExist(policies, networks);
+  assertNetworksExist(policies, networks, ofClusters);
   for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
-  warn([...skipped, ...policies.flatMap((policy) => policyWarnings(policy, networks))]);
+  warn(skipped);
+  warn(
+    policies.flatMap((policy) => [
+      ...namesakeWarnings(policy, ofClusters),
+      ...policyWarnings(policy, networks),
+    ]),
+  );
   const names = policies.map(nameOf);
   print(options, { applied: names }, () => names.map((name) => `applied policy ${name}`).join("\n"));
 }
@@ -85,6 +94,16 @@ export function qualified(name: string): string {
 
 export function warn(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+}
+
+function namesakeWarnings(policy: KubernetesPolicy, listed: readonly ListedPolicy[]): readonly string[] {
+  const { name, namespace = defaultPolicyNetwork } = policy.metadata;
+  const scope = namesakeScope(listed, namespace, name);
+  return scope === undefined
+    ? []
+    : [
+        `policy ${nameOf(policy)} applies to the network ${namespace}; to change ${scope}/${name}, use kubectl`,
+      ];
 }
 
 /** JSON of the policies, in parts that fit into a request. */

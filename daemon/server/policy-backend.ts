@@ -31,7 +31,7 @@ export function policyBackend({
       return registry.networkPolicies();
     },
     async applyPolicies(policies) {
-      assertNetworksExist(policies, await pools.networks());
+      assertNetworksExist(policies, await pools.networks(), registry.networkPolicies());
       assertFabricOffers(registry, "apply policies", { policies: policies.map(policyOf) });
       await writer.put(policies);
     },

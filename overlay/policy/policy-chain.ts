@@ -2,8 +2,8 @@
  * Compiles one direction of a policy to a chain of accepting rules, one for each kind of peer, family and protocol. All
  * peers of a rule that are selected by labels are one selection.
  *
- * A named port is a lookup of the destination's address and port. So it combines with every kind of peer, and a chain does
- * not depend on the pods that use it.
+ * The named ports of a rule are one lookup of the destination's address and port per protocol. So they combine with every
+ * kind of peer, and a chain does not depend on the pods that use it.
  */
 import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, cidrPrefix, type Family } from "../../base/addr/index.ts";
@@ -30,8 +30,8 @@ export interface PolicyNetwork extends LabelledNetwork {
 export type Selected =
   /** The members of the peer groups with these ids, which are sorted. */
   | { readonly kind: "peers"; readonly groups: readonly string[] }
-  /** The pods' ports of one name. An ingress rule needs only those of this node. */
-  | { readonly kind: "ports"; readonly port: NamedPort; readonly direction: Direction };
+  /** The pods' ports with these names, all of one protocol. An ingress rule needs only those of this node. */
+  | { readonly kind: "ports"; readonly ports: readonly NamedPort[]; readonly direction: Direction };
 
 /** Its members have this number in the sets of peers or ports. */
 export type Selection = Selected & { readonly number: number };
@@ -86,8 +86,9 @@ export function policyChain(
     const ranges = ports.filter((port) => "first" in port);
     for (const port of ports.length === 0 ? [""] : portMatches(ranges))
       for (const { match } of places) rules.push(`${match} ${port} ${accept}`);
-    for (const port of ports.filter((each) => "name" in each))
-      for (const named of lookups({ kind: "ports", port, direction }, `daddr . ${port.protocol} dport`))
+    const names = ports.filter((port) => "name" in port);
+    for (const [protocol, alike] of Map.groupBy(names, (port) => port.protocol))
+      for (const named of lookups({ kind: "ports", ports: alike, direction }, `daddr . ${protocol} dport`))
         for (const { family = named.family, match } of places)
           if (family === named.family) rules.push(`${match} ${named.match} ${accept}`);
   }

@@ -30,7 +30,8 @@ export class Selections {
   members(used: ReadonlySet<Selection>, input: FilterInput): Pick<FilterTable, "peers" | "ports"> {
     for (const [key, selection] of this.#byContent) if (!used.has(selection)) this.#byContent.delete(key);
     const ownPeers = peersByGroup(input);
-    let ownPorts: ReadonlyMap<string, readonly string[]> | undefined;
+    const ownPorts = portsByName(used.values().some(({ kind }) => kind === "ports") ? input.endpoints : []);
+    const { remotePorts = () => [] } = input;
     const peers = new Map<number, ReadonlySet<string>>();
     const ports = new Map<number, ReadonlySet<string>>();
     for (const selection of used) {
@@ -39,11 +40,10 @@ export class Selections {
         peers.set(selection.number, this.#union(selection, own, selection.groups.map(input.remoteMembers)));
         continue;
       }
-      const { port, direction } = selection;
-      ownPorts ??= portsByName(input.endpoints);
-      const own = ownPorts.get(`${port.protocol}/${port.name}`) ?? [];
-      const remote = direction === "egress" ? input.remotePorts?.(portGroupId(port)) : undefined;
-      ports.set(selection.number, this.#union(selection, own, remote ? [remote] : []));
+      const own = selection.ports.flatMap(({ protocol, name }) => ownPorts.get(`${protocol}/${name}`) ?? []);
+      const remote =
+        selection.direction === "egress" ? selection.ports.map(portGroupId).map(remotePorts) : [];
+      ports.set(selection.number, this.#union(selection, own, remote));
     }
     return { peers, ports };
   }

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { policyShape } from "../../policy/index.ts";
+import { assertNetworksExist, policyShape } from "../../policy/index.ts";
 import { MemoryStore } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { clusterPoliciesPrefix, networkPoliciesPrefix, policyClusterKey } from "../keys.ts";
@@ -133,6 +133,18 @@ test("neither a snapshot nor a removal changes a cluster's policies", async () =
       message: expect.stringContaining("kubectl --namespace shop delete networkpolicy db"),
     });
   expect(await names()).toEqual(["prod:shop/db"]);
+});
+
+test("a policy for a namespace, and not for a network, is refused with the command that changes it", async () => {
+  const { listed, cluster } = await open();
+  await cluster("prod").replace([object("shop", "db")]);
+  const copies = await listed();
+  const edited = copies.map((copy) => ({ ...copy, metadata: { name: "db", namespace: "shop" } }));
+  for (const policies of [copies, edited])
+    expect(() => assertNetworksExist(policies, [], copies)).toThrow(
+      "kubectl --namespace shop edit networkpolicy db",
+    );
+  expect(() => assertNetworksExist(edited, [{ name: "shop" }], copies)).not.toThrow();
 });
 
 test("a network's policy with named ports is stored so that release 0.3.0 enforces its other ports", async () => {

@@ -9,9 +9,9 @@ import { count } from "../../base/text/index.ts";
 import {
   assertNotOfCluster,
   type KubernetesPolicy,
+  namesakeScope,
   plainPolicy,
   policyBytesMax,
-  scopeOf,
 } from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
@@ -85,10 +85,7 @@ export class NetworkPolicyWriter {
       transaction([{ key, exists: true }], [{ op: "delete", key }]),
     );
     if (succeeded) return applied(registry, clock, revision);
-    // The operator may mean the namespace of this name.
-    for (const { origin, metadata } of registry.networkPolicies())
-      if (origin?.namespace === network && metadata.name === name)
-        assertNotOfCluster("remove", scopeOf(origin), name);
+    assertNotOfCluster("remove", namesakeScope(registry.networkPolicies(), network, name) ?? network, name);
     throw new FabricError(
       "POLICY_NOT_FOUND",
       `remove policy ${JSON.stringify(name)}: network ${JSON.stringify(network)} has no such policy; \`heddle policy ls\` lists them`,

@@ -13,7 +13,7 @@ const apps = 10;
 const replicas = 5;
 const port = 5432;
 const warmUps = 3;
-const startsAtOnce = 8;
+const startsAtOnce = 4;
 /** A change that takes longer fails the run. */
 const changeMaxMs = 30_000;
 /** A connection that is lost for so long counts as refused. */

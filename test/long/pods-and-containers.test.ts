@@ -86,6 +86,7 @@ afterAll(async () => {
 }, 60_000);
 
 test("pods are closed from their first packet until a server has copied the cluster's policies", async () => {
+  fabric.ask(h1, "network", "rm", "default", "--force");
   fabric.ask(h1, "network", "create", "default", "--pool", "10.91.0.0/16", "fd91::/64", "--policy", "open");
   const neighbour = listening(await pods.attach(h1, "pods", "app=web"));
   [db, web] = await Promise.all([
@@ -132,7 +133,7 @@ test("an agent of the previous release ignores the cluster's policies, and no st
   other = listening(await pods.attach(h3, "default", "app=db"));
   await opens(web, other, 80);
   expect(row(h2, "releases")?.state).toBe("ok");
-  expect(JSON.parse(h3.run(previous("network", "show", "default"))).policies).toEqual([]);
+  expect(h3.run(previous("policy", "ls"))).toMatch(/"namespace": ?"prod:default"/);
 
   const named = {
     podSelector: app("db"),
@@ -216,19 +217,24 @@ test("a Service of kube-proxy leads only where both policies allow its endpoint"
   await isClosed(web, service, 5432);
 });
 
-test("commands list the cluster's policies with their origin, and refuse to change them", () => {
+test("commands list the cluster's policies with their origin, and refuse to change them", async () => {
   const listed = heddle("policy", "ls").stdout;
   expect(listed).toMatch(/^prod:default +db +app In db +1 rule +open +kubernetes$/m);
   expect(listed).toMatch(/^default +report .* heddle$/m);
-  const shown = heddle("policy", "show", "prod:default/reports").stdout;
-  expect(shown).toMatch(
-    /# origin +Kubernetes cluster prod.*now 1 pod\n# +default\/db on h1.*containers with app=report in network default/s,
-  );
+  const show = () => heddle("policy", "show", "prod:default/reports").stdout;
+  await expect
+    .poll(show, poll)
+    .toMatch(
+      /# origin +Kubernetes cluster prod.*now 1 pod\n# +default\/db on h1.*containers with app=report in network default/s,
+    );
   const refusal = {
     status: 1,
     stderr: expect.stringMatching(/belongs to Kubernetes cluster prod; run `kubectl --namespace default/),
   };
-  expect(h1.tryRun(h1.heddle("policy", "apply", "-"), { input: shown })).toMatchObject(refusal);
+  expect(h1.tryRun(h1.heddle("policy", "apply", "-"), { input: show() })).toMatchObject(refusal);
+  expect(apply({ metadata: { name: "web" }, spec: { podSelector: app("none") } }).stderr).toContain(
+    "applies to the network default; to change prod:default/web, use kubectl",
+  );
   expect(heddle("policy", "rm", "prod:default/db")).toMatchObject(refusal);
   expect(heddle("policy", "rm", "prod:*").stderr).toContain("remove --kubernetes prod");
 });

@@ -37,9 +37,11 @@ test("a record of a later release closes what it selects, and the row names it",
   );
 });
 
-test("the row names a policy that the server could not read, with the cause", () => {
+test("the row of a cluster's nodes names a policy that the server could not read, with the cause", () => {
   const record = listedPolicy("prod:shop", "db", { spec: {}, problem: "spec.x: unknown" });
-  expect(row({ "cluster-policies/prod%3Ashop/db": record })).toMatch(
+  const records = { "cluster-policies/prod%3Ashop/db": record };
+  expect(row(records)).toMatch(/^ok/);
+  expect(row(records, {})).toMatch(
     /^degraded: .*prod:shop\/db allows nothing \(spec.x: unknown\); correct it with kubectl$/,
   );
 });

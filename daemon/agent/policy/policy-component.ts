@@ -2,6 +2,7 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 import type { Problem } from "../../../overlay/index.ts";
+import { parseScope } from "../../../policy/index.ts";
 import type { FabricPolicies } from "./fabric-policies.ts";
 
 /** Time that a pod may be closed because it is not known, before the status reports it as a fault. */
@@ -40,7 +41,7 @@ export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[]
   if (policies.all.length === 0 && !problem && !cluster) return [];
   const findings = [
     ...(problem ? [fault(`the packet filter is not up to date: ${problem.message}`)] : []),
-    ...unreadableFindings(policies),
+    ...unreadableFindings(policies, cluster?.name),
     ...(cluster ? clusterFindings(cluster, ingress + egress > 0) : []),
   ];
   const waiting = count(unknown, "endpoint waits for its labels", "endpoints wait for their labels");
@@ -70,7 +71,11 @@ function fault(text: string): Finding {
   return { text, isFault: true };
 }
 
-function unreadableFindings({ unreadable }: FabricPolicies): readonly Finding[] {
+/** A mistake in a cluster's policy concerns only that cluster's nodes. */
+function unreadableFindings(policies: FabricPolicies, cluster: string | undefined): readonly Finding[] {
+  const unreadable = policies.unreadable.filter(
+    ({ name, problem }) => problem === undefined || parseScope(name)?.cluster === cluster,
+  );
   return [...Map.groupBy(unreadable, ({ problem }) => problem === undefined).values()].map((alike) => {
     const problem = alike[0]?.problem;
     const fix =

@@ -14,6 +14,8 @@ export interface KubernetesFlags {
   readonly kubernetes?: readonly string[];
   /** Of servers. */
   readonly kubernetesAccount?: readonly string[];
+  /** Of servers. False: LoadBalancers without a class are left to another controller. */
+  readonly defaultLoadBalancer?: boolean;
   /** Of `heddle agent`. */
   readonly kubernetesJoinToken?: string;
   /** Of `heddle up`. False: the host is not a node of the first cluster. */
@@ -27,7 +29,14 @@ export function clustersOption(flags: KubernetesFlags): Pick<ServerOptions, "clu
   const clusters = clustersOf(flags);
   const accounts = new Map((flags.kubernetesAccount ?? []).map((text) => accountOf(text, clusters)));
   const account = (name: string) => accounts.get(name) ?? accounts.get(undefined) ?? defaultAccount;
-  return { clusters: clusters.map((cluster) => ({ ...cluster, account: account(cluster.name) })) };
+  const isDefaultLoadBalancer = flags.defaultLoadBalancer ?? true;
+  return {
+    clusters: clusters.map((cluster) => ({
+      ...cluster,
+      account: account(cluster.name),
+      isDefaultLoadBalancer,
+    })),
+  };
 }
 
 /**

@@ -15,7 +15,7 @@ type Identity = Pick<ServiceRecord, "id" | "name" | "kind">;
 const peerGroupName = /^[0-9a-f]{16}\.policy-peers$/i;
 const reservedId = /^(policy-peers:[0-9a-f]{16}|container:[0-9a-f]{12}|heddle-released):/;
 
-/** Metadata with which the Docker registrar marks its registrations. */
+/** Metadata that marks the registrations of Docker containers and of Kubernetes Services. */
 export const registrarMeta = {
   source: "heddle-source",
   container: "heddle-container",

@@ -29,6 +29,10 @@ const clusters = [
   "--kubernetes <cluster...>",
   "Kubernetes clusters of this fabric, each as NAME=KUBECONFIG, or as NAME in one of its pods",
 ] as const;
+const noDefaultLoadBalancer = [
+  "--no-default-load-balancer",
+  "give public addresses only to Kubernetes Services with the loadBalancerClass heddle.io/public",
+] as const;
 const agentAccount = [
   "--kubernetes-account <account...>",
   "ServiceAccount of the agents, as NAMESPACE/NAME or CLUSTER=NAMESPACE/NAME; nodes join with its tokens (default: kube-system/heddle-agent)",
@@ -48,6 +52,7 @@ export function defineProcesses(program: Command): void {
     .option(...aclInitialToken)
     .option(...clusters)
     .option(...agentAccount)
+    .option(...noDefaultLoadBalancer)
     .option("--no-kubernetes-node", "this host is not a node of the first cluster of --kubernetes")
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
@@ -73,6 +78,7 @@ export function defineProcesses(program: Command): void {
     .option(...aclInitialToken)
     .option(...clusters)
     .option(...agentAccount)
+    .option(...noDefaultLoadBalancer)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
     .option("--pod-pool <cidr...>", "create the network `pods` with these address pools, or add them to it")

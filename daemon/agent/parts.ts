@@ -19,6 +19,7 @@ import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
 import { httpPart } from "./http/part.ts";
 import { kubernetesPart } from "./kubernetes/part.ts";
 import { podsPart } from "./kubernetes/pods/part.ts";
+import { kubernetesServicesPart } from "./kubernetes/services/part.ts";
 import { leavePart } from "./leave/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
@@ -63,6 +64,7 @@ export const agentParts: readonly AgentPart[] = [
   dockerDriverPart,
   catalogPart,
   rightsPart,
+  kubernetesServicesPart,
   dnsPart,
   tracePart,
   flowLogPart,

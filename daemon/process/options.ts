@@ -77,7 +77,10 @@ export interface ServerOptions extends ProcessOptions {
   /** Address for agents of other hosts; agents of this host use the socket in `runDir`. */
   readonly grpc?: HostPort;
   /** Kubernetes clusters, each with the account of its agents. */
-  readonly clusters?: readonly (ClusterOptions & { readonly account: ServiceAccount })[];
+  readonly clusters?: readonly (ClusterOptions & {
+    readonly account: ServiceAccount;
+    readonly isDefaultLoadBalancer?: boolean;
+  })[];
 }
 
 /** Settings of the network `pods`, which servers create. */

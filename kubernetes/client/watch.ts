@@ -26,8 +26,8 @@ export interface Change<T> {
 }
 
 export interface WatchOptions<T> extends Selection {
-  /** Returns the plain data to keep of an object. If it throws, the object is listed in `unreadable`. */
-  read(object: KubernetesObject): T;
+  /** Returns the plain data to keep of an object, or undefined for none. If it throws, the object is listed in `unreadable`. */
+  read(object: KubernetesObject): T | undefined;
   readonly onChange?: (changes: readonly Change<T>[]) => void;
 }
 
@@ -232,7 +232,7 @@ export class ListWatch<T> implements Watch<T> {
 
 /** The result of `read`, or the reason of its failure. */
 interface Reading<T> {
-  readonly value?: T;
+  readonly value?: T | undefined;
   readonly reason?: string;
 }
 

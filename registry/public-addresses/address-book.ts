@@ -91,6 +91,11 @@ export class PublicAddressBook {
     return new FabricError("REGISTRY_PUBLIC_ADDRESS", `give ${owner} a public address: ${reason}`);
   }
 
+  /** Call it when another server takes over the owners with this prefix. */
+  forgetRefusals(prefix: string): void {
+    for (const owner of this.#refusals.keys()) if (owner.startsWith(prefix)) this.#refusals.delete(owner);
+  }
+
   /** @throws REGISTRY_CONTENDED, errors of the store */
   async release(owner: string): Promise<void> {
     await this.claim(owner, { families: [] });

@@ -3,7 +3,7 @@ import type { Clock } from "../../../base/clock/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import type { PoolAuthority } from "../../../ipam/index.ts";
 import type { KubernetesClient } from "../../../kubernetes/index.ts";
-import type { Registry } from "../../../registry/index.ts";
+import type { PublicAddressBook, Registry } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { ServiceAccount } from "../../process/options.ts";
@@ -14,6 +14,10 @@ export interface DutyContext {
   readonly client: KubernetesClient;
   /** The ServiceAccount of the cluster's agents. */
   readonly account: ServiceAccount;
+  /** Whether LoadBalancers without a class get public addresses. */
+  readonly isDefaultLoadBalancer: boolean;
+  readonly hasAcl: boolean;
+  readonly publicAddresses: PublicAddressBook;
   /** Refuses writes once another server is elected. */
   readonly store: Store;
   readonly registry: Registry;

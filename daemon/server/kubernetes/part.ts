@@ -2,22 +2,44 @@
 import { openCluster } from "../../process/kubernetes.ts";
 import { issuerPart } from "../parts/backends.ts";
 import { poolsPart, registryPart, storePart } from "../parts/state.ts";
+import { publicAddressesPart } from "../public-addresses/part.ts";
 import { serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
 import type { ServedCluster } from "./cluster.ts";
 
 export const kubernetesPart = serverPart({
   name: "kubernetes",
-  needs: { storage: storePart, catalog: registryPart, plan: poolsPart, authority: issuerPart },
-  async open(context, { storage, catalog: { registry }, plan: { pools }, authority: { issuer } }) {
+  needs: {
+    storage: storePart,
+    catalog: registryPart,
+    plan: poolsPart,
+    authority: issuerPart,
+    publicAddresses: publicAddressesPart,
+  },
+  async open(
+    context,
+    { storage, catalog: { registry }, plan: { pools }, authority: { issuer }, publicAddresses },
+  ) {
     const { options, clock, log, teardown } = context;
-    const shared = { store: storage.store, registry, pools, issuer, clock, log };
+    const shared = {
+      store: storage.store,
+      registry,
+      pools,
+      issuer,
+      publicAddresses,
+      hasAcl: options.acl !== undefined,
+      clock,
+      log,
+    };
     const clusters = new Map<string, ServedCluster>();
     for (const given of options.clusters ?? []) {
       const { ServedCluster } = await import("./cluster.ts");
-      const { name: cluster, account } = given;
+      const { name: cluster, account, isDefaultLoadBalancer = true } = given;
       const client = await openCluster(given, context);
-      clusters.set(cluster, new ServedCluster({ ...shared, cluster, client, account }));
+      clusters.set(
+        cluster,
+        new ServedCluster({ ...shared, cluster, client, account, isDefaultLoadBalancer }),
+      );
     }
     return {
       value: new Map([...clusters].map(([name, { review }]) => [name, review])),

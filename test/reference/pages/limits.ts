@@ -78,6 +78,7 @@ const sections: readonly Section[] = [
       "traceLimits",
       "nodeReviewLimits",
       "passLimits",
+      "annotationLimits",
       "deletedNodeAliveMs",
     ],
   },

@@ -11,6 +11,7 @@ import { kernelEntries } from "../observed/kernel-entries.ts";
 import { attachEndpoint } from "./attach.ts";
 import { checkEndpoint } from "./check.ts";
 import { withdrawEndpoint } from "./detach.ts";
+import { putSetting } from "./settings.ts";
 import type { EndpointSpec } from "./spec.ts";
 
 const netns = "/run/netns/c1";
@@ -55,6 +56,16 @@ describe("attachEndpoint", () => {
         "route ::/0 via fe80::1 dev eth0 proto 3 scope global metric 1024",
       ]),
     );
+  });
+
+  test("brings the container's loopback up, with IPv6", async () => {
+    const { host, container } = setUp();
+    await container.apply([
+      { op: "link.change", link: "lo", change: { up: false } },
+      putSetting("lo", "ipv6/disable_ipv6", 1),
+    ]);
+    await attachEndpoint(host, spec);
+    expect(await container.link("lo")).toMatchObject({ up: true, settings: { "ipv6/disable_ipv6": 0 } });
   });
 
   test("repeats the host's side if another program has turned IPv6 off meanwhile", async () => {

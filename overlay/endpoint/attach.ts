@@ -156,13 +156,16 @@ function hostOperations(spec: EndpointSpec): KernelOperation[] {
   ];
 }
 
+/**
+ * Also prepares loopback, without which a container reaches neither localhost nor its own address. Nomad leaves it
+ * down, and Docker before 26 turns IPv6 off on it.
+ */
 function containerOperations(spec: EndpointSpec): KernelOperation[] {
   const { ifname: link, mtu } = spec;
-  const ipv6: KernelOperation[] = hasIpv6(spec.addresses)
-    ? [{ op: "sysctl.put", path: ["ipv6", "conf", link, "disable_ipv6"], value: "0" }]
-    : [];
+  const withIpv6 = hasIpv6(spec.addresses) ? ["lo", link] : [];
   return [
-    ...ipv6,
+    ...withIpv6.map((each) => putSetting(each, "ipv6/disable_ipv6", 0)),
+    { op: "link.change", link: "lo", change: { up: true } },
     ...announcedMac(link, families(spec)),
     { op: "link.change", link, change: { mtu, up: true } },
     ...containerEntries(spec).map((entry) => entryOperation("put", entry)),

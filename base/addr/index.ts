@@ -39,6 +39,7 @@ export {
   isIp,
   isLinkLocal,
   isLoopback,
+  joinHostPort,
   parseIp,
   parseIpv4,
   parseIpv6,

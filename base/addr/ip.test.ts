@@ -16,6 +16,7 @@ import {
   isIp,
   isLinkLocal,
   isLoopback,
+  joinHostPort,
   parseIp,
   parseIpv4,
   parseIpv6,
@@ -309,4 +310,9 @@ describe("parseZonedIp()", () => {
       expect(() => parseZonedIp(text), text).toThrow(expect.objectContaining({ code: "ADDR_INVALID_IP" }));
     }
   });
+});
+
+test("joinHostPort() puts only an IPv6 address in brackets", () => {
+  const joined = ["fd00::1", "10.0.0.1", "db"].map((host) => joinHostPort(host, 80));
+  expect(joined).toEqual(["[fd00::1]:80", "10.0.0.1:80", "db:80"]);
 });

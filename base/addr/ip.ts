@@ -193,3 +193,8 @@ function viewOf(bytes: Uint8Array): DataView {
 function quote(text: string): string {
   return JSON.stringify(text.length > 64 ? `${text.slice(0, 64)}…` : text);
 }
+
+/** Returns `HOST:PORT`, with an IPv6 address in brackets. The host may be a name. */
+export function joinHostPort(host: string, port: number): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}

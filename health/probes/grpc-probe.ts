@@ -1,5 +1,6 @@
 /** gRPC's health protocol (grpc.health.v1.Health/Check). grpc-js is loaded with the first run of such a check. */
 
+import { joinHostPort } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import type { CheckFields, ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
@@ -37,7 +38,7 @@ function readServiceTarget(fields: CheckFields): ProbeTarget & Pick<GrpcProbe, "
 }
 
 async function checkHealth(probe: GrpcProbe, { signal, timeoutMs }: ProbeContext): Promise<ProbeResult> {
-  const name = `gRPC check ${probe.host}:${probe.port}${probe.service && `/${probe.service}`}`;
+  const name = `gRPC check ${joinHostPort(probe.host, probe.port)}${probe.service && `/${probe.service}`}`;
   try {
     const { callHealth } = await import("./grpc-call.ts");
     const status = await callHealth(probe, probe.service, signal, timeoutMs);

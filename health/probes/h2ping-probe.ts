@@ -1,4 +1,5 @@
 /** Sends an HTTP/2 PING frame (RFC 9113 section 6.7), which every server must answer. Uses TLS unless disabled. */
+import { joinHostPort } from "../../base/addr/index.ts";
 import { withSession } from "./http2-session.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
 import { type ProbeTarget, type ProbeTls, readTarget, readTls, targetProblem, tlsOptions } from "./target.ts";
@@ -17,7 +18,7 @@ export const h2PingProbe: ProbeType<H2PingProbe> = {
 };
 
 function ping(probe: H2PingProbe, context: ProbeContext): Promise<ProbeResult> {
-  const name = `HTTP2 ping ${probe.host}:${probe.port}`;
+  const name = `HTTP2 ping ${joinHostPort(probe.host, probe.port)}`;
   return withSession(
     probe,
     name,

@@ -75,7 +75,10 @@ describe("UDP", () => {
       output: `UDP connect 127.0.0.1:${port}: Success`,
     });
     const six = { kind: "udp", port: await answering("udp6", "::1"), host: "::1" };
-    expect((await run(six)).status).toBe("passing");
+    expect(await run(six)).toMatchObject({
+      status: "passing",
+      output: `UDP connect [::1]:${six.port}: Success`,
+    });
   });
 
   test("is critical without a reply, as from a service that hangs, and on refusal", async () => {

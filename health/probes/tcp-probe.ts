@@ -2,6 +2,7 @@
  * Connects, performs a TLS handshake if configured, and disconnects. A refused connection is reported immediately, a
  * missing reply after the timeout.
  */
+import { joinHostPort } from "../../base/addr/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { errorText, openConnection } from "./connection.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
@@ -21,7 +22,7 @@ export const tcpProbe: ProbeType<TcpProbe> = {
 };
 
 async function connectTcp(probe: TcpProbe, context: ProbeContext): Promise<ProbeResult> {
-  const target = `TCP connect ${probe.host}:${probe.port}`;
+  const target = `TCP connect ${joinHostPort(probe.host, probe.port)}`;
   try {
     const socket = await openConnection(probe, context);
     socket.destroy();

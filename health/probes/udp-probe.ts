@@ -5,6 +5,7 @@
 
 import { createSocket, type Socket } from "node:dgram";
 import type { LookupAddress } from "node:dns";
+import { joinHostPort } from "../../base/addr/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { addressesOf, errorText } from "./connection.ts";
 import type { ProbeContext, ProbeResult, ProbeType, Timing } from "./probe.ts";
@@ -24,7 +25,7 @@ export const udpProbe: ProbeType<UdpProbe> = {
 };
 
 async function sendDatagram(probe: UdpProbe, { signal, timeoutMs }: ProbeContext): Promise<ProbeResult> {
-  const target = `UDP connect ${probe.host}:${probe.port}`;
+  const target = `UDP connect ${joinHostPort(probe.host, probe.port)}`;
   try {
     await answerOf(await addressesOf(probe.host, signal), probe.port, signal);
     return { status: "passing", output: `${target}: Success` };

@@ -2,6 +2,7 @@
  * The running servers, as Consul's routes show them. Every server accepts writes, but clients expect one leader, and
  * the same from each server: it is the one that has been listed longest.
  */
+import { joinHostPort } from "../../../base/addr/index.ts";
 import { consulServerPort } from "../../../registry/index.ts";
 import type { RegistryProgress } from "../../access/guarded-reads.ts";
 import type { SelfInfo } from "../../agent/agent-backend.ts";
@@ -20,7 +21,7 @@ export function serversOf(registry: RegistryProgress, self: SelfInfo): readonly 
   const servers = listed.length > 0 ? listed : [{ ...self, name: self.node, startedAtMs: 0 }];
   return servers.map((server, at) => ({
     ...server,
-    peerAddress: `${server.address.includes(":") ? `[${server.address}]` : server.address}:${consulServerPort}`,
+    peerAddress: joinHostPort(server.address, consulServerPort),
     isLeader: at === 0 && registry.contact().following,
   }));
 }

@@ -26,6 +26,20 @@ test("a service is found by its name without surrounding quotes and blanks", asy
   expect((await call(api, "GET /v1/agent/services")).text).toBe("{}");
 });
 
+test("tags are returned as they were sent, also repeated, empty and long ones, and listed once", async () => {
+  const api = await startApi();
+  const long = "x".repeat(2000);
+  const Tags = ["b", "", "b", long];
+  await call(api, register, { Name: "web", Tags });
+  expect(JSON.parse((await call(api, "GET /v1/agent/services")).text)).toMatchObject({ web: { Tags } });
+  await call(api, "PUT /v1/catalog/register", {
+    Node: "ext",
+    Address: "10.0.0.7",
+    Service: { Service: "db", Tags },
+  });
+  expect(JSON.parse((await call(api, "GET /v1/catalog/services")).text).db).toEqual(["", "b", long]);
+});
+
 test("the catalog cleans names of nodes and services, and also finds them by the original text", async () => {
   const api = await startApi();
   const body = { Node: " ext ", Address: "[fd00::7]", Service: { Service: '"db"' } };

@@ -44,7 +44,7 @@ export interface AgentLimits {
   readonly portsMax: number;
   /** Tags per service. */
   readonly tagsMax: number;
-  /** Tag. */
+  /** Tag; Traefik and Fabio read whole routing rules from tags. */
   readonly tagBytesMax: number;
   /** Metadata entries, and tagged addresses, per service. */
   readonly metaPairsMax: number;
@@ -80,7 +80,7 @@ export const defaultAgentLimits: AgentLimits = {
   idBytesMax: 512,
   portsMax: 64,
   tagsMax: 256,
-  tagBytesMax: 512,
+  tagBytesMax: 4096,
   metaPairsMax: 64,
   metaKeyBytesMax: 128,
   metaValueBytesMax: 512,

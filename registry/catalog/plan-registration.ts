@@ -66,7 +66,8 @@ export function planService(
     id,
     name,
     kind: definition.kind ?? "",
-    tags: [...new Set(tags)],
+    // With repetitions, as in Consul: Nomad registers again and again until it reads back what it sent.
+    tags,
     address,
     ...ports,
     meta,

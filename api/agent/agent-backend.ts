@@ -40,4 +40,6 @@ export interface SelfInfo {
   /** Whether the process runs a server, with or without an agent. */
   readonly server: boolean;
   readonly meta: Readonly<Record<string, string>>;
+  /** The DNS listener for the host. A server without an agent has none. */
+  readonly dns?: { readonly ip: string; readonly port: number };
 }

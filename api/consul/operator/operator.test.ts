@@ -76,6 +76,7 @@ describe("the servers and agents", () => {
   test("report Consul's version beside Heddle's, their host and their usage", async () => {
     const { get } = await fabric();
     expect(await get("agent/self")).toMatchObject({ Config: { Version: "1.22.0", HeddleVersion: "0" } });
+    expect(await get("agent/self")).toMatchObject({ DebugConfig: { ConnectEnabled: false, GRPCPort: -1 } });
     expect(await get("agent/version")).toMatchObject({ HumanVersion: "1.22.0", HeddleVersion: "0" });
     expect(await get("agent/host")).toMatchObject({
       Host: { os: "linux" },

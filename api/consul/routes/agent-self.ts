@@ -1,6 +1,7 @@
 /** `/`, `/v1/agent/self`, `version` and `host`: the process that responds, and its machine. */
 
 import { availableParallelism } from "node:os";
+import { joinHostPort } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { containerNameKind, type Datacenters, registryLimits } from "../../../registry/index.ts";
 import type { RegistryProgress } from "../../access/guarded-reads.ts";
@@ -49,6 +50,7 @@ export function selfRoutes(options: SelfParts): readonly Route[] {
         NodeName: self.node,
         SessionTTLMin: `${sessionTtlMinNs / 1e9}s`,
         EnableDebug: false,
+        ...listenersOf(self),
       },
       Coord: null,
       xDS: null,
@@ -79,6 +81,19 @@ export function selfRoutes(options: SelfParts): readonly Route[] {
     { path: "/v1/agent/self", methods: { GET: describe } },
     { path: "/v1/agent/version", methods: { GET: version } },
   ];
+}
+
+/** Nomad turns these into attributes of its node, and places no job with a Connect sidecar where gRPC is off. */
+function listenersOf({ dns }: SelfInfo) {
+  const off = -1;
+  const address = dns && joinHostPort(dns.ip, dns.port);
+  return {
+    ConnectEnabled: false,
+    GRPCPort: off,
+    GRPCTLSPort: off,
+    DNSPort: dns?.port ?? off,
+    DNSAddrs: address ? [`tcp://${address}`, `udp://${address}`] : [],
+  };
 }
 
 /** Returns the sections that `consul info` prints. All values are strings. */

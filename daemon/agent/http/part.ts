@@ -73,6 +73,7 @@ export const httpPart = agentPart({
         version,
         server: hasServer,
         meta: options.nodeMeta,
+        dns: options.dns,
       },
       clock,
       agent: seenByServer(registrations.backend, client, clock),

@@ -11,12 +11,18 @@ export const containerNameCharsMax = 317;
 /** Returns the name that the runtime's own commands show, else the short id. */
 export function containerName({ containerId, labels = {} }: Pick<AttachRequest, "containerId" | "labels">) {
   const { K8S_POD_NAME: pod, K8S_POD_NAMESPACE: namespace, K8S_POD_UID: uid } = labels;
-  const { NOMAD_JOB_ID: job, NOMAD_GROUP_NAME: group, NERDCTL_CNI_DHCP_HOSTNAME: hostname } = labels;
+  const { NERDCTL_CNI_DHCP_HOSTNAME: hostname } = labels;
   // podman 3 repeats the container's name as its namespace, and passes no UID.
   const isPod = pod && namespace && (namespace !== pod || uid !== undefined);
-  const ofNomad = job && group && `${job}.${group}.${containerId.slice(0, 8)}`;
-  const name = (isPod ? `${namespace}/${pod}` : pod) || ofNomad || hostname || shortId(containerId);
-  return name.slice(0, containerNameCharsMax);
+  // Nomad is first, because a job can add any other argument, and would choose its own name.
+  const name = allocationName(containerId, labels) || (isPod ? `${namespace}/${pod}` : pod) || hostname;
+  return (name || shortId(containerId)).slice(0, containerNameCharsMax);
+}
+
+/** Returns `NAMESPACE/JOB.GROUP.ID`, without the namespace `default`; undefined for other runtimes than Nomad. */
+function allocationName(id: string, labels: Readonly<Record<string, string>>): string | undefined {
+  const { NOMAD_NAMESPACE: namespace = "default", NOMAD_JOB_ID: job, NOMAD_GROUP_NAME: group } = labels;
+  return job && group && `${namespace === "default" ? "" : `${namespace}/`}${job}.${group}.${id.slice(0, 8)}`;
 }
 
 /** Shortens a generated id as Docker does, without containerd's namespace. An id that a person chose stays. */

@@ -20,6 +20,12 @@ it.each([
   ["podman 4", id, { K8S_POD_NAME: "web" }, "web"],
   ["nerdctl", `default-${id}`, { NERDCTL_CNI_DHCP_HOSTNAME: "db" }, "db"],
   ["Nomad", "5456bd7a-9fc0", { NOMAD_JOB_ID: "shop", NOMAD_GROUP_NAME: "api" }, "shop.api.5456bd7a"],
+  [
+    "a job in a namespace that claims to be a pod",
+    "5456bd7a-9fc0",
+    { NOMAD_NAMESPACE: "eu", NOMAD_JOB_ID: "shop", NOMAD_GROUP_NAME: "api", K8S_POD_NAME: "db" },
+    "eu/shop.api.5456bd7a",
+  ],
   ["containerd without arguments", `default-${id}`, { K8S_POD_NAME: "" }, "3f2a90c1d2e4"],
   ["an id that a person chose", "default-my-long-container", {}, "default-my-long-container"],
 ])("containerName() names %s", (_, containerId, labels, name) => {

@@ -6,7 +6,7 @@ export class PingStream {
   readonly name: string;
   readonly #ping: Background;
 
-  constructor(name: string, from: Container, address: string) {
+  constructor(name: string, from: Pick<Container, "start">, address: string) {
     this.name = name;
     this.#ping = from.start(["ping", "-n", "-i", "0.05", address]);
   }
@@ -28,5 +28,9 @@ export class PingStream {
   async flows(): Promise<void> {
     const { length } = this.replies;
     await waitFor(`replies in ${this.name}`, () => this.replies.length >= length + 10);
+  }
+
+  stop(): Promise<void> {
+    return this.#ping.killHard();
   }
 }

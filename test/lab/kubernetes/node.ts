@@ -5,9 +5,9 @@
  * One shell is its first process, so killing that shell ends all services and pods at once. The machine's settings under
  * /proc/sys are read-only.
  */
-import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Background, type Finished, run, runAsync, waitFor } from "../command.ts";
+import { type Background, type Finished, run, runAsync, tryRun, waitFor } from "../command.ts";
 import { inControlGroup, mountHierarchies, removalOfGroup } from "../control-groups.ts";
 import type { Host } from "../host.ts";
 import { programs } from "../programs.ts";
@@ -64,6 +64,18 @@ export class KubernetesNode {
       "--uts",
       `--pid=/proc/${pid}/ns/pid_for_children`,
     ];
+  }
+
+  /** Returns the path of the network namespace that has the address, as the test sees it. */
+  namespaceOf(address: string): string {
+    const folder = `/proc/${this.#first?.pid}/root/run/netns`;
+    const hasAddress = (path: string) =>
+      tryRun(["nsenter", `--net=${path}`, "ip", "-o", "address", "show", "to", address]).stdout !== "";
+    const path = readdirSync(folder)
+      .map((name) => join(folder, name))
+      .find(hasAddress);
+    if (!path) throw new Error(`no pod on ${this.name} has the address ${address}`);
+    return path;
   }
 
   run(command: readonly string[]): string {

@@ -1,0 +1,369 @@
+/**
+ * The life of one Kubernetes cluster with Heddle as its pod network, from the manifest to its removal. Each test builds on
+ * the ones before it. Heddle has only the permissions that the manifest gives it.
+ *
+ *     client ── router ─┬─ node1 (control plane, Heddle's server), node2
+ *                       └─ a Docker host on another segment
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { BgpRouter } from "../lab/bgp-router.ts";
+import { ready, run, tryRun, waitFor } from "../lab/command.ts";
+import { Engine, image } from "../lab/engine.ts";
+import type { Host } from "../lab/host.ts";
+import { Cluster, podRanges } from "../lab/kubernetes/cluster.ts";
+import { heddleImage } from "../lab/kubernetes/images.ts";
+import type { KubernetesNode } from "../lab/kubernetes/node.ts";
+import { isReady, Pod, type PodObject, podStartMaxMs } from "../lab/kubernetes/pod.ts";
+import { Lab } from "../lab/lab.ts";
+import { PingStream } from "../lab/ping-stream.ts";
+import { programs } from "../lab/programs.ts";
+import { projectRoot } from "../rules/source-files.ts";
+
+const examples = join(projectRoot, "examples/kubernetes");
+const corefile = "consul:53 heddle:53 {\n    errors\n    forward . 169.254.1.1\n}\n";
+/** The first is in the nodes' subnet, so ARP announces it. BGP announces the second. */
+const publicAddresses = { arp: "10.77.1.200", bgp: "198.51.100.1" };
+
+let lab: Lab;
+let cluster: Cluster;
+let node1: KubernetesNode;
+let node2: KubernetesNode;
+let outsider: Host;
+let engine: Engine | undefined;
+/** Five behind the Service `web`: the even ones on node1, the odd ones on node2. */
+let webs: readonly [Pod, Pod, ...Pod[]];
+/** Both are on node1. */
+let client: Pod;
+let published: Pod;
+const pods: Pod[] = [];
+
+beforeAll(async () => {
+  lab = new Lab();
+  cluster = await Cluster.start(lab, { corefile });
+  node1 = cluster.node("node1");
+  node2 = cluster.node("node2");
+  outsider = lab.addOutsider("client", "203.0.113.0/24");
+});
+
+afterEach(({ task }) => {
+  if (task.result?.state !== "fail") return;
+  const commands = [
+    "get pods --all-namespaces --output=wide",
+    "get events --all-namespaces --field-selector=type=Warning",
+    "-n kube-system logs --selector=app.kubernetes.io/name=heddle --all-containers --prefix --tail=20",
+  ];
+  for (const command of commands) process.stderr.write(cluster.api.tryKubectl(...command.split(" ")).stdout);
+});
+
+afterAll(async () => {
+  engine?.tryDocker("rm", "-f", "billing", "intruder");
+  await engine?.stop();
+  await cluster?.dispose();
+  await lab?.dispose();
+});
+
+type Client = { readonly enter: readonly string[] };
+
+const eventually = <T>(what: string, probe: () => T | undefined) => waitFor(what, probe, podStartMaxMs);
+const inUrl = (address: string) => (address.includes(":") ? `[${address}]` : address);
+const whoUrl = (address: string, port = 80) => `http://${inUrl(address)}:${port}/cgi-bin/who`;
+
+/** Opens `count` connections. Returns the pod that answered each, and the client's address as that pod saw it. */
+function ask(from: Client, url: string, count = 1, seconds = 20): { pod: string; peer: string }[] {
+  const curl = ["curl", "-fsSg", "--fail-early", "--noproxy", "*", "--max-time", `${seconds}`];
+  const lines = run([...from.enter, ...curl, ...Array<string>(count).fill(url)]);
+  return [...lines.matchAll(/^(\S+) \[?(?:::ffff:)?([^\]\s]+)/gm)].map(([, pod = "", peer = ""]) => ({ pod, peer }));
+}
+
+/** Waits until `count` connections in a row are answered. */
+function reach(from: Client, url: string, count = 1) {
+  return eventually(`an answer from ${url}`, () => ask(from, url, count, 2));
+}
+
+/** Waits until a connection times out, as a policy makes it. */
+async function isShutOut(from: Client, url: string): Promise<void> {
+  const curl = ["curl", "-sg", "--noproxy", "*", "--connect-timeout", "1", url];
+  await eventually(`${url} to be closed`, () => tryRun([...from.enter, ...curl]).status === 28);
+}
+
+function addPod(name: string, node: string, labels: Record<string, string>, hostPort?: number): Pod {
+  const pod = new Pod(cluster, name, { node, labels, ...(hostPort && { hostPort }) });
+  pods.push(pod);
+  return pod;
+}
+
+function addService(name: string, selector: object, spec: object = {}, labels: object = {}): void {
+  const ports = [{ name: "http", port: 80 }];
+  const service = { metadata: { name, labels }, spec: { selector, ports, ...spec } };
+  cluster.api.request("POST", "/api/v1/namespaces/default/services", service);
+}
+
+function addressesOf(service: string): string[] {
+  const path = `/api/v1/namespaces/default/services/${service}`;
+  return cluster.api.request<{ spec: { clusterIPs: string[] } }>("GET", path).spec.clusterIPs;
+}
+
+const serviceUrl = (service: string) => whoUrl(addressesOf(service)[0] ?? "");
+
+function heddlePods(): PodObject[] {
+  const path = "/api/v1/namespaces/kube-system/pods?labelSelector=app.kubernetes.io/name=heddle";
+  return cluster.api.request<{ items: PodObject[] }>("GET", path).items;
+}
+
+function heddle(...args: readonly string[]): string {
+  return cluster.api.kubectl("-n", "kube-system", "exec", "heddle-server-0", "--", "heddle", ...args);
+}
+
+/** `heddle status --fabric` fails unless all is well. */
+async function fabricIsWell(): Promise<void> {
+  await eventually("Heddle's pods to be ready", () => heddlePods().filter(isReady).length === 3);
+  await eventually("a healthy fabric", () => heddle("status", "--fabric"));
+}
+
+async function allPodsTalk(): Promise<void> {
+  for (const pod of pods) await pod.ready();
+  const addresses = pods.flatMap((pod) => pod.addresses);
+  expect(new Set(addresses).size, addresses.join(" ")).toBe(addresses.length);
+  for (const from of [client, webs[1]])
+    for (const to of webs) expect(await reach(from, whoUrl(to.address))).toEqual([{ pod: to.name, peer: from.address }]);
+  await reach(client, serviceUrl("web"), 10);
+}
+
+describe("the manifest on an empty cluster", () => {
+  test("makes the nodes ready and starts pods, and none of Heddle's containers restarts", async () => {
+    cluster.api.apply(readFileSync(join(examples, "heddle.yaml"), "utf8"));
+    await fabricIsWell();
+    const web = (index: number) => addPod(`web-${index}`, `node${1 + (index % 2)}`, { app: "web", index: `${index}` });
+    webs = [web(0), web(1), web(2), web(3), web(4)];
+    client = addPod("client", "node1", { app: "client" });
+    published = addPod("published", "node1", { app: "published" }, 8088);
+    const nodePort = (port: number) => ({ type: "NodePort", ports: [{ port: 80, nodePort: port }] });
+    addService("web", { app: "web" }, nodePort(30080));
+    addService("web-local", { app: "web" }, { ...nodePort(30081), externalTrafficPolicy: "Local" });
+    addService("web-headless", { app: "web" }, { clusterIP: "None" });
+    addService("web-1", { index: "1" });
+    await allPodsTalk();
+    cluster.api.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=50s");
+    const containers = heddlePods().flatMap(({ status }) => status.containerStatuses ?? []);
+    expect(containers.map(({ restartCount }) => restartCount)).toEqual([0, 0, 0]);
+  });
+
+  test("each node reaches each pod, the Service and its own NodePort", async () => {
+    for (const node of cluster.nodes) {
+      for (const web of webs) expect(await reach(node, whoUrl(web.address))).toMatchObject([{ pod: web.name }]);
+      expect(await reach(node, serviceUrl("web"), 10)).toHaveLength(10);
+      expect(await reach(node, whoUrl(node.address, 30080), 10)).toHaveLength(10);
+    }
+  });
+
+  test("a Service reaches all of its pods, and they see the calling pod's address", async () => {
+    const seen = new Set<string>();
+    await eventually("an answer from each pod", () => {
+      for (const { pod, peer } of ask(client, serviceUrl("web"), 10)) seen.add(`${pod} ${peer}`);
+      return seen.size >= webs.length;
+    });
+    expect([...seen].toSorted()).toEqual(webs.map(({ name }) => `${name} ${client.address}`));
+  });
+
+  test("a pod reaches itself by its Service", async () => {
+    expect(await reach(webs[1], serviceUrl("web-1"))).toMatchObject([{ pod: "web-1" }]);
+  });
+
+  test("pods and outside clients reach the NodePort of each node", async () => {
+    for (const { address } of cluster.nodes)
+      for (const from of [client, outsider]) expect(await reach(from, whoUrl(address, 30080), 10)).toHaveLength(10);
+  });
+
+  test("externalTrafficPolicy: Local stays on the node and keeps the client's address", async () => {
+    for (const node of cluster.nodes) {
+      const local = webs.filter((web) => web.node === node).map(({ name }) => ({ pod: name, peer: outsider.address }));
+      const answers = await reach(outsider, whoUrl(node.address, 30081), 10);
+      expect(answers).toHaveLength(10);
+      expect(local).toEqual(expect.arrayContaining(answers));
+    }
+  });
+
+  test("a hostPort answers outside clients, pods of both nodes, and its node on loopback", async () => {
+    for (const from of [outsider, client, webs[1]])
+      expect(await reach(from, whoUrl(node1.address, 8088))).toMatchObject([{ pod: published.name }]);
+    expect(await reach(node1, whoUrl("127.0.0.1", 8088))).toMatchObject([{ pod: published.name }]);
+  });
+
+  test("a pod reaches the API server by its Service, and a host outside", async () => {
+    const authority = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
+    const version = () => webs[1].exec("curl", "-fsS", "-m5", "--cacert", authority, "https://10.96.0.1/version");
+    expect(await eventually("the API server", version)).toContain("gitVersion");
+    expect(client.exec("ping", "-c1", "-W20", outsider.address)).toContain("1 packets received");
+  });
+
+  test("a pod resolves Services of its own and of another namespace, and a headless one", async () => {
+    expect(await eventually("a name", () => client.exec("curl", "-fsS", "-m5", "http://web/"))).toBe("ok\n");
+    const resolve = (name: string) => client.exec("nslookup", "-type=a", `${name}.svc.cluster.local`);
+    await expect.poll(() => resolve("kube-dns.kube-system")).toContain("Address: 10.96.0.10\n");
+    for (const { address } of webs)
+      await expect.poll(() => resolve("web-headless.default")).toContain(`Address: ${address}\n`);
+  });
+
+  test("kubectl reads the log of a pod", () => {
+    expect(cluster.api.kubectl("-n", "kube-system", "logs", "deployment/coredns")).toContain("CoreDNS");
+  });
+});
+
+describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBalancers", () => {
+  test("replaces the server and each agent, and loses no packet and no request", async () => {
+    for (const node of cluster.nodes)
+      node.run(["ctr", "--namespace=k8s.io", "images", "tag", heddleImage, "docker.io/library/heddle:next"]);
+    const ranges = Object.values(publicAddresses).map((address) => `${address}/32`);
+    const values = ["image.tag=next", `pods.pools={${podRanges}}`, `loadBalancer.ranges={${ranges}}`];
+    const chart = ["heddle", join(examples, "chart"), "--namespace=kube-system", "--no-hooks"];
+    const manifest = run([programs("helm").helm, "template", ...chart, ...values.map((each) => `--set=${each}`)]);
+
+    const pings = new PingStream("client to web-1", client, webs[1].address);
+    const report = ["--output", "/dev/null", "--write-out", "%{stderr}%{http_code} %{errormsg}\\n"];
+    const url = `http://${addressesOf("web")[0]}/?[1-100000]`;
+    const requests = client.start(["curl", "-s", "--noproxy", "*", "--rate", "10/s", ...report, url]);
+    await pings.flows();
+    cluster.api.apply(manifest);
+    const isNew = (pod: PodObject) => isReady(pod) && pod.spec.containers[0]?.image === "heddle:next";
+    await eventually("three pods of the new image", () => heddlePods().filter(isNew).length === 3);
+    await fabricIsWell();
+    await pings.flows();
+    await requests.killHard();
+    await pings.stop();
+
+    expect(pings.lost).toBe(0);
+    expect(new Set(requests.stderr.split("\n").slice(0, -1))).toEqual(new Set(["200 "]));
+  });
+});
+
+describe("policies and names", () => {
+  let db: Pod;
+  let friend: Pod;
+
+  test("new pods have both address families, also behind a Service", async () => {
+    db = addPod("db", "node2", { app: "db" });
+    friend = addPod("friend", "node1", { role: "friend" });
+    addService("db", { app: "db" }, { ipFamilyPolicy: "RequireDualStack" }, { "heddle.io/sync": "true" });
+    for (const pod of [db, friend]) await pod.ready();
+    expect(friend.addresses).toHaveLength(2);
+    for (const addresses of [db.addresses, addressesOf("db")])
+      for (const [family, peer] of friend.addresses.entries())
+        expect(await reach(friend, whoUrl(addresses[family] ?? ""))).toEqual([{ pod: "db", peer }]);
+  });
+
+  test("a NetworkPolicy admits by label and named port, in both families, and follows the label", async () => {
+    const containers = {
+      namespaceSelector: { matchLabels: { "heddle.io/network": "shop" } },
+      podSelector: { matchLabels: { role: "billing" } },
+    };
+    const from = [{ podSelector: { matchLabels: { role: "friend" } } }, containers];
+    cluster.api.request("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
+      metadata: { name: "db" },
+      spec: { podSelector: { matchLabels: { app: "db" } }, ingress: [{ from, ports: [{ port: "http" }] }] },
+    });
+    const urls = [...db.addresses, ...addressesOf("db")].map((address) => whoUrl(address));
+    for (const other of [client, webs[1]]) await isShutOut(other, whoUrl(db.address));
+    for (const url of urls) await reach(friend, url);
+    friend.label({ role: null });
+    for (const url of urls) await isShutOut(friend, url);
+    friend.label({ role: "friend" });
+    for (const url of urls) await reach(friend, url);
+  });
+
+  test("the policy admits one Docker container outside of the cluster, which finds the pod by its service name", async () => {
+    const host = lab.addHost("docker", 2);
+    const docker = new Engine(host);
+    engine = docker;
+    const { token } = JSON.parse(heddle("token", "create", "--json")) as { token: string };
+    const fabric = ["--node", host.name, "--server", `${node1.address}:8502`, "--join-token", token];
+    const places = ["--data-dir", host.dataDir, "--docker", docker.socketPath, "--docker-plugin-dir", docker.pluginDir];
+    await ready(host.start(host.heddle("agent", ...fabric, ...places, "--json")));
+    await docker.start();
+    docker.loadImage();
+    heddle("network", "create", "shop", "--pool", "10.90.0.0/16", "--policy", "open");
+    const drivers = ["-d", "heddle", "--ipam-driver", "heddle", "-o", "heddle.network=shop"];
+    docker.docker("network", "create", ...drivers, "--subnet", "10.90.0.0/16", "shop");
+    for (const name of ["billing", "intruder"]) {
+      const labels = ["-l", `role=${name}`, "-l", `heddle.service=${name}`, "--expose", "80"];
+      const serve = ["/bin/sh", "-c", `echo ${name} > /index.html; exec httpd -f -p 80 -h /`];
+      docker.docker("run", "-d", "--name", name, "--network", "shop", "--dns", "169.254.1.1", ...labels, image, ...serve);
+    }
+    const request = (name: string, to: string) => {
+      const script = `printf 'GET /cgi-bin/who HTTP/1.0\\r\\n\\r\\n' | /bin/busybox nc -w 2 ${to} 80`;
+      return docker.tryDocker("exec", name, "/bin/sh", "-c", script).stdout;
+    };
+    const lookup = () => docker.tryDocker("exec", "billing", "nslookup", "-type=a", "db-default.service.consul").stdout;
+    await expect.poll(lookup).toContain(`Address: ${db.address}\n`);
+    await expect.poll(() => request("billing", db.address)).toMatch(/^db .*10\.90\./m);
+    await expect.poll(() => request("intruder", webs[1].address)).toMatch(/^web-1 /m);
+    expect(request("intruder", db.address)).toBe("");
+  });
+
+  test("a pod reaches a Docker container by its name in Heddle's DNS", async () => {
+    const request = () => client.exec("curl", "-fsS", "-m5", "http://billing.service.consul/");
+    expect(await eventually("an answer from the container", request)).toBe("billing\n");
+  });
+
+  test("the fabric is healthy with all of them", fabricIsWell);
+});
+
+describe("failures of nodes", () => {
+  /** Returns the node that answers at a public address. The pod must see the client's address. */
+  async function nodeBehind(address: string): Promise<KubernetesNode | undefined> {
+    const [answer] = await reach(outsider, whoUrl(address));
+    expect(answer?.peer).toBe(outsider.address);
+    return webs.find(({ name }) => name === answer?.pod)?.node;
+  }
+
+  test("LoadBalancers get their addresses, and a client behind the router reaches them", async () => {
+    const session = `protocol bgp { local as 65000; neighbor range 10.77.1.0/24 as 64512; dynamic name "node";
+      ipv4 { import all; export none; }; }`;
+    await BgpRouter.start(lab.router, { as: 65_000, statements: [session] });
+    const nodes = cluster.nodes.map(({ name }) => name);
+    heddle("bgp", "peer", "add", "router", "--address", lab.router.address, "--as", "65000", "--node", ...nodes);
+    for (const [name, loadBalancerIP] of Object.entries(publicAddresses)) {
+      addService(name, { app: "web" }, { type: "LoadBalancer", externalTrafficPolicy: "Local", loadBalancerIP });
+      const status = () => cluster.api.request("GET", `/api/v1/namespaces/default/services/${name}`);
+      await expect.poll(status).toMatchObject({ status: { loadBalancer: { ingress: [{ ip: loadBalancerIP }] } } });
+      expect(await nodeBehind(loadBalancerIP)).toBeDefined();
+    }
+  });
+
+  // With node1, the API server and Heddle's only server are lost too.
+  test.each(["node2", "node1"])(
+    "after a power cut of %s the other node serves the LoadBalancers, and all returns after the boot",
+    async (name) => {
+      const node = cluster.node(name);
+      const [from, to] = webs.filter((web) => web.node !== node) as [Pod, Pod];
+      const local = new PingStream(`${from.name} to ${to.name}`, from, to.address);
+      const outward = new PingStream(`${from.name} to the client`, from, outsider.address);
+      for (const pings of [local, outward]) await pings.flows();
+
+      await cluster.cutPower(node);
+      for (const address of Object.values(publicAddresses)) expect(await nodeBehind(address)).toBe(from.node);
+      await cluster.boot(node);
+      await allPodsTalk();
+      await fabricIsWell();
+
+      for (const pings of [local, outward]) {
+        await pings.flows();
+        await pings.stop();
+        expect(pings.lost, pings.name).toBe(0);
+      }
+      const db = pods.find((pod) => pod.name === "db") as Pod;
+      await reach(pods.find((pod) => pod.name === "friend") as Pod, whoUrl(db.address));
+      await isShutOut(client, whoUrl(db.address));
+    },
+  );
+
+  test("a node that is set up again under its old name joins without a person", async () => {
+    await cluster.cutPower(node2);
+    node2.wipe();
+    await cluster.boot(node2);
+    node2.run(["ctr", "--namespace=k8s.io", "images", "tag", heddleImage, "docker.io/library/heddle:next"]);
+    await allPodsTalk();
+    await fabricIsWell();
+  });
+});

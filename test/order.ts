@@ -23,6 +23,7 @@ export const longest = {
   ],
   long: [
     "test/long/status-faults.test.ts",
+    "test/long/kubernetes.test.ts",
     "test/long/releases.test.ts",
     "test/chaos/simulation/simulation.test.ts",
     "test/long/boot.test.ts",

@@ -38,6 +38,7 @@ let webs: readonly [Pod, Pod, ...Pod[]];
 let client: Pod;
 let published: Pod;
 const pods: Pod[] = [];
+let statesBefore: string[][];
 
 beforeAll(async () => {
   lab = new Lab();
@@ -45,6 +46,7 @@ beforeAll(async () => {
   node1 = cluster.node("node1");
   node2 = cluster.node("node2");
   outsider = lab.addOutsider("client", "203.0.113.0/24");
+  statesBefore = cluster.nodes.map(stateOf);
 });
 
 afterEach(({ task }) => {
@@ -74,7 +76,10 @@ const whoUrl = (address: string, port = 80) => `http://${inUrl(address)}:${port}
 function ask(from: Client, url: string, count = 1, seconds = 20): { pod: string; peer: string }[] {
   const curl = ["curl", "-fsSg", "--fail-early", "--noproxy", "*", "--max-time", `${seconds}`];
   const lines = run([...from.enter, ...curl, ...Array<string>(count).fill(url)]);
-  return [...lines.matchAll(/^(\S+) \[?(?:::ffff:)?([^\]\s]+)/gm)].map(([, pod = "", peer = ""]) => ({ pod, peer }));
+  return [...lines.matchAll(/^(\S+) \[?(?:::ffff:)?([^\]\s]+)/gm)].map(([, pod = "", peer = ""]) => ({
+    pod,
+    peer,
+  }));
 }
 
 /** Waits until `count` connections in a row are answered. */
@@ -122,12 +127,24 @@ async function fabricIsWell(): Promise<void> {
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
 }
 
+/** Lists what a pod network may leave on a node. Link-local addresses change with each boot. */
+function stateOf(node: KubernetesNode): string[] {
+  const script = `
+    ls /sys/class/net
+    for family in -4 -6; do ip $family route show table all; ip $family rule; done | grep -v '^local fe80:\\|^anycast '
+    ip neighbour show nud permanent; ip neighbour show proxy
+    { nft list ruleset; iptables-save; ip6tables-save; } | grep -i heddle
+    find /etc/cni /opt/cni /run/heddle /var/lib/heddle* ! -type d || true`;
+  return node.run(["sh", "-c", script]).split("\n").toSorted();
+}
+
 async function allPodsTalk(): Promise<void> {
   for (const pod of pods) await pod.ready();
   const addresses = pods.flatMap((pod) => pod.addresses);
   expect(new Set(addresses).size, addresses.join(" ")).toBe(addresses.length);
   for (const from of [client, webs[1]])
-    for (const to of webs) expect(await reach(from, whoUrl(to.address))).toEqual([{ pod: to.name, peer: from.address }]);
+    for (const to of webs)
+      expect(await reach(from, whoUrl(to.address))).toEqual([{ pod: to.name, peer: from.address }]);
   await reach(client, serviceUrl("web"), 10);
 }
 
@@ -135,7 +152,8 @@ describe("the manifest on an empty cluster", () => {
   test("makes the nodes ready and starts pods, and none of Heddle's containers restarts", async () => {
     cluster.api.apply(readFileSync(join(examples, "heddle.yaml"), "utf8"));
     await fabricIsWell();
-    const web = (index: number) => addPod(`web-${index}`, `node${1 + (index % 2)}`, { app: "web", index: `${index}` });
+    const web = (index: number) =>
+      addPod(`web-${index}`, `node${1 + (index % 2)}`, { app: "web", index: `${index}` });
     webs = [web(0), web(1), web(2), web(3), web(4)];
     client = addPod("client", "node1", { app: "client" });
     published = addPod("published", "node1", { app: "published" }, 8088);
@@ -152,7 +170,8 @@ describe("the manifest on an empty cluster", () => {
 
   test("each node reaches each pod, the Service and its own NodePort", async () => {
     for (const node of cluster.nodes) {
-      for (const web of webs) expect(await reach(node, whoUrl(web.address))).toMatchObject([{ pod: web.name }]);
+      for (const web of webs)
+        expect(await reach(node, whoUrl(web.address))).toMatchObject([{ pod: web.name }]);
       expect(await reach(node, serviceUrl("web"), 10)).toHaveLength(10);
       expect(await reach(node, whoUrl(node.address, 30080), 10)).toHaveLength(10);
     }
@@ -173,12 +192,15 @@ describe("the manifest on an empty cluster", () => {
 
   test("pods and outside clients reach the NodePort of each node", async () => {
     for (const { address } of cluster.nodes)
-      for (const from of [client, outsider]) expect(await reach(from, whoUrl(address, 30080), 10)).toHaveLength(10);
+      for (const from of [client, outsider])
+        expect(await reach(from, whoUrl(address, 30080), 10)).toHaveLength(10);
   });
 
   test("externalTrafficPolicy: Local stays on the node and keeps the client's address", async () => {
     for (const node of cluster.nodes) {
-      const local = webs.filter((web) => web.node === node).map(({ name }) => ({ pod: name, peer: outsider.address }));
+      const local = webs
+        .filter((web) => web.node === node)
+        .map(({ name }) => ({ pod: name, peer: outsider.address }));
       const answers = await reach(outsider, whoUrl(node.address, 30081), 10);
       expect(answers).toHaveLength(10);
       expect(local).toEqual(expect.arrayContaining(answers));
@@ -193,7 +215,8 @@ describe("the manifest on an empty cluster", () => {
 
   test("a pod reaches the API server by its Service, and a host outside", async () => {
     const authority = "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt";
-    const version = () => webs[1].exec("curl", "-fsS", "-m5", "--cacert", authority, "https://10.96.0.1/version");
+    const version = () =>
+      webs[1].exec("curl", "-fsS", "-m5", "--cacert", authority, "https://10.96.0.1/version");
     expect(await eventually("the API server", version)).toContain("gitVersion");
     expect(client.exec("ping", "-c1", "-W20", outsider.address)).toContain("1 packets received");
   });
@@ -218,7 +241,12 @@ describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBala
     const ranges = Object.values(publicAddresses).map((address) => `${address}/32`);
     const values = ["image.tag=next", `pods.pools={${podRanges}}`, `loadBalancer.ranges={${ranges}}`];
     const chart = ["heddle", join(examples, "chart"), "--namespace=kube-system", "--no-hooks"];
-    const manifest = run([programs("helm").helm, "template", ...chart, ...values.map((each) => `--set=${each}`)]);
+    const manifest = run([
+      programs("helm").helm,
+      "template",
+      ...chart,
+      ...values.map((each) => `--set=${each}`),
+    ]);
 
     const pings = new PingStream("client to web-1", client, webs[1].address);
     const report = ["--output", "/dev/null", "--write-out", "%{stderr}%{http_code} %{errormsg}\\n"];
@@ -278,7 +306,14 @@ describe("policies and names", () => {
     engine = docker;
     const { token } = JSON.parse(heddle("token", "create", "--json")) as { token: string };
     const fabric = ["--node", host.name, "--server", `${node1.address}:8502`, "--join-token", token];
-    const places = ["--data-dir", host.dataDir, "--docker", docker.socketPath, "--docker-plugin-dir", docker.pluginDir];
+    const places = [
+      "--data-dir",
+      host.dataDir,
+      "--docker",
+      docker.socketPath,
+      "--docker-plugin-dir",
+      docker.pluginDir,
+    ];
     await ready(host.start(host.heddle("agent", ...fabric, ...places, "--json")));
     await docker.start();
     docker.loadImage();
@@ -288,13 +323,26 @@ describe("policies and names", () => {
     for (const name of ["billing", "intruder"]) {
       const labels = ["-l", `role=${name}`, "-l", `heddle.service=${name}`, "--expose", "80"];
       const serve = ["/bin/sh", "-c", `echo ${name} > /index.html; exec httpd -f -p 80 -h /`];
-      docker.docker("run", "-d", "--name", name, "--network", "shop", "--dns", "169.254.1.1", ...labels, image, ...serve);
+      docker.docker(
+        "run",
+        "-d",
+        "--name",
+        name,
+        "--network",
+        "shop",
+        "--dns",
+        "169.254.1.1",
+        ...labels,
+        image,
+        ...serve,
+      );
     }
     const request = (name: string, to: string) => {
       const script = `printf 'GET /cgi-bin/who HTTP/1.0\\r\\n\\r\\n' | /bin/busybox nc -w 2 ${to} 80`;
       return docker.tryDocker("exec", name, "/bin/sh", "-c", script).stdout;
     };
-    const lookup = () => docker.tryDocker("exec", "billing", "nslookup", "-type=a", "db-default.service.consul").stdout;
+    const lookup = () =>
+      docker.tryDocker("exec", "billing", "nslookup", "-type=a", "db-default.service.consul").stdout;
     await expect.poll(lookup).toContain(`Address: ${db.address}\n`);
     await expect.poll(() => request("billing", db.address)).toMatch(/^db .*10\.90\./m);
     await expect.poll(() => request("intruder", webs[1].address)).toMatch(/^web-1 /m);
@@ -322,11 +370,28 @@ describe("failures of nodes", () => {
       ipv4 { import all; export none; }; }`;
     await BgpRouter.start(lab.router, { as: 65_000, statements: [session] });
     const nodes = cluster.nodes.map(({ name }) => name);
-    heddle("bgp", "peer", "add", "router", "--address", lab.router.address, "--as", "65000", "--node", ...nodes);
+    heddle(
+      "bgp",
+      "peer",
+      "add",
+      "router",
+      "--address",
+      lab.router.address,
+      "--as",
+      "65000",
+      "--node",
+      ...nodes,
+    );
     for (const [name, loadBalancerIP] of Object.entries(publicAddresses)) {
-      addService(name, { app: "web" }, { type: "LoadBalancer", externalTrafficPolicy: "Local", loadBalancerIP });
+      addService(
+        name,
+        { app: "web" },
+        { type: "LoadBalancer", externalTrafficPolicy: "Local", loadBalancerIP },
+      );
       const status = () => cluster.api.request("GET", `/api/v1/namespaces/default/services/${name}`);
-      await expect.poll(status).toMatchObject({ status: { loadBalancer: { ingress: [{ ip: loadBalancerIP }] } } });
+      await expect
+        .poll(status)
+        .toMatchObject({ status: { loadBalancer: { ingress: [{ ip: loadBalancerIP }] } } });
       expect(await nodeBehind(loadBalancerIP)).toBeDefined();
     }
   });
@@ -365,5 +430,21 @@ describe("failures of nodes", () => {
     node2.run(["ctr", "--namespace=k8s.io", "images", "tag", heddleImage, "docker.io/library/heddle:next"]);
     await allPodsTalk();
     await fabricIsWell();
+  });
+});
+
+describe("the removal", () => {
+  test("leaves no link, route, rule or file of Heddle on the nodes", async () => {
+    const removal = join(examples, "removal/heddle-removal.yaml");
+    const steps = [
+      ["delete", "-f", join(examples, "heddle.yaml")],
+      ["apply", "-f", removal],
+      ["-n", "kube-system", "wait", "job/heddle-removal", "--for=condition=complete", "--timeout=4m"],
+      ["delete", "-f", removal],
+    ];
+    for (const step of steps)
+      expect(await cluster.api.kubectlAsync(step, { timeoutMs: podStartMaxMs })).toMatchObject({ status: 0 });
+    await expect.poll(heddlePods).toEqual([]);
+    await expect.poll(() => cluster.nodes.map(stateOf)).toEqual(statesBefore);
   });
 });

@@ -5,7 +5,15 @@
  * One shell is its first process, so killing that shell ends all services and pods at once. The machine's settings under
  * /proc/sys are read-only.
  */
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { type Background, type Finished, run, runAsync, tryRun, waitFor } from "../command.ts";
 import { inControlGroup, mountHierarchies, removalOfGroup } from "../control-groups.ts";

@@ -9,13 +9,15 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { BgpRouter } from "../lab/bgp-router.ts";
-import { ready, run, tryRun, waitFor } from "../lab/command.ts";
+import { ready, run, tryRun } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
 import { Cluster, podRanges } from "../lab/kubernetes/cluster.ts";
+import { dnsAddress } from "../lab/kubernetes/coredns.ts";
+import { eventually, settleMaxMs } from "../lab/kubernetes/eventually.ts";
 import { heddleImage } from "../lab/kubernetes/images.ts";
 import type { KubernetesNode } from "../lab/kubernetes/node.ts";
-import { isReady, Pod, type PodObject, podStartMaxMs } from "../lab/kubernetes/pod.ts";
+import { isReady, Pod, type PodObject } from "../lab/kubernetes/pod.ts";
 import { Lab } from "../lab/lab.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { programs } from "../lab/programs.ts";
@@ -37,6 +39,9 @@ let webs: readonly [Pod, Pod, ...Pod[]];
 /** Both are on node1. */
 let client: Pod;
 let published: Pod;
+/** A NetworkPolicy admits `friend`, on node1, to `db`, on node2. */
+let db: Pod;
+let friend: Pod;
 const pods: Pod[] = [];
 let statesBefore: string[][];
 
@@ -68,9 +73,10 @@ afterAll(async () => {
 
 type Client = { readonly enter: readonly string[] };
 
-const eventually = <T>(what: string, probe: () => T | undefined) => waitFor(what, probe, podStartMaxMs);
 const inUrl = (address: string) => (address.includes(":") ? `[${address}]` : address);
 const whoUrl = (address: string, port = 80) => `http://${inUrl(address)}:${port}/cgi-bin/who`;
+/** Returns the addresses in the output of nslookup. */
+const resolved = (output: string) => (output.match(/(?<=^Address: )[\d.]+$/gm) ?? []).toSorted();
 
 /** Opens `count` connections. Returns the pod that answered each, and the client's address as that pod saw it. */
 function ask(from: Client, url: string, count = 1, seconds = 20): { pod: string; peer: string }[] {
@@ -90,7 +96,7 @@ function reach(from: Client, url: string, count = 1) {
 /** Waits until a connection times out, as a policy makes it. */
 async function isShutOut(from: Client, url: string): Promise<void> {
   const curl = ["curl", "-sg", "--noproxy", "*", "--connect-timeout", "1", url];
-  await eventually(`${url} to be closed`, () => tryRun([...from.enter, ...curl]).status === 28);
+  await eventually(`${url} to be closed`, () => expect(tryRun([...from.enter, ...curl]).status).toBe(28));
 }
 
 function addPod(name: string, node: string, labels: Record<string, string>, hostPort?: number): Pod {
@@ -123,7 +129,7 @@ function heddle(...args: readonly string[]): string {
 
 /** `heddle status --fabric` fails unless all is well. */
 async function fabricIsWell(): Promise<void> {
-  await eventually("Heddle's pods to be ready", () => heddlePods().filter(isReady).length === 3);
+  await eventually("Heddle's pods to be ready", () => expect(heddlePods().filter(isReady)).toHaveLength(3));
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
 }
 
@@ -181,7 +187,7 @@ describe("the manifest on an empty cluster", () => {
     const seen = new Set<string>();
     await eventually("an answer from each pod", () => {
       for (const { pod, peer } of ask(client, serviceUrl("web"), 10)) seen.add(`${pod} ${peer}`);
-      return seen.size >= webs.length;
+      expect(seen.size).toBeGreaterThanOrEqual(webs.length);
     });
     expect([...seen].toSorted()).toEqual(webs.map(({ name }) => `${name} ${client.address}`));
   });
@@ -223,10 +229,12 @@ describe("the manifest on an empty cluster", () => {
 
   test("a pod resolves Services of its own and of another namespace, and a headless one", async () => {
     expect(await eventually("a name", () => client.exec("curl", "-fsS", "-m5", "http://web/"))).toBe("ok\n");
-    const resolve = (name: string) => client.exec("nslookup", "-type=a", `${name}.svc.cluster.local`);
-    await expect.poll(() => resolve("kube-dns.kube-system")).toContain("Address: 10.96.0.10\n");
-    for (const { address } of webs)
-      await expect.poll(() => resolve("web-headless.default")).toContain(`Address: ${address}\n`);
+    const resolve = (name: string) =>
+      resolved(client.exec("nslookup", "-type=a", `${name}.svc.cluster.local`));
+    await expect.poll(() => resolve("kube-dns.kube-system")).toEqual([dnsAddress]);
+    await expect
+      .poll(() => resolve("web-headless.default"))
+      .toEqual(webs.map((web) => web.address).toSorted());
   });
 
   test("kubectl reads the log of a pod", () => {
@@ -255,7 +263,7 @@ describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBala
     await pings.flows();
     cluster.api.apply(manifest);
     const isNew = (pod: PodObject) => isReady(pod) && pod.spec.containers[0]?.image === "heddle:next";
-    await eventually("three pods of the new image", () => heddlePods().filter(isNew).length === 3);
+    await eventually("three pods of the new image", () => expect(heddlePods().filter(isNew)).toHaveLength(3));
     await fabricIsWell();
     await pings.flows();
     await requests.killHard();
@@ -267,9 +275,6 @@ describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBala
 });
 
 describe("policies and names", () => {
-  let db: Pod;
-  let friend: Pod;
-
   test("new pods have both address families, also behind a Service", async () => {
     db = addPod("db", "node2", { app: "db" });
     friend = addPod("friend", "node1", { role: "friend" });
@@ -343,8 +348,8 @@ describe("policies and names", () => {
     };
     const lookup = () =>
       docker.tryDocker("exec", "billing", "nslookup", "-type=a", "db-default.service.consul").stdout;
-    await expect.poll(lookup).toContain(`Address: ${db.address}\n`);
-    await expect.poll(() => request("billing", db.address)).toMatch(/^db .*10\.90\./m);
+    await expect.poll(() => resolved(lookup())).toEqual([db.address]);
+    await expect.poll(() => request("billing", resolved(lookup())[0] ?? "")).toMatch(/^db .*10\.90\./m);
     await expect.poll(() => request("intruder", webs[1].address)).toMatch(/^web-1 /m);
     expect(request("intruder", db.address)).toBe("");
   });
@@ -417,8 +422,7 @@ describe("failures of nodes", () => {
         await pings.stop();
         expect(pings.lost, pings.name).toBe(0);
       }
-      const db = pods.find((pod) => pod.name === "db") as Pod;
-      await reach(pods.find((pod) => pod.name === "friend") as Pod, whoUrl(db.address));
+      await reach(friend, whoUrl(db.address));
       await isShutOut(client, whoUrl(db.address));
     },
   );
@@ -443,7 +447,7 @@ describe("the removal", () => {
       ["delete", "-f", removal],
     ];
     for (const step of steps)
-      expect(await cluster.api.kubectlAsync(step, { timeoutMs: podStartMaxMs })).toMatchObject({ status: 0 });
+      expect(await cluster.api.kubectlAsync(step, { timeoutMs: settleMaxMs })).toMatchObject({ status: 0 });
     await expect.poll(heddlePods).toEqual([]);
     await expect.poll(() => cluster.nodes.map(stateOf)).toEqual(statesBefore);
   });

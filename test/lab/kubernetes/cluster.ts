@@ -4,11 +4,12 @@
  *
  * Outside hosts are those of the lab: `lab.addHost`, `lab.addOutsider` and `lab.router`. Two nodes need about 2 GB of memory.
  */
-import { type Background, waitFor } from "../command.ts";
+import type { Background } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import { programs } from "../programs.ts";
 import { ApiServer } from "./api-server.ts";
 import { corednsObjects, dnsAddress } from "./coredns.ts";
+import { eventually } from "./eventually.ts";
 import { buildCorednsImage, buildHeddleImage, buildToolsImage } from "./images.ts";
 import { KubernetesNode, type NodeSpec } from "./node.ts";
 
@@ -22,8 +23,6 @@ export interface ClusterOptions {
 
 /** kube-proxy's `clusterCIDR`. */
 export const podRanges = ["10.244.0.0/16", "fd00:10:244::/56"] as const;
-
-const registerMaxMs = 240_000;
 
 export class Cluster {
   readonly lab: Lab;
@@ -95,7 +94,7 @@ export class Cluster {
     await Promise.all(this.nodes.map((node) => node.boot()));
     const paths = this.nodes.map(({ name }) => `/api/v1/nodes/${name}`);
     for (const path of [...paths, "/api/v1/namespaces/default/serviceaccounts/default"])
-      await waitFor(path, () => this.api.request("GET", path), registerMaxMs);
+      await eventually(path, () => this.api.request("GET", path));
     const labels = { "node-role.kubernetes.io/control-plane": "" };
     this.api.request("PATCH", "/api/v1/nodes/node1", { metadata: { labels } });
     this.api.apply(...corednsObjects(corefile));

@@ -2,8 +2,9 @@
  * Pods of `toolsImage` in the namespace `default`. A test runs this machine's programs in a pod's network namespace, which
  * is cheaper than `kubectl exec` and works without the API server.
  */
-import { type Background, waitFor } from "../command.ts";
+import { type Background, run } from "../command.ts";
 import type { Cluster } from "./cluster.ts";
+import { eventually } from "./eventually.ts";
 import { toolsImage, webCommand } from "./images.ts";
 import type { KubernetesNode } from "./node.ts";
 
@@ -22,9 +23,6 @@ export interface PodObject {
     readonly containerStatuses?: readonly { readonly restartCount: number }[];
   };
 }
-
-/** A kubelet retries a sandbox every 12 s or so, and it pauses for longer before it restarts a container again. */
-export const podStartMaxMs = 240_000;
 
 const podsPath = "/api/v1/namespaces/default/pods";
 
@@ -72,14 +70,15 @@ export class Pod {
 
   /** Waits until the pod is ready, and learns its addresses, which change with each boot of its node. */
   async ready(): Promise<void> {
-    const look = () => {
+    await eventually(`the pod ${this.name} to be ready`, () => {
       const pod = this.#cluster.api.request<PodObject>("GET", `${podsPath}/${this.name}`);
       if (!isReady(pod)) throw new Error(JSON.stringify(pod.status));
       this.#addresses = pod.status.podIPs?.map(({ ip }) => ip) ?? [];
       this.#namespace = this.node.namespaceOf(this.address);
-      return true;
-    };
-    await waitFor(`the pod ${this.name} to be ready`, look, podStartMaxMs);
+      // After a boot the status is out of date for a while, and another pod may have the address.
+      const who = run([...this.enter, "curl", "-fsS", "--noproxy", "*", "http://127.0.0.1/cgi-bin/who"]);
+      if (!who.startsWith(`${this.name} `)) throw new Error(`${this.address} belongs to ${who}`);
+    });
   }
 
   /** The program ends with the lab at the latest. */

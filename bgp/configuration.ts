@@ -40,6 +40,11 @@ export interface SpeakerDesired {
   /** Ranges in which no route is learned: pools whose nodes reach each other without BGP. */
   readonly refused: readonly Cidr[];
   readonly precedence: Precedence;
+  /**
+   * The node announces no blocks, only addresses that other nodes can serve too. Peers then keep its routes for less than
+   * the hold time after BIRD was killed, instead of two minutes.
+   */
+  readonly isReplaceable?: boolean;
 }
 
 export interface ConfigurationPlace {
@@ -49,6 +54,7 @@ export interface ConfigurationPlace {
 
 /** In seconds. */
 const holdTime = 9;
+const shortRestart = 8;
 const connectDelay = 1;
 const connectRetry = 5;
 const errorWaitMin = 1;
@@ -85,7 +91,7 @@ export function birdConfiguration(desired: SpeakerDesired, place: ConfigurationP
     `protocol direct { ${families.map((family) => `ipv${family};`).join(" ")} }`,
     ...(usesBfd ? [bfdOfLinks] : []),
     ...families.flatMap((family) => familyTables(family, place.announced, desired)),
-    ...peerings.map((peering) => session(peering, families)),
+    ...peerings.map((peering) => session(peering, desired)),
     "",
   ].join("\n");
 }
@@ -134,7 +140,7 @@ function isRecursive({ as, localAs, isOnLink }: Peering): boolean {
   return as === localAs || !isOnLink;
 }
 
-function session(peering: Peering, families: readonly Family[]): string {
+function session(peering: Peering, { families, isReplaceable }: SpeakerDesired): string {
   const { id, name, address, source, as, localAs, password, bfd, isOnLink } = peering;
   const isInternal = as === localAs;
   const channels = families.map((family) => {
@@ -155,7 +161,7 @@ function session(peering: Peering, families: readonly Family[]): string {
     // All nodes have one AS number, so a route from another node contains it.
     ...(isInternal ? [] : ["  allow local as 1;"]),
     `  hold time ${holdTime}; connect delay time ${connectDelay}; connect retry time ${connectRetry}; error wait time ${errorWaitMin}, ${errorWaitMax};`,
-    `  graceful restart on;${bfd ? " bfd on;" : ""}`,
+    `  graceful restart on;${isReplaceable ? ` graceful restart time ${shortRestart};` : ""}${bfd ? " bfd on;" : ""}`,
     ...(password === undefined ? [] : [`  password "${password}";`]),
     ...channels,
     "}",

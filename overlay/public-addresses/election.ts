@@ -31,7 +31,7 @@ export const electionLimits = {
   /** The same after a regular stop, as for an upgrade. */
   stoppedLifetimeSeconds: 15,
   /** Announcements after a takeover repeat at doubling intervals, up to this one. */
-  announceEveryMaxMs: 64_000,
+  announceEveryMaxMs: 32_000,
 } as const;
 const limits = electionLimits;
 
@@ -61,7 +61,7 @@ type State =
 const never = Number.NEGATIVE_INFINITY;
 /** Leaves room for terms that fall. */
 const firstTerm = 1000;
-export const termMax = 2 ** 32 - 1;
+const termMax = 2 ** 32 - 1;
 
 export class Election {
   readonly #address: Ip;
@@ -127,10 +127,12 @@ export class Election {
     const state = this.#state;
     if (kind === "heartbeat" && this.#answer?.mac === mac) this.#answer = undefined;
     if (state.kind === "holding") {
+      if (kind === "heartbeat" && this.#outranks(mac, term))
+        return [...this.resign(), ...this.#follow(mac, term, nowMs)];
+      // Clients may have learned the other node's MAC during a partition, so the next heartbeat is an announcement.
+      state.announceAtMs = never;
       if (kind === "claim" || kind === "standby") this.#standbyAtMs = nowMs;
-      // Clients may have learned the other holder's MAC.
-      else if (kind === "resign" || !this.#outranks(mac, term)) this.#state = holding();
-      else return [...this.resign(), ...this.#follow(mac, term, nowMs)];
+      else this.#state = holding();
       return kind === "claim" ? [this.#query("heartbeat")] : [];
     }
     if (kind === "heartbeat") return this.#follow(mac, term, nowMs);

@@ -34,7 +34,7 @@ export class PublicLab {
   readonly #members = new Map<string, Member>();
 
   static async open(): Promise<PublicLab> {
-    const ranges = [`${onLan[0]}-10.77.1.201`, onLan[1], "198.51.100.0/30", routed[1]];
+    const ranges = [`${onLan[0]}-10.77.1.202`, onLan[1], "198.51.100.0/30", routed[1]];
     const cluster = await TestCluster.open({
       hosts: { h1: 1, h2: 1, h3: 2 },
       server: ["--public-range", ...ranges],

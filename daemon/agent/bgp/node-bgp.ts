@@ -36,6 +36,7 @@ import {
   kernelHasIpv6,
   routeProtocol,
 } from "../../../overlay/index.ts";
+import { readPublicRecords } from "../../../registry/index.ts";
 import type { Log } from "../../process/log.ts";
 import { ServerAddresses } from "../connection/server-addresses.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
@@ -150,7 +151,7 @@ export class NodeBgp {
     this.#speaker.setDesired(hasPeer ? () => this.#desired(situation) : undefined);
   }
 
-  async #desired({ view, self, isMember }: BgpSituation): Promise<SpeakerDesired> {
+  async #desired({ view, items, self, isMember }: BgpSituation): Promise<SpeakerDesired> {
     const [links, addresses, servers] = await Promise.all([
       this.#kernel.links(),
       this.#kernel.addresses(),
@@ -172,6 +173,8 @@ export class NodeBgp {
       families,
       peerings: peeringsOf(view.peers, self, others, isOnLink),
       refused: poolsOf(false),
+      isReplaceable:
+        ![...view.networks.values()].some(isAdvertised) && readPublicRecords(items).ranges.length > 0,
       precedence: {
         ...(await readHostRoutes(this.#kernel, families)),
         ownBlocks: this.#ownPrefixes.map(({ cidr }) => cidr),

@@ -170,10 +170,10 @@ export class PublicAddresses {
     if (this.#served.length === 0) return undefined;
     const { bgp } = this.#options;
     const candidacies = this.#announcer?.candidacies() ?? [];
-    const ofLans = candidacies.flatMap(({ address, link, isHeld, rival, failure }) => {
+    const ofLans = candidacies.flatMap(({ address, link, rival, failure }) => {
       if (failure) return [{ address, reason: `cannot use ${link}: ${failure}`, isConflict: false }];
-      const reason = `sees the host ${rival} use it on ${link}; free the address there, or remove it from --public-range`;
-      return rival ? [{ address, reason, isConflict: isHeld }] : [];
+      const reason = `sees ${rival} use it on ${link}; start the agent of that host if it is a node, or else free the address there`;
+      return rival ? [{ address, reason, isConflict: true }] : [];
     });
     const isReached = (ip: Ip) => bgp.reachesRouter(familyOf(ip));
     const others = this.#served
@@ -184,6 +184,7 @@ export class PublicAddresses {
       });
     return {
       lan: candidacies.flatMap(({ address, isHeld, failure }) => (isHeld && !failure ? [address] : [])),
+      standby: candidacies.flatMap(({ address, isHeld }) => (isHeld ? [] : [address])),
       bgp: this.#share.announced.filter(isReached),
       obstacles: [...ofLans, ...others].slice(0, reportLimits.reportItemsMax),
     };

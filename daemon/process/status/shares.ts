@@ -58,6 +58,8 @@ export const publicAddressesRow = "public addresses";
 /** The public addresses that a node announces by ARP or NDP, and by BGP. */
 export const announcedShape = z.object({
   lan: z.array(z.string()),
+  /** Addresses for which another node of its LAN answers. */
+  standby: z.array(z.string()),
   bgp: z.array(z.string()),
   /** `reason` completes "node h1 …". In a conflict, another host answers for the address. */
   obstacles: z.array(z.object({ address: z.string(), reason: z.string(), isConflict: z.boolean() })),

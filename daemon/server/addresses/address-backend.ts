@@ -11,7 +11,7 @@ import { count } from "../../../base/text/index.ts";
 import type { CertificateIssuer } from "../../../control/index.ts";
 import { isUsable, type NetworkRecord, type PoolAuthority } from "../../../ipam/index.ts";
 import { isGateway } from "../../../overlay/index.ts";
-import type { NodeEntry, RegistryReads } from "../../../registry/index.ts";
+import { type NodeEntry, type RegistryReads, serviceOfOwner } from "../../../registry/index.ts";
 import { addressAnswer, containersAnswer } from "../../process/address-messages.ts";
 import { addressLimits } from "../../process/limits.ts";
 import { readReport } from "../../process/status/shares.ts";
@@ -85,6 +85,9 @@ function outsidePools(registry: RegistryReads, ip: Ip): Holder {
     const service = registry.addressedServices().find((name) => registry.serviceAddresses(name).includes(ip));
     return service === undefined ? { kind: "free", pool: range } : { kind: "service", pool: range, service };
   }
+  const record = registry.publicAddresses.records.get(ip);
+  if (record && record.releasedAtMs === undefined)
+    return { kind: "service", pool: hostCidr(ip), service: serviceOfOwner(record.owner) ?? record.owner };
   const host =
     registry
       .nodes()

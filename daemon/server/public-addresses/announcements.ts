@@ -14,6 +14,8 @@ export interface AnnouncementFacts {
   readonly healthyNodes: (owner: string, address: Ip) => readonly string[];
 }
 
+const unknownHolder = "a node without contact to the servers answers for it; see `heddle node ls`";
+
 export function listAnnouncements({
   owners,
   reports,
@@ -24,11 +26,16 @@ export function listAnnouncements({
   );
   const obstacles = new Map<string, string>();
   const conflicts = new Map<string, string>();
+  const held = new Set([...reports.values()].flatMap(({ lan }) => lan));
   for (const [node, report] of reports) {
     for (const ip of report.lan) announcers.get(ip)?.push({ node, by: ip.includes(":") ? "ndp" : "arp" });
     for (const ip of report.bgp) announcers.get(ip)?.push({ node, by: "bgp" });
-    for (const { address, reason, isConflict } of report.obstacles)
-      (isConflict ? conflicts : obstacles).set(address, `node ${node} ${reason}`);
+    for (const ip of report.standby) if (!obstacles.has(ip)) obstacles.set(ip, unknownHolder);
+    for (const { address, reason, isConflict } of report.obstacles) {
+      // A standby node also sees a rival in a holder whose heartbeat is late.
+      const isRival = isConflict && (report.lan.includes(address) || !held.has(address));
+      (isRival ? conflicts : obstacles).set(address, `node ${node} ${reason}`);
+    }
   }
   return [...owners]
     .toSorted(([a], [b]) => compareIp(a, b))
@@ -75,18 +82,18 @@ export function publicAddressesComponent({
       const state = announcers.length === 0 ? "is not announced" : "is in conflict";
       return problem && isLasting(address) ? [`${address} of ${owner} ${state}: ${problem}`] : [];
     }),
-    ...[...refusals].map(([owner, reason]) => `${owner} lacks an address: ${reason}`),
+    ...[...refusals].map(([owner, reason]) => `${owner} is refused an address: ${reason}`),
   ];
   const announced = addresses.filter(({ announcers }) => announcers.length > 0).length;
   const counts = [
     `${announced} of ${count(addresses.length, "address")} announced`,
     ...exhausted.map((family) => `the IPv${family} range is exhausted`),
   ].join("; ");
-  const others = more.length > 0 ? ` (${count(more.length, "more problem")} in --json)` : "";
+  const others = more.length > 0 ? `first of ${more.length + 1} problems: ` : "";
   return {
     name: publicAddressesRow,
     state: first === undefined ? "ok" : "degraded",
-    summary: first === undefined ? counts : first + others,
+    summary: first === undefined ? counts : others + first,
     ...(first !== undefined && { details: { problems: [first, ...more] } }),
   };
 }

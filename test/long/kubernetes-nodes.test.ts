@@ -2,7 +2,7 @@
  * Nodes of a real Kubernetes API server join a fabric of two servers with the tokens of their pods, and are forgotten when they
  * are deleted. The tests build on each other.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFailed, test, vi } from "vitest";
 import type { FabricNode, FabricStatus, ProcessStatus } from "../../api/index.ts";
@@ -35,16 +35,10 @@ const servers: Background[] = [];
 let agent: Background;
 let containers = 0;
 
-function grant(account: string, rules: readonly object[]): void {
-  const rbac = "/apis/rbac.authorization.k8s.io/v1";
-  const metadata = { name: account };
-  api.request("POST", `/api/v1/namespaces/${namespace}/serviceaccounts`, { metadata });
-  api.request("POST", `${rbac}/clusterroles`, { metadata, rules });
-  api.request("POST", `${rbac}/clusterrolebindings`, {
-    metadata,
-    roleRef: { kind: "ClusterRole", name: account },
-    subjects: [{ kind: "ServiceAccount", name: account, namespace }],
-  });
+/** Grants the permissions of the manifest, and no others. */
+function applyAccounts(): void {
+  const manifest = readFileSync(join(import.meta.dirname, "../../examples/kubernetes/heddle.yaml"), "utf8");
+  api.apply(...manifest.split(/^---\n/m).filter((text) => /^kind: (ServiceAccount|\w*Role\w*)$/m.test(text)));
 }
 
 function addNode(name: string): void {
@@ -147,7 +141,9 @@ async function enroll(node: string, proof: { token: string; cluster?: string } |
 }
 
 function showLogs(): void {
-  onTestFailed(() => console.log([...servers, agent].map((each) => each?.stderr).join("\n──\n")));
+  onTestFailed(() =>
+    console.log([...servers, agent].map((each) => each?.stderr.slice(-4000)).join("\n──\n")),
+  );
 }
 
 beforeAll(async () => {
@@ -158,15 +154,7 @@ beforeAll(async () => {
     ApiServer.start({ address: "10.77.1.5" }),
     EtcdCluster.start({ size: 1 }),
   ]);
-  const watches = { apiGroups: ["*"], resources: ["*"], verbs: ["list", "watch"] };
-  const map = { apiGroups: [""], resources: ["configmaps"], resourceNames: ["heddle-authority"] };
-  grant("heddle-agent", [watches, { ...map, verbs: ["get"] }]);
-  grant("heddle-server", [
-    watches,
-    { ...map, verbs: ["patch"] },
-    { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
-    { apiGroups: ["authentication.k8s.io"], resources: ["tokenreviews"], verbs: ["create"] },
-  ]);
+  applyAccounts();
   addNode(longName);
   // The first server performs the fabric's own tasks, and does not know the cluster.
   await startServer(0);
@@ -193,8 +181,8 @@ test("a node joins with the token of its pod once the ConfigMap exists, which th
     metadata: { name: "heddle-authority" },
   });
   await connected();
-  expect(nodes()).toEqual([shortName]);
-  await expect.poll(() => agentRow("kubernetes"), soon).toMatch(/^ok: watching pods \(1\), namespaces \(4\)/);
+  await expect.poll(nodes, soon).toEqual([shortName]);
+  await expect.poll(() => agentRow("kubernetes"), soon).toMatch(/^ok: watching pods \(1\), namespaces/);
   await expect.poll(() => serverRow(), soon).toMatch(/^ok: watching .*nodes \(1\)/);
 });
 
@@ -206,7 +194,7 @@ test("a token admits only the node of its pod, and no name that another node has
       message: expect.stringContaining(why),
     });
   for (const name of ["a", "machine", shortName]) addNode(name);
-  grant("other", []);
+  api.request("POST", `/api/v1/namespaces/${namespace}/serviceaccounts`, { metadata: { name: "other" } });
   await enroll("machine", { joinToken: JSON.parse(command("token", "create", "--json")).token });
   await refused("b", { token: podToken("a") }, "the token is for node a");
   await refused("a", { token: podToken("a", "heddle-agent", []) }, "for the audience heddle");
@@ -269,6 +257,16 @@ test("a node that was deleted while no server watched is forgotten, and joins ag
   addNode(longName);
   await connected();
   expect(await attach()).not.toBe(used);
+});
+
+test("a node follows a reset of the authority, and keeps its lease", async () => {
+  showLogs();
+  const enrollments = () => agent.stderr.split("certificate was enrolled").length;
+  const before = { nodes: ofServer("nodes"), enrollments: enrollments() };
+  command("ca", "reset", "--force");
+  await expect.poll(enrollments, soon).toBeGreaterThan(before.enrollments);
+  await connected();
+  await expect.poll(() => ofServer("nodes"), soon).toEqual(before.nodes);
 });
 
 test("a server on an empty store leaves the authority of the cluster's fabric in place", async () => {

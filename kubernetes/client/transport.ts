@@ -27,6 +27,7 @@ const keepAliveMs = 5000;
 /** Below the idle timeouts of load balancers, so that a connection is not closed at the moment of its reuse. */
 const idleMs = 20_000;
 const newline = 0x0a;
+const checkServer = "check the API server and the network to it";
 
 export class Transport {
   readonly #credentials: CredentialSource;
@@ -97,13 +98,9 @@ export class Transport {
     } catch (cause) {
       if (isFabricError(cause)) throw cause;
       const why = timeout.aborted
-        ? `did not respond within ${formatDuration(timeoutMs)}`
-        : `is unreachable (${printable(messageOf(cause) || String((cause as NodeJS.ErrnoException).code))})`;
-      throw new FabricError(
-        "KUBERNETES_UNAVAILABLE",
-        `${action}: the API server ${server} ${why}; check it and the network to it`,
-        { cause },
-      );
+        ? `did not respond within ${formatDuration(timeoutMs)}; ${checkServer}`
+        : connectionFailure(cause);
+      throw new FabricError("KUBERNETES_UNAVAILABLE", `${action}: ${server} ${why}`, { cause });
     }
   }
 
@@ -141,6 +138,15 @@ export async function* linesOf(
     bytes += rest.length;
     onPending(bytes);
   }
+}
+
+function connectionFailure(cause: unknown): string {
+  const { code = "" } = cause as NodeJS.ErrnoException;
+  // The failures of a name's several addresses come without a message.
+  const reason = printable(messageOf(cause) || code);
+  return /CERT|SIGNATURE/.test(code)
+    ? `is not trusted (${reason}); check the address and the certificate authority`
+    : `is unreachable (${reason}); ${checkServer}`;
 }
 
 function documentOf({ action }: ApiRequest, bytes: Buffer): unknown {

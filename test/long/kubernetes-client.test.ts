@@ -93,6 +93,16 @@ test("requests fail with a code", async () => {
   );
 });
 
+test("a server whose certificate has another name is not trusted", async () => {
+  const credentials = kubeconfigCredentials("lab", api.kubeconfig)();
+  const transport = new Transport(() => ({ ...credentials, serverName: "other" }), kubernetesLimits);
+  opened.push(transport);
+  const { signal } = new AbortController();
+  await expect(
+    transport.json({ action: "list", method: "GET", path, timeoutMs: 60_000, signal }),
+  ).rejects.toThrow("is not trusted");
+});
+
 test("a watch names a missing permission and a rejected token, and takes up a replaced one", async () => {
   const tokenFile = join(api.directory, "token");
   api.request("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "reader" } });

@@ -137,7 +137,11 @@ async function enroll(node: string, proof: { token: string; cluster?: string } |
       ? { token: proof.joinToken }
       : { clusterProof: async () => ({ cluster: "prod", authority: published(), ...proof }) }),
   });
-  await trust.credentials(server).finally(() => trust.close());
+  try {
+    await trust.credentials(server);
+  } finally {
+    await trust.close();
+  }
 }
 
 function showLogs(): void {

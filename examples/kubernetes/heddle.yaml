@@ -336,11 +336,11 @@ spec:
         - name: own-directory
           image: heddle:0.4.0
           imagePullPolicy: IfNotPresent
-          command: [chown, "65532:65532", /var/lib/heddle]
+          command: [chown, -R, "65532:65532", /var/lib/heddle]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL], add: [CHOWN] }
+            capabilities: { drop: [ALL], add: [CHOWN, DAC_OVERRIDE] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/heddle }
         # An empty store must not assign the addresses of running pods again.

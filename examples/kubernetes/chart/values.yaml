@@ -17,7 +17,7 @@ pods:
   backend: auto
 
 loadBalancer:
-  # Address ranges for Services of type LoadBalancer.
+  # Addresses for Services of type LoadBalancer, each as CIDR or FIRST-LAST.
   ranges: []
   # False leaves Services without a loadBalancerClass to another controller.
   isDefault: true

@@ -12,6 +12,8 @@ import { uniqueLocalBlock } from "../../ranges/unique-local.ts";
 import { usedRanges } from "../../ranges/used-ranges.ts";
 import { type Check, type HostProblem, shellLine } from "../check.ts";
 
+const flannelRoute = / by (cni0|flannel[\w.-]*)$/;
+
 export const addressRange: Check<readonly UsedRange[]> = {
   name: "address range",
   read: (host, { sharedRanges }) =>
@@ -23,6 +25,7 @@ export const addressRange: Check<readonly UsedRange[]> = {
       const shared = sharedRanges.filter((range) => range.network === network);
       const [first] = shared;
       if (!first) return [];
+      if (shared.some(({ use }) => flannelRoute.test(use))) return [flannel(first)];
       const more = shared.length > 1 ? ` and ${shared.length - 1} more` : "";
       const taken = new Set(shared.map(({ pool }) => pool));
       const free = pools
@@ -40,6 +43,14 @@ export const addressRange: Check<readonly UsedRange[]> = {
     });
   },
 };
+
+/** A reboot also removes flannel's masquerade rules, which deleting its interfaces would leave. */
+function flannel({ pool, network }: SharedRange): HostProblem {
+  return {
+    summary: `interfaces of flannel or another bridge plugin remain in pool ${pool} of network "${network}": its containers are outside of the fabric`,
+    fix: "remove that plugin, recreate its containers, then reboot this host",
+  };
+}
 
 /** The option replaces all ranges, so it repeats those without a conflict. */
 function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedRange[]): HostProblem {

@@ -110,6 +110,23 @@ describe("the checks", () => {
       /^address range: pool 10\.72\.0\.0\/16 .* overlaps the route to 10\.72\.8\.0\/24.* \| heddle network rm default && heddle network create default --pool 10\.\d+\.\d+\.0\/18$/,
     ],
     [
+      "the interfaces of flannel",
+      {
+        uses: {
+          sharedRanges: [
+            {
+              pool: parseCidr("10.244.0.0/16"),
+              network: "pods",
+              cidr: parseCidr("10.244.1.0/24"),
+              kind: "route",
+              use: "the route to 10.244.1.0/24 by flannel.1",
+            },
+          ],
+        },
+      },
+      /^address range: interfaces of flannel .* in pool 10\.244\.0\.0\/16 .* \| remove that plugin, .* reboot this host$/,
+    ],
+    [
       "a route in the range of service addresses",
       {
         uses: {

@@ -72,8 +72,8 @@ spec:
         # The kubelet creates the directory for root.
         - name: own-directory
           {{- include "heddle.image" . | nindent 10 }}
-          command: [chown, "65532:65532", /var/lib/heddle]
-          {{- include "heddle.root" (list "CHOWN") | nindent 10 }}
+          command: [chown, -R, "65532:65532", /var/lib/heddle]
+          {{- include "heddle.root" (list "CHOWN" "DAC_OVERRIDE") | nindent 10 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/heddle }
         {{- end }}

@@ -1,0 +1,223 @@
+/**
+ * The Helm chart with the real Helm, and the commands of its pods against a real API server, with the permissions that the
+ * manifests grant. The API server has no controllers, so the test plays the kubelet and writes the status of DaemonSets.
+ */
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { systemClock } from "../../base/clock/index.ts";
+import { ConfigFile } from "../../cli/config/config-file.ts";
+import { createProgram } from "../../cli/program.ts";
+import { isGathering } from "../../ipam/index.ts";
+import { openStore } from "../../store/index.ts";
+import { run, tryRun, waitFor } from "../lab/command.ts";
+import { heddleCommand } from "../lab/heddle.ts";
+import { ApiServer } from "../lab/kubernetes/api-server.ts";
+import { programs } from "../lab/programs.ts";
+import { chartPath, examplesPath, generatedFiles } from "../reference/manifests.ts";
+
+const { helm } = programs("helm");
+const api = new ApiServer();
+const namespace = "kube-system";
+const manifestPath = join(examplesPath, "heddle.yaml");
+
+beforeAll(() => api.resume(), 240_000);
+afterAll(() => api.dispose());
+
+function template(...values: readonly string[]): string[] {
+  const settings = values.flatMap((value) => ["--set", value]);
+  return [helm, "template", "heddle", chartPath, "--namespace", namespace, ...settings];
+}
+
+describe("the chart", () => {
+  test.each(Object.entries(generatedFiles))(
+    "%s is current; otherwise run `npm run manifests`",
+    (path, text) => {
+      expect(readFileSync(join(examplesPath, path), "utf8")).toBe(text());
+    },
+  );
+
+  test("passes Helm's lint", () => {
+    expect(run([helm, "lint", "--strict", chartPath])).toContain("0 chart(s) failed");
+  });
+
+  test.each([
+    ["pods.pools={10.244.0.0}", "/pods/pools/0"],
+    ["pods.backend=host-gw", "'vxlan'"],
+    ["pods.pool=10.244.0.0/16", "'pool' not allowed"],
+    ["clusterName=Prod.1", "/clusterName"],
+    ["etcd.endpoints={10.0.0.1:2379}", "/etcd/endpoints/0"],
+    ["etcd.tlsSecret=etcd", "no effect without etcd.endpoints"],
+    ["join.servers={s1:8502},etcd.endpoints={https://e1:2379}", "the cluster runs no server"],
+    ["join.servers={s1:8502},loadBalancer.ranges={192.0.2.0/28}", "give the ranges to the fabric's servers"],
+    ["server.httpPort=8500", "give each its own"],
+    ["config.store=memory", "config.store is set by the chart"],
+  ])("refuses %s", (value, cause) => {
+    expect(tryRun(template(value))).toMatchObject({ status: 1, stderr: expect.stringContaining(cause) });
+  });
+
+  test.each([
+    {
+      name: "over etcd with IPv6 first",
+      values: [
+        "etcd.endpoints={https://e1:2379,https://e2:2379},etcd.tlsSecret=etcd,server.secret=acl",
+        "pods.pools={fd00:10:244::/56,10.244.0.0/16},pods.backend=wireguard,image.pullSecrets={registry}",
+        "loadBalancer.ranges={192.0.2.0/28,192.0.2.100-192.0.2.120},loadBalancer.isDefault=false",
+      ],
+      workloads: ["DaemonSet heddle-agent", "DaemonSet heddle-server"],
+      argument: "--server=[$(HEDDLE_SERVER_SERVICE_HOST)]:8502",
+    },
+    {
+      name: "for an existing fabric",
+      values: [
+        "join.servers={s1:8502,[2001:db8::1]:8502},config.datacenter=dc2,agent.secret=dns,agent.maxUnavailable=10%",
+        "agent.env[0].name=KUBERNETES_SERVICE_HOST,agent.env[0].value=192.0.2.1",
+      ],
+      workloads: ["DaemonSet heddle-agent"],
+      argument: "--server=[2001:db8::1]:8502",
+    },
+  ])("renders objects $name that Kubernetes and Heddle accept", ({ values, workloads, argument }) => {
+    const text = run(template(...values));
+    run(api.kubectlCommand("apply", "--dry-run=server", "-f", "-"), { input: text });
+    expect(text).toContain(argument);
+    const objects = parseAllDocuments(text).map((document) => document.toJS());
+    const running = objects.filter(
+      ({ spec, metadata }) => spec?.template && metadata.name !== "heddle-removal",
+    );
+    expect(running.map(({ kind, metadata }) => `${kind} ${metadata.name}`)).toEqual(workloads);
+
+    const file = join(api.directory, "heddle.yaml");
+    writeFileSync(
+      file,
+      objects.find(({ metadata }) => metadata.name === "heddle-config").data["heddle.yaml"],
+    );
+    const roles = createProgram().commands.filter((command) => ["server", "agent"].includes(command.name()));
+    const flags = roles.map((role) => ConfigFile.read(file).flagsFor(role));
+    expect(flags.map((each) => "kubernetes" in each)).toEqual([true, true]);
+  });
+});
+
+/** Runs a step as the pods of this ServiceAccount do. */
+function step(account: string, ...args: readonly string[]) {
+  const kubeconfig = api.kubeconfigOf(namespace, account);
+  return tryRun(heddleCommand("kubernetes", ...args, "--kubeconfig", kubeconfig));
+}
+
+/** Applies a manifest, and waits until the last of its bindings is in effect. */
+async function apply(path: string, account: string, ...permission: readonly string[]): Promise<void> {
+  api.kubectl("apply", "-f", path);
+  const user = `--as=system:serviceaccount:${namespace}:${account}`;
+  await waitFor(`the permissions of ${account}`, () =>
+    api.kubectl("auth", "can-i", "-n", namespace, user, ...permission),
+  );
+}
+
+function addPod(name: string, component: string, nodeName: string): void {
+  const labels = { "app.kubernetes.io/name": "heddle", "app.kubernetes.io/component": component };
+  const spec = { nodeName, terminationGracePeriodSeconds: 0, containers: [{ name: "main", image: "none" }] };
+  api.request("POST", `/api/v1/namespaces/${namespace}/pods`, { metadata: { name, labels }, spec });
+}
+
+const exists = (object: string) => api.tryKubectl("get", "-n", namespace, object).status === 0;
+
+describe("the embedded store", () => {
+  const diskOf = (node: string) => join(api.directory, node);
+  const prepare = (node: string) =>
+    step("heddle-server", "prepare-store", "--node", node, "--data-dir", diskOf(node));
+  const pinned = () =>
+    api.kubectl("get", "pv/heddle-store", "-o", "jsonpath={.spec.nodeAffinity..values[0]}");
+
+  async function isRecovering(node: string): Promise<boolean> {
+    const store = await openStore(`sqlite:${diskOf(node)}/store.sqlite`, { clock: systemClock });
+    return isGathering(store).finally(() => store.close());
+  }
+
+  /** As after `kubectl delete -f` and `kubectl apply -f`. */
+  function recreateVolume(): void {
+    api.request("PATCH", "/api/v1/persistentvolumes/heddle-store", { metadata: { finalizers: null } });
+    api.request("DELETE", "/api/v1/persistentvolumes/heddle-store");
+    api.kubectl("apply", "-f", manifestPath, "-l", "app.kubernetes.io/component=store");
+  }
+
+  beforeAll(async () => {
+    for (const name of ["cp1", "cp2", "cp3"])
+      api.request("POST", "/api/v1/nodes", {
+        metadata: { name, labels: { "kubernetes.io/hostname": `${name}-host` } },
+      });
+    await apply(manifestPath, "heddle-server", "create", "leases");
+  }, 120_000);
+
+  test("is tied to the node of the first start", async () => {
+    expect(prepare("cp1")).toMatchObject({
+      status: 0,
+      stdout: "the store at cp1 is now the store of this cluster\n",
+    });
+    expect(pinned()).toBe("cp1-host");
+    expect(prepare("cp1").stdout).toBe("the store at cp1 is the store of this cluster\n");
+    expect(await isRecovering("cp1")).toBe(false);
+  });
+
+  test("keeps its node when the manifest is deleted and applied again", () => {
+    recreateVolume();
+    addPod("heddle-server-0", "server", "cp2");
+    expect(prepare("cp2")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("it is on node cp1-host"),
+    });
+    expect(pinned()).toBe("cp1-host");
+    expect(exists("pod/heddle-server-0")).toBe(false);
+  });
+
+  test("begins with a recovery on another node once its own is deleted, even as a copy", async () => {
+    cpSync(diskOf("cp1"), diskOf("cp3"), { recursive: true });
+    api.request("DELETE", "/api/v1/nodes/cp1");
+    recreateVolume();
+    expect(prepare("cp3").stdout).toContain("no node joins until `heddle recover finish`");
+    expect(pinned()).toBe("cp3-host");
+    expect(await isRecovering("cp3")).toBe(true);
+  });
+
+  test("begins with a recovery when the disk of its node is lost", async () => {
+    rmSync(diskOf("cp3"), { recursive: true });
+    expect(prepare("cp3").stdout).toContain("no node joins until `heddle recover finish`");
+    expect(await isRecovering("cp3")).toBe(true);
+  });
+});
+
+describe("the removal", () => {
+  const daemonSets = `/apis/apps/v1/namespaces/${namespace}/daemonsets`;
+  const removal = (...args: readonly string[]) => step("heddle-removal", ...args, "--timeout", "1ms");
+
+  beforeAll(() => apply(join(examplesPath, "removal"), "heddle-removal", "list", "pods"), 120_000);
+
+  test("cleans no node while the agents' DaemonSet exists, or a pod of Heddle on that node", () => {
+    const begin = (node: string) => removal("begin-removal", "--node", node);
+    expect(begin("cp2")).toMatchObject({ status: 1, stderr: expect.stringContaining("heddle-agent exists") });
+    api.request("DELETE", `${daemonSets}/heddle-agent`);
+    addPod("heddle-agent-x", "agent", "cp2");
+    expect(begin("cp2")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("heddle-agent-x still runs"),
+    });
+    expect(begin("cp3").status).toBe(0);
+  });
+
+  test("names the nodes that are not clean, and deletes the record of the store after the last one", () => {
+    const setReady = (numberReady: number) =>
+      api.request("PATCH", `${daemonSets}/heddle-removal/status`, {
+        status: { observedGeneration: 1, desiredNumberScheduled: 2, numberReady },
+      });
+    expect(removal("finish-removal").stderr).toContain("has not started");
+    addPod("heddle-removal-x", "removal", "cp2");
+    setReady(1);
+    expect(removal("finish-removal")).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("1 node is not clean (cp2)"),
+    });
+    expect(exists("lease/heddle-store")).toBe(true);
+    setReady(2);
+    expect(removal("finish-removal").stdout).toBe("2 nodes are clean\n");
+    expect(exists("lease/heddle-store")).toBe(false);
+  });
+});

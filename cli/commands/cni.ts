@@ -15,6 +15,7 @@ interface CniOptions {
   readonly name?: string;
   readonly also?: readonly string[];
   readonly first?: boolean;
+  readonly verify?: boolean;
   readonly dryRun?: boolean;
   readonly json?: boolean;
 }
@@ -22,7 +23,7 @@ interface CniOptions {
 export async function install(options: CniOptions): Promise<void> {
   printActions(options, installCni(settle(options)));
   if (!options.dryRun) warnIfBehind(options);
-  await warnIfUnknown(options);
+  if (options.verify) await warnIfUnknown(options);
 }
 
 export async function uninstall(options: CniOptions): Promise<void> {

@@ -242,7 +242,7 @@ spec:
         - name: install-plugin
           image: heddle:0.4.0
           imagePullPolicy: IfNotPresent
-          args: [cni, install, --network=pods, --first]
+          args: [cni, install, --network=pods, --no-verify, --first]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -160,7 +160,7 @@ export function defaultPoolOption({ defaultPool }: Pick<ServerFlags, "defaultPoo
 export function podNetworkOption({
   podPool,
   podBackend: backend,
-}: ServerFlags): Pick<ServerOptions, "podNetwork"> {
+}: Pick<ServerFlags, "podPool" | "podBackend">): Pick<ServerOptions, "podNetwork"> {
   if (podPool) return { podNetwork: { pools: podPool.map(parseCidr), ...(backend && { backend }) } };
   if (backend === undefined) return {};
   throw new FabricError("CLI_USAGE", "read --pod-backend: the network has no pool; add --pod-pool CIDR");

@@ -15,6 +15,7 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
     | "acl"
     | "aclInitialToken"
     | "defaultPool"
+    | "podNetwork"
     | "serviceRanges"
     | "publicRanges"
     | "clusters"

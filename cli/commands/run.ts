@@ -45,7 +45,10 @@ import { wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
 type UpFlags = AgentFlags &
-  Pick<ServerFlags, "acl" | "aclInitialTokenFile" | "defaultPool" | "serviceRange" | "publicRange"> & {
+  Pick<
+    ServerFlags,
+    "acl" | "aclInitialTokenFile" | "defaultPool" | "podPool" | "podBackend" | "serviceRange" | "publicRange"
+  > & {
     readonly grpc?: string;
   };
 type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
@@ -69,6 +72,7 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: strin
       ...mesosOption(now),
       ...aclOption(now),
       ...defaultPoolOption(now),
+      ...podNetworkOption(now),
       ...serviceRangeOption(now),
       ...publicRangeOption(now),
       store,

@@ -43,7 +43,10 @@ export function defineCni(program: Command): void {
           "--first",
           "sort the configuration before those of other plugins; most runtimes use the first one",
         )
-        .option("--no-verify", "do not ask the agent whether the networks exist, for example before its start");
+        .option(
+          "--no-verify",
+          "do not ask the agent whether the networks exist, for example before its start",
+        );
     }
     command.action(async (options) => (await import("../commands/cni.ts"))[action](options));
   }

@@ -25,6 +25,14 @@ const defaultPool = [
   "--default-pool <cidr...>",
   "address pools of the first network in a new fabric, or none (default: ranges that this host does not use)",
 ] as const;
+const podPool = [
+  "--pod-pool <cidr...>",
+  "create the network `pods` with these address pools, or add them to it",
+] as const;
+const podBackend = () =>
+  new Option("--pod-backend <name>", "backend of the network of --pod-pool (default: auto)").choices(
+    backendNames,
+  );
 const clusters = [
   "--kubernetes <cluster...>",
   "Kubernetes clusters of this fabric, each as NAME=KUBECONFIG, or as NAME in one of its pods",
@@ -56,6 +64,8 @@ export function defineProcesses(program: Command): void {
     .option("--no-kubernetes-node", "this host is not a node of the first cluster of --kubernetes")
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
     .option(...defaultPool)
+    .option(...podPool)
+    .addOption(podBackend())
     .option(...serviceRange)
     .option(...publicRange)
     .action((_, command) =>
@@ -81,12 +91,8 @@ export function defineProcesses(program: Command): void {
     .option(...noDefaultLoadBalancer)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
     .option(...defaultPool)
-    .option("--pod-pool <cidr...>", "create the network `pods` with these address pools, or add them to it")
-    .addOption(
-      new Option("--pod-backend <name>", "backend of the network of --pod-pool (default: auto)").choices(
-        backendNames,
-      ),
-    )
+    .option(...podPool)
+    .addOption(podBackend())
     .option(...serviceRange)
     .option(...publicRange)
     .option(

@@ -30,7 +30,9 @@ const eAgain = 11;
 /** The frame was dropped, as on a link without carrier. */
 const eNoBuffers = 105;
 
-const [loadByte, jumpIfEqual, keepBytes] = [0x30, 0x15, 0x06];
+const loadByte = 0x30;
+const jumpIfEqual = 0x15;
+const keepBytes = 0x06;
 /** Instructions of classic BPF: code, jump if true, jump if false, operand. */
 const discoveryOnly = [
   [loadByte, 0, 0, ethernetBytes + 6],

@@ -23,7 +23,7 @@ beforeAll(async () => {
 beforeEach(() => onTestFailed(() => void process.stderr.write(cluster.fabric.logs())));
 afterAll(() => cluster?.dispose());
 
-function eventually(what: string, assert: () => unknown): Promise<true> {
+function eventually(what: string, assert: () => unknown): Promise<boolean> {
   return waitFor(what, async () => {
     await assert();
     return true;

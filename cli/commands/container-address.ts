@@ -29,6 +29,6 @@ export async function containerAddress(client: Pick<ApiClient, "json">, name: st
     unobserved.length > 0 ? `, but ${count(unobserved.length, "node was", "nodes were")} not observed` : "";
   throw new FabricError(
     "CLI_NOT_FOUND",
-    `${operation}: no container has this name${gap}; write a pod as NAMESPACE/NAME, or see \`heddle network show\``,
+    `${operation}: no container has this name${gap}; \`heddle network show NETWORK\` lists them, pods as NAMESPACE/NAME`,
   );
 }

@@ -9,9 +9,24 @@ import { print } from "../print.ts";
 import { containerAddress } from "./container-address.ts";
 
 export async function trace(from: string, to: string, options: RemoteOptions): Promise<void> {
-  const found = await traceByNames(connect(options), { from, ...parseTarget(to) });
+  const client = connect(options);
+  const target = parseTarget(to);
+  const [sender, receiver] = await Promise.all([podAddress(client, from), podAddress(client, target.to)]);
+  const found = await traceByNames(client, { ...target, from: sender ?? from, to: receiver ?? target.to });
   print(options, found, () => traceText(found));
   if (found.broken) process.exitCode = 1;
+}
+
+/**
+ * Looks up `NAMESPACE/NAME` first, because a node would ask upstream DNS servers for the pod of another node. Without a
+ * server, the node still finds its own pods. @throws CLI_NOT_FOUND, CLI_USAGE
+ */
+async function podAddress(client: ApiClient, name: string): Promise<string | undefined> {
+  if (!name.includes("/")) return undefined;
+  return containerAddress(client, name).catch((error: unknown) => {
+    if (isFabricError(error, "CLI_NOT_FOUND") || isFabricError(error, "CLI_USAGE")) throw error;
+    return undefined;
+  });
 }
 
 /** A node knows only its own containers by name. The others are looked up when an end is unknown, because that asks all nodes. */

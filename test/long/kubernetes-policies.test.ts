@@ -131,6 +131,10 @@ test("trace, flows and ipam who name pods and the deciding policy", async () => 
     "rule 1 of policy prod:shop/db allows it",
   );
   expect(heddle(h2, "ipam", "who", "shop/db-0")).toContain(`${db.addresses[0]} is container shop/db-0 on h1`);
+  expect(h1.tryRun(h1.heddle("trace", "shop/db-0", "shop/absent:80"))).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining('"shop/absent": no container has this name'),
+  });
   const flows = async () => {
     await reaches(guest, db);
     return (fabric.ask(h2, "flows", "--dropped", "--from", "guests/web-0", "--policy", "shop/db") as Flows)

@@ -14,32 +14,29 @@ function compact(value: unknown): string {
     .replaceAll('"', "");
 }
 
-function Rules({ policy: { spec }, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
+function Rules({ policy: { spec, origin }, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
   const rules: readonly unknown[] = (type === "Ingress" ? spec.ingress : spec.egress) ?? [];
   // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
   const isRestricted = spec.policyTypes?.length
     ? spec.policyTypes.includes(type)
     : type === "Ingress" || rules.length > 0;
   if (!isRestricted) return <span class="muted">not restricted</span>;
+  if (origin?.problem !== undefined) return <Unreadable problem={origin.problem} />;
   if (rules.length === 0) return <>nothing</>;
   return <pre class="output">{rules.map(compact).join("\n")}</pre>;
 }
 
-function Name({ metadata, origin }: ListedPolicy) {
+function Unreadable({ problem }: { problem: string }) {
   return (
     <>
-      <bdi>{metadata.name}</bdi>
-      {origin?.problem !== undefined && (
-        <div>
-          <State is="unreadable" tone="bad" /> <span class="muted">It allows nothing: {origin.problem}</span>
-        </div>
-      )}
+      nothing, as it is <State is="unreadable" tone="bad" />
+      <div class="muted">{problem}</div>
     </>
   );
 }
 
 const columns: readonly Column<ListedPolicy>[] = [
-  { title: "Policy", cell: (policy) => <Name {...policy} /> },
+  { title: "Policy", cell: ({ metadata }) => <bdi>{metadata.name}</bdi> },
   { title: "Selects", cell: ({ spec }) => <pre class="output">{compact(spec.podSelector ?? {})}</pre> },
   { title: "Allows in", cell: (policy) => <Rules policy={policy} type="Ingress" />, class: "wide" },
   { title: "Allows out", cell: (policy) => <Rules policy={policy} type="Egress" /> },

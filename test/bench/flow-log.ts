@@ -42,7 +42,8 @@ export async function measureFlowLog(rounds: number): Promise<BenchResult> {
 async function packetRows(backend: string, trials: number): Promise<BenchRow[]> {
   await using cleanup = new AsyncDisposableStack();
   const { fabric, db, web } = await openFabric(previous, backend, cleanup);
-  const [to = "", from = ""] = [db.addresses[0], web.addresses[0]];
+  const [to = ""] = db.addresses;
+  const [from = ""] = web.addresses;
   const saveRules = async (name: string) => {
     await waitFor("the admitted path", () => web.container.run(["ping", "-c1", "-W1", to]));
     const loads = fabric.agents.map((agent) => {

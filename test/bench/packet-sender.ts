@@ -59,7 +59,8 @@ function rateOf(socket: Socket, packets: number): number {
 
 if (import.meta.main) {
   const [role, peer = ""] = process.argv.slice(2);
-  const [first, established] = [await open(ports.first, peer), await open(ports.established, peer)];
+  const first = await open(ports.first, peer);
+  const established = await open(ports.established, peer);
   if (role === "receive") {
     established.send("x");
     process.stdout.write("ready\n");

@@ -1,6 +1,6 @@
 /**
  * Compiles one direction of a policy to a chain of accepting rules, one for each kind of peer, family and protocol. All
- * peers of a rule that are selected by labels are one selection.
+ * containers that a rule selects by labels are one selection.
  *
  * The named ports of a rule are one lookup of the destination's address and port per protocol. So they combine with every
  * kind of peer, and a chain does not depend on the pods that use it.
@@ -81,8 +81,8 @@ export function policyChain(
   for (const { peers, ports } of policy[direction] ?? []) {
     const places: Place[] =
       peers.length === 0 ? [{ match: "" }] : rangeMatches(policy.network, peers, side, networks);
-    const groups = groupIds(policy.network, peers);
-    if (groups.length > 0) places.push(...lookups({ kind: "peers", groups }, side));
+    for (const groups of groupIds(policy.network, peers))
+      places.push(...lookups({ kind: "peers", groups }, side));
     const ranges = ports.filter((port) => "first" in port);
     for (const port of ports.length === 0 ? [""] : portMatches(ranges))
       for (const { match } of places) rules.push(`${match} ${port} ${accept}`);
@@ -96,11 +96,17 @@ export function policyChain(
   return { name: `p${digest}`, key, rules, selections };
 }
 
-function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly string[] {
-  const ids = new Set<string>();
+/**
+ * Returns the groups of each selection. A few groups of pods get one each, which all policies share: many policies name the
+ * same namespace, and its new label would otherwise add its pods once per policy.
+ */
+function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly (readonly string[])[] {
+  const ids = { endpoints: new Set<string>(), pods: new Set<string>() };
   for (const peer of peers)
-    if (peer.kind !== "block" && hasMembers(peer)) ids.add(peerGroup(ownNetwork, peer).id);
-  return [...ids].sort();
+    if (peer.kind !== "block" && hasMembers(peer)) ids[peer.kind].add(peerGroup(ownNetwork, peer).id);
+  const pods = [...ids.pods].sort();
+  const ofPods = pods.length > separateRulesMax ? [pods] : pods.map((id) => [id]);
+  return [[...ids.endpoints].sort(), ...ofPods].filter((groups) => groups.length > 0);
 }
 
 /** Returns alternative matches for the peers that are address blocks or whole networks. */

@@ -82,8 +82,9 @@ const benches: Readonly<Record<string, Bench>> = {
   "pod-labels": {
     title:
       "a label's change in Kubernetes until packets on another node follow it, with 1,000 pods and 200 policies",
-    options: { rounds: "21" },
-    measure: async ({ rounds = "21" }) => (await import("./pod-labels.ts")).measurePodLabels(Number(rounds)),
+    options: { rounds: "21", namespaces: "20" },
+    measure: async ({ rounds = "21", namespaces = "20" }) =>
+      (await import("./pod-labels.ts")).measurePodLabels(Number(rounds), Number(namespaces)),
   },
   services: {
     title: "a health change on one node until a service address follows it on another",

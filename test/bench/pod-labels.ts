@@ -2,17 +2,17 @@
  * The time from a request that changes a label at a real API server until packets follow it, with 1,000 pods and 200
  * policies on two nodes. A pod on one node opens a new connection each millisecond to a pod on the other.
  */
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Datagrams } from "../lab/datagrams.ts";
 import { type Attached, PodFabric } from "../lab/pod-fabric.ts";
 import { type BenchResult, benchRow, machine } from "./result.ts";
 
 const budgetMs = 100;
-const namespaces = 20;
 const apps = 10;
 const replicas = 5;
 const port = 5432;
-const warmUps = 3;
+const warmUps = 2;
 const startsAtOnce = 4;
 /** A change that takes longer fails the run. */
 const changeMaxMs = 30_000;
@@ -27,12 +27,13 @@ interface Change {
   readonly closing: object;
 }
 
-export async function measurePodLabels(rounds: number): Promise<BenchResult> {
+/** Each namespace has 50 pods and 10 policies. At least two are needed. */
+export async function measurePodLabels(rounds: number, namespaces: number): Promise<BenchResult> {
   const pods = new PodFabric();
   const datagrams = new Datagrams();
   try {
     await pods.start();
-    const started = await populate(pods);
+    const started = await populate(pods, namespaces);
     const pod = (name: string) => started.get(name) as Attached;
     const target = pod("ns0/a1-0");
     datagrams.listen(target.container, port);
@@ -54,15 +55,19 @@ export async function measurePodLabels(rounds: number): Promise<BenchResult> {
       },
     ];
     const tookMs = new Map<string, number[]>();
+    const cpuMs: number[] = [];
     const prober = new Prober(datagrams, target);
     for (let round = -warmUps; round < rounds; round++)
       for (const change of changes)
         for (const effect of ["opening", "closing"] as const) {
           const metadata = { labels: change[effect] };
           const request = () => pods.request("PATCH", `/api/v1/namespaces/${change.path}`, { metadata });
+          const startCpuMs = cpuMsOf(pods);
           const ms = await prober.timeOf(request, change.client, effect);
           const key = `${change.name}_label_${effect}`;
-          if (round >= 0) tookMs.set(key, [...(tookMs.get(key) ?? []), ms]);
+          if (round < 0) continue;
+          tookMs.set(key, [...(tookMs.get(key) ?? []), ms]);
+          cpuMs.push(cpuMsOf(pods) - startCpuMs);
         }
     const rows = [...tookMs].flatMap(([key, values]) => {
       const p90 = values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) * 0.9)] ?? Number.NaN;
@@ -71,15 +76,26 @@ export async function measurePodLabels(rounds: number): Promise<BenchResult> {
         benchRow({ metric: `${key}_p90_ms`, heddle: [p90], peers: {}, budget: budgetMs }),
       ];
     });
-    return { bench: "pod-labels", machine: machine(), rows };
+    return {
+      bench: "pod-labels",
+      machine: machine(),
+      rows: [...rows, benchRow({ metric: "change_cpu_ms", heddle: cpuMs, peers: {} })],
+    };
   } finally {
     datagrams.close();
     await pods.dispose();
   }
 }
 
+/** Returns the CPU time of the main threads of the server and both agents. */
+function cpuMsOf({ fabric, h1, h2 }: PodFabric): number {
+  return [fabric.server, fabric.agent(h1), fabric.agent(h2)]
+    .map(({ pid }) => Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8"), 10) / 1e6)
+    .reduce((sum, each) => sum + each);
+}
+
 /** Each app admits the previous one and all monitoring namespaces, and may call the port `api` of every pod. */
-async function populate(pods: PodFabric): Promise<ReadonlyMap<string, Attached>> {
+async function populate(pods: PodFabric, namespaces: number): Promise<ReadonlyMap<string, Attached>> {
   const started = new Map<string, Attached>();
   const starts: (() => Promise<unknown>)[] = [];
   const ports = [{ protocol: "UDP", port: "api" }];

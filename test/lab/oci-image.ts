@@ -9,7 +9,7 @@ const architectures: Readonly<Record<string, string>> = { x64: "amd64" };
 
 /** Makes the image of a file system in a tar file and returns the archive's path. */
 export function ociImage(
-  name: string,
+  names: string | readonly string[],
   rootTar: string,
   entrypoint: readonly string[],
   directory: string,
@@ -34,12 +34,11 @@ export function ociImage(
     }),
   );
   const manifest = add("manifest.v1+json", json({ schemaVersion: 2, config, layers: [layer] }));
-  const annotations = { "io.containerd.image.name": name };
+  const manifests = [names]
+    .flat()
+    .map((name) => ({ ...manifest, annotations: { "io.containerd.image.name": name } }));
   writeFileSync(join(layout, "oci-layout"), json({ imageLayoutVersion: "1.0.0" }));
-  writeFileSync(
-    join(layout, "index.json"),
-    json({ schemaVersion: 2, manifests: [{ ...manifest, annotations }] }),
-  );
+  writeFileSync(join(layout, "index.json"), json({ schemaVersion: 2, manifests }));
   run(["tar", "-C", layout, "-cf", archive, "."]);
   rmSync(layout, { recursive: true });
   return archive;

@@ -15,7 +15,6 @@ import type { Host } from "../lab/host.ts";
 import { Cluster, podRanges } from "../lab/kubernetes/cluster.ts";
 import { dnsAddress } from "../lab/kubernetes/coredns.ts";
 import { eventually, settleMaxMs } from "../lab/kubernetes/eventually.ts";
-import { heddleImage } from "../lab/kubernetes/images.ts";
 import type { KubernetesNode } from "../lab/kubernetes/node.ts";
 import { isReady, Pod, type PodObject } from "../lab/kubernetes/pod.ts";
 import { Lab } from "../lab/lab.ts";
@@ -244,8 +243,6 @@ describe("the manifest on an empty cluster", () => {
 
 describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBalancers", () => {
   test("replaces the server and each agent, and loses no packet and no request", async () => {
-    for (const node of cluster.nodes)
-      node.run(["ctr", "--namespace=k8s.io", "images", "tag", heddleImage, "docker.io/library/heddle:next"]);
     const ranges = Object.values(publicAddresses).map((address) => `${address}/32`);
     const values = ["image.tag=next", `pods.pools={${podRanges}}`, `loadBalancer.ranges={${ranges}}`];
     const chart = ["heddle", join(examples, "chart"), "--namespace=kube-system", "--no-hooks"];
@@ -431,7 +428,6 @@ describe("failures of nodes", () => {
     await cluster.cutPower(node2);
     node2.wipe();
     await cluster.boot(node2);
-    node2.run(["ctr", "--namespace=k8s.io", "images", "tag", heddleImage, "docker.io/library/heddle:next"]);
     await allPodsTalk();
     await fabricIsWell();
   });

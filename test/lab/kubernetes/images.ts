@@ -17,8 +17,8 @@ import { run } from "../command.ts";
 import { ociImage } from "../oci-image.ts";
 import { programs } from "../programs.ts";
 
-/** The name that containerd gives to `heddle:VERSION`. */
-export const heddleImage = `docker.io/library/heddle:${manifest.version}`;
+/** containerd's names for `heddle:VERSION`, and for `heddle:next`, the same image as the target of an upgrade. */
+const heddleImages = [manifest.version, "next"].map((tag) => `docker.io/library/heddle:${tag}`);
 export const toolsImage = "registry.invalid/tools:1";
 export const corednsImage = "registry.invalid/coredns:1";
 
@@ -32,7 +32,7 @@ printf 'Content-Type: text/plain\\n\\n%s %s\\n' "$(hostname)" "$REMOTE_ADDR"
 /** `fill` writes the image's files into an empty folder. */
 export function buildImage(
   directory: string,
-  name: string,
+  names: string | readonly string[],
   entrypoint: readonly string[],
   fill: (root: string) => void,
 ): string {
@@ -42,7 +42,7 @@ export function buildImage(
   mkdirSync(root);
   fill(root);
   run(["tar", "-C", root, "--owner=0", "--group=0", "--mode=a+rX", "-cf", layer, "."]);
-  const archive = ociImage(name, layer, entrypoint, work);
+  const archive = ociImage(names, layer, entrypoint, work);
   for (const path of [root, layer]) rmSync(path, { recursive: true });
   return archive;
 }
@@ -81,7 +81,7 @@ export function buildHeddleImage(directory: string): string {
     return found;
   };
   const home = find(/^WORKDIR (.+)$/m);
-  return buildImage(directory, heddleImage, JSON.parse(find(/^ENTRYPOINT (.+)$/m)), (root) => {
+  return buildImage(directory, heddleImages, JSON.parse(find(/^ENTRYPOINT (.+)$/m)), (root) => {
     writeBaseRoot(root);
     chmodSync(join(root, "tmp"), 0o1777);
     for (const tool of find(/for tool in ([^;]+);/).split(" ")) copyProgram(root, tool);

@@ -5,17 +5,9 @@
  * One shell is its first process, so killing that shell ends all services and pods at once. The machine's settings under
  * /proc/sys are read-only.
  */
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Background, type Finished, run, runAsync, tryRun, waitFor } from "../command.ts";
+import { type Background, run, runAsync, tryRun, waitFor } from "../command.ts";
 import { inControlGroup, mountHierarchies, removalOfGroup } from "../control-groups.ts";
 import type { Host } from "../host.ts";
 import { programs } from "../programs.ts";
@@ -90,10 +82,6 @@ export class KubernetesNode {
     return run([...this.enter, ...command]);
   }
 
-  runAsync(command: readonly string[]): Promise<Finished> {
-    return runAsync([...this.enter, ...command], { timeoutMs: bootMaxMs });
-  }
-
   /** Resolves when containerd has the images and the kubelet is starting. */
   async boot(): Promise<void> {
     const isNew = !this.#hasDisk;
@@ -119,7 +107,9 @@ export class KubernetesNode {
     this.#first = first;
     await waitFor(`${this.name} to boot`, () => !first.running || existsSync(booted), bootMaxMs);
     if (!first.running) throw new Error(`boot ${this.name}: ${first.stderr}`);
-    if (isNew) for (const archive of this.#spec.images) await this.loadImage(archive);
+    if (!isNew) return;
+    for (const archive of this.#spec.images) await this.loadImage(archive);
+    writeFileSync(join(this.#disk, "var/lib/has-images"), "");
   }
 
   async loadImage(archive: string): Promise<void> {
@@ -141,10 +131,6 @@ export class KubernetesNode {
   wipe(): void {
     if (this.#hasDisk) run(["umount", "--lazy", this.#disk]);
     this.#hasDisk = false;
-  }
-
-  log(service: "containerd" | "kubelet" | "kube-proxy"): string {
-    return readFileSync(join(this.#disk, `var/log/${service}.log`), "utf8");
   }
 
   #format(): void {
@@ -264,8 +250,10 @@ supervise() { while :; do "$@" >> /var/log/$1.log 2>&1 || sleep 1; done & }
 cd /etc/kubernetes
 supervise containerd --config containerd.toml
 until [ -S /run/containerd/containerd.sock ] && ctr version > /dev/null; do sleep 0.1; done
+touch /var/log/booted
+# Otherwise the kubelet would try to pull the images of its pods, and pause after each failure.
+until [ -e /var/lib/has-images ]; do sleep 0.1; done
 supervise kubelet --config kubelet.json --kubeconfig kubelet.conf --node-ip "$3"
 supervise kube-proxy --config kube-proxy.json
-touch /var/log/booted
 wait
 `;

@@ -22,7 +22,7 @@ import { kvOperations } from "./kv.ts";
 import { leaveOperation } from "./leave.ts";
 import type { Operation } from "./operation.ts";
 import { policyOperations } from "./policy.ts";
-import { publicAddressesOperation } from "./public-addresses.ts";
+import { publicAddressesOperation, releaseClusterOperation } from "./public-addresses.ts";
 import { recoveryOperations } from "./recovery.ts";
 import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
@@ -63,7 +63,10 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ backends: { fabricStatus } }) => (fabricStatus ? fabricStatusOperations(fabricStatus) : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),
-  ({ backends: { publicAddresses } }) => (publicAddresses ? [publicAddressesOperation(publicAddresses)] : []),
+  ({ backends: { publicAddresses } }) =>
+    publicAddresses
+      ? [publicAddressesOperation(publicAddresses), releaseClusterOperation(publicAddresses)]
+      : [],
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),
   ({ backends: { trust } }) => relayOperations(trust),
   ({ backends: { trust }, self, clock }) => trustOperations(trust, self.datacenter, () => clock.wallMs()),

@@ -1,5 +1,6 @@
 /** `/v1/heddle/public-addresses`: the addresses for outside clients, and the nodes that announce them. */
 import * as z from "zod";
+import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 import { models } from "./shapes.ts";
@@ -21,6 +22,24 @@ export type PublicAddressShape = z.infer<typeof publicAddress>;
 
 export interface PublicAddressBackend {
   list(): readonly PublicAddressShape[];
+  releaseCluster(cluster: string): Promise<void>;
+}
+
+/** A cluster that the servers still watch takes its addresses back from the status of its Services. */
+export function releaseClusterOperation(backend: PublicAddressBackend): Operation {
+  return operation({
+    id: "releaseClusterAddresses",
+    needs: "operator:write",
+    method: "DELETE",
+    path: "/v1/heddle/public-addresses/kubernetes/{cluster}",
+    summary: "Releases the public addresses of a Kubernetes cluster that has left the fabric.",
+    argument: { description: "The cluster's name." },
+    answers: { 204: { description: "The cluster holds no address." } },
+    handle: async ({ rest }) => {
+      await backend.releaseCluster(rest);
+      return empty(204);
+    },
+  });
 }
 
 export function publicAddressesOperation(backend: PublicAddressBackend): Operation {

@@ -101,7 +101,9 @@ export class ServicesLab {
     });
     const container = host.addContainer(`c${host.containers.length}`);
     const args = `IgnoreUnknown=1;K8S_POD_NAMESPACE=${namespace};K8S_POD_NAME=${name};K8S_POD_UID=${metadata.uid}`;
-    const { ips = [] } = await this.runtime(host).add({ ...container.attachment, args });
+    // A kubelet retries too. On a busy machine, the first claim of a block may time out.
+    const attach = () => this.runtime(host).add({ ...container.attachment, args });
+    const { ips = [] } = await waitFor(`${key} to be attached`, attach, poll.timeout);
     const [ipv4 = "", ipv6 = ""] = ips.map(({ address }) => address.split("/")[0] ?? "").sort();
     await ready(
       container.start([process.execPath, join(import.meta.dirname, "who.ts"), "serve", name, "8080"]),
@@ -121,9 +123,9 @@ export class ServicesLab {
     return new CniRuntime({ binDirs: [host.binDir], conf: host.confDir, enter: host.enter });
   }
 
-  /** Sends a GET, or a PUT with a body, to the host's agent. */
-  http<Reply>(host: Host, path: string, body?: object): Reply {
-    const put = body === undefined ? [] : ["-X", "PUT", "-d", JSON.stringify(body)];
+  /** Sends a GET, or a request with a body, to the host's agent. */
+  http<Reply>(host: Host, path: string, body?: object, method = "PUT"): Reply {
+    const put = body === undefined ? [] : ["-X", method, "-d", JSON.stringify(body)];
     const curl = ["curl", "-sS", "--fail-with-body", "-H", `x-consul-token: ${rootToken}`, ...put];
     return JSON.parse(host.run([...curl, `http://127.0.0.1:8500${path}`]) || "null") as Reply;
   }

@@ -207,3 +207,12 @@ test("a terminating pod leaves the catalog, and a node without its cluster drops
   await fabric.startAgent(h2, "--no-docker");
   await expect.poll(() => rig.http(h1, "/v1/catalog/service/web-shop"), poll).toEqual([]);
 });
+
+test("an operator releases the addresses of a cluster that is gone", async () => {
+  await east.stop();
+  const held = () => rig.http<unknown[]>(h1, "/v1/heddle/public-addresses");
+  rig.http(h1, "/v1/heddle/public-addresses/kubernetes/eas", {}, "DELETE");
+  expect(held()).toHaveLength(3);
+  rig.http(h1, "/v1/heddle/public-addresses/kubernetes/east", {}, "DELETE");
+  await expect.poll(held, poll).toEqual([]);
+});

@@ -111,6 +111,7 @@ const rows = `
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes
 /v1/heddle/bgp/peers/* | DELETE | operator:write | - | no no yes
 /v1/heddle/public-addresses | GET | operator:read | - | no no yes
+/v1/heddle/public-addresses/kubernetes/* | DELETE | operator:write | - | no no yes
 /v1/heddle/checks | GET | - | node:read service:read | empty part yes
 /v1/heddle/containers | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/discover | GET | - | node:read service:read | empty part yes

@@ -55,7 +55,13 @@ export const announcementsPart = serverPart({
   name: "announcements",
   needs: { catalog: registryPart, reports: nodeReportsPart, book: publicAddressesPart },
   open({ clock }, { catalog: { registry }, reports, book }) {
-    const backend: PublicAddressBackend = { list: () => announcementsOf(registry, reports) };
+    const backend: PublicAddressBackend = {
+      list: () => announcementsOf(registry, reports),
+      async releaseCluster(cluster) {
+        await registry.barrier();
+        for (const owner of book.owners(`kubernetes/${cluster}/`)) await book.release(owner);
+      },
+    };
     let failingSinceMs = new Map<string, number>();
     const isUsed = () => book.families.length > 0 || book.owners("").length > 0;
     const freeByFamily = () => {

@@ -99,7 +99,7 @@ livenessProbe:
 {{- $_ := set $own "pod-backend" $.Values.pods.backend }}
 {{- end }}
 {{- with .Values.loadBalancer.ranges }}{{ $_ := set $own "public-range" . }}{{ end }}
-{{- if not .Values.loadBalancer.isDefault }}{{ $_ := set $own "default-load-balancer" false }}{{ end }}
+{{- if not .Values.loadBalancer.isDefault }}{{ $_ := set $own "no-default-load-balancer" true }}{{ end }}
 {{- end }}
 {{- range $key, $value := .Values.config }}{{ $_ := set $own $key $value }}{{ end }}
 {{- toYaml $own }}

@@ -58,7 +58,7 @@ export function isStale(flow: Flow, facts: FlowFacts): boolean {
   const { translations, ended } = facts;
   if (hasAddress(flow, ended.addresses) || hasRemoteRelease(flow, facts)) return true;
   if (isConnection(flow)) return false;
-  const service = translations.services.get(original.destination);
+  const service = serviceFor(flow, facts);
   if (service || isWithin(translations.serviceRanges, original.destination)) {
     // Without an instance, the rules keep the destination, and the node refuses the packet.
     return offers(service, flow) ? !leadsToInstance(service, flow) : isRedirected(flow);
@@ -102,6 +102,17 @@ function hasRemoteRelease(flow: Flow, { translations, ended, isLeased }: FlowFac
   if (!service && !isLeased(client)) return false;
   const mayBeNew = isConnection(flow) && leadsToInstance(service, flow);
   return ended.remote.some(({ cidr, isReused }) => cidrContains(cidr, server) && !(isReused && mayBeNew));
+}
+
+/** An outside client that this node forwarded during a failover returns to a local instance as soon as there is one. */
+function serviceFor(flow: Flow, { translations, hostAddresses }: FlowFacts): ServiceAddress | undefined {
+  const { source, destination } = flow.original;
+  const service = translations.services.get(destination);
+  if (service?.outside?.kind !== "local") return service;
+  const isInside =
+    isWithin(translations.pools, source) || hostAddresses.has(source) || source === destination;
+  const local = { ...service, targets: service.outside.targets };
+  return !isInside && offers(local, flow) ? local : service;
 }
 
 function offers(service: ServiceAddress | undefined, { original }: Flow): boolean {

@@ -11,9 +11,9 @@ import { someOf } from "../../../base/text/index.ts";
 import { ClusterMembers } from "../../../control/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
 import { RegistryWriter } from "../../../registry/index.ts";
+import { Passes } from "../../process/passes.ts";
 import type { Duty, DutyContext } from "./duty.ts";
 import { hasNode } from "./node-review.ts";
-import { Passes } from "./passes.ts";
 
 /** Time for which the agent of a deleted Node may run before the status reports it. Kubernetes ends its pod after a minute. */
 export const deletedNodeAliveMs = 180_000;

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import { passLimits } from "./passes.ts";
+import { passLimits } from "../../process/passes.ts";
 import { copyWatchedPolicies } from "./policy-copy.ts";
 
 const { dutyEveryMs, dutyRetryMs } = passLimits;

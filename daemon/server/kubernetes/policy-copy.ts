@@ -8,8 +8,8 @@
  */
 import type { KubernetesObject, Watch } from "../../../kubernetes/index.ts";
 import { ClusterPolicyWriter } from "../../../registry/index.ts";
+import { Passes } from "../../process/passes.ts";
 import type { Duty, DutyContext } from "./duty.ts";
-import { Passes } from "./passes.ts";
 
 export function copyPolicies(context: DutyContext): Duty {
   const path = "/apis/networking.k8s.io/v1/networkpolicies";

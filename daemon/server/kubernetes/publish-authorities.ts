@@ -9,8 +9,8 @@ import * as z from "zod";
 import { fabricOfAuthorities, trustedAuthorities } from "../../../control/index.ts";
 import { readShape } from "../../../kubernetes/index.ts";
 import { authorityMap } from "../../process/kubernetes.ts";
+import { Passes } from "../../process/passes.ts";
 import type { Duty, DutyContext } from "./duty.ts";
-import { Passes } from "./passes.ts";
 
 const mapShape = z.object({ data: z.record(z.string(), z.string()).default({}) });
 

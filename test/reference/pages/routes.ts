@@ -74,6 +74,7 @@ const placeholder: never = new Proxy({}, { get: () => placeholder }) as never;
 const server = {
   links: placeholder,
   bgp: placeholder,
+  publicAddresses: placeholder,
   policies: placeholder,
   fabricStatus: placeholder,
   recovery: placeholder,

@@ -13,7 +13,7 @@ import { type AgentState, allRights, registrarMeta, type ServiceRecord } from ".
 import type { Store } from "../../../../store/index.ts";
 import { anyNameLabel, planCatalog } from "../../../process/kubernetes-services/catalog-entries.ts";
 import type { Log } from "../../../process/log.ts";
-import { Passes } from "../../../server/kubernetes/passes.ts";
+import { Passes } from "../../../process/passes.ts";
 import type { RightsNow } from "../../dns/guarded-catalog.ts";
 import { readJson, writeJson } from "../../node/agent-journal.ts";
 import type { NodeCluster } from "../part.ts";

@@ -2,8 +2,8 @@
 import type { ComponentStatus } from "../../../../api/index.ts";
 import { cidrContains, type Ip } from "../../../../base/addr/index.ts";
 import { addressOwner } from "../../../process/kubernetes-services/service.ts";
+import { Passes } from "../../../process/passes.ts";
 import type { Teardown } from "../../../process/teardown.ts";
-import { Passes } from "../../../server/kubernetes/passes.ts";
 import type { Dataplane } from "../../dataplane/dataplane.ts";
 import type { Offers } from "../../public-addresses/offers.ts";
 import type { NodeCluster } from "../part.ts";

@@ -1,8 +1,8 @@
 /** The duty for the Services of a cluster: addresses for LoadBalancers, and Events about these and about the catalog. */
 import { anyNameLabel, planCatalog } from "../../../process/kubernetes-services/catalog-entries.ts";
 import { addressOwner, watchServices } from "../../../process/kubernetes-services/service.ts";
+import { Passes } from "../../../process/passes.ts";
 import type { Duty, DutyContext } from "../duty.ts";
-import { Passes } from "../passes.ts";
 import { assignAddresses } from "./load-balancers.ts";
 import { ServiceEvents } from "./service-events.ts";
 

@@ -7,8 +7,8 @@
 import type { Clock } from "../../../../base/clock/index.ts";
 import { isFabricError, messageOf } from "../../../../base/errors/index.ts";
 import type { Notice } from "../../../process/kubernetes-services/catalog-entries.ts";
+import { Passes } from "../../../process/passes.ts";
 import type { DutyContext } from "../duty.ts";
-import { Passes } from "../passes.ts";
 
 const repeatAfterMs = 30 * 60_000;
 /** Maximum number of Events per Service at one time; the others follow as these are resolved. */

@@ -1,7 +1,7 @@
 /** Runs the passes of a duty one at a time: on request, again after a failure, and at an interval that heals a restored store. */
-import type { Timer } from "../../../base/clock/index.ts";
-import { messageOf } from "../../../base/errors/index.ts";
-import type { DutyContext } from "./duty.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
+import type { Log } from "./log.ts";
 
 export const passLimits = {
   /** Interval between the passes of a Kubernetes duty while nothing changes. */
@@ -10,9 +10,15 @@ export const passLimits = {
   dutyRetryMs: 3000,
 } as const;
 
+interface PassContext {
+  readonly cluster: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
 export class Passes {
   readonly #action: string;
-  readonly #context: Pick<DutyContext, "cluster" | "clock" | "log">;
+  readonly #context: PassContext;
   readonly #pass: () => Promise<"done" | "again">;
   #running: Promise<void> | undefined;
   #timer: Timer | undefined;
@@ -22,11 +28,7 @@ export class Passes {
   #failure = "";
 
   /** @param action starts the text of a problem, for example `forget deleted nodes` */
-  constructor(
-    action: string,
-    context: Pick<DutyContext, "cluster" | "clock" | "log">,
-    pass: () => Promise<"done" | "again">,
-  ) {
+  constructor(action: string, context: PassContext, pass: () => Promise<"done" | "again">) {
     this.#action = action;
     this.#context = context;
     this.#pass = pass;

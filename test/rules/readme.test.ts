@@ -28,7 +28,7 @@ describe("README.md", () => {
   test("names the test command that .ci/run calls before the long tests", () => {
     const script = readFileSync(join(projectRoot, ".ci", "run"), "utf8").split("\n");
     const commands = script.filter((line) => !/^(#.*|set -e|cd .*|)$/.test(line));
-    expect(commands).toEqual([...testBlock, "npm run test:long"]);
+    expect(commands).toEqual([...testBlock, "HEDDLE_TEST_PROGRAMS_REQUIRED=1 npm run test:long"]);
   });
 
   test("names only existing npm scripts", () => {

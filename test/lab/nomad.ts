@@ -1,5 +1,5 @@
 /**
- * A real Nomad agent on a host of a lab, configured by examples/nomad/agent.hcl. Its tasks run with `raw_exec`.
+ * A real Nomad agent on a host of a lab, configured by the files of examples/nomad. Its tasks run with `raw_exec`.
  *
  * It has its own mounts and process ids, so that its tasks and mounts end with it, also after SIGKILL. It sees no
  * control groups, and therefore creates none. It asks no cloud for metadata, and nobody for updates.
@@ -81,7 +81,8 @@ export class Nomad {
       "--kill-child",
       "--mount-proc",
     ];
-    const agent = [program, "agent", "-config", join(nomadExamples, "agent.hcl"), "-config", own];
+    const files = [join(nomadExamples, "agent.hcl"), join(nomadExamples, "identity.hcl"), own];
+    const agent = [program, "agent", ...files.flatMap((file) => ["-config", file])];
     const env = { CONSUL_HTTP_TOKEN: token, TMPDIR: this.#directory, ...offline };
     this.#process = host.start([...unshare, "sh", "-ec", supervise, "sh", ...agent], env);
   }

@@ -1,7 +1,17 @@
 /** Ranges of addresses that need not be aligned, such as the part of a subnet that DHCP leaves out. */
 import { FabricError } from "../errors/index.ts";
 import { addressCount, type Cidr, cidrFirst, cidrFromIp, cidrLast, parseCidr } from "./cidr.ts";
-import { compareIp, familyBits, familyOf, type Ip, ipAdd, ipFromBigInt, ipToBigInt, parseIp } from "./ip.ts";
+import {
+  compareIp,
+  familyBits,
+  familyOf,
+  type Ip,
+  ipAdd,
+  ipFromBigInt,
+  ipToBigInt,
+  isIp,
+  parseIp,
+} from "./ip.ts";
 
 /** Includes both ends, which have the same family. */
 export interface IpRange {
@@ -21,11 +31,14 @@ export function parseIpRange(text: string): IpRange {
   }
   const dash = text.indexOf("-");
   const first = parseIp(dash < 0 ? text : text.slice(0, dash));
-  const last = dash < 0 ? first : parseIp(text.slice(dash + 1));
-  if (familyOf(first) === familyOf(last) && compareIp(first, last) <= 0) return { first, last };
+  if (dash < 0) return { first, last: first };
+  const end = text.slice(dash + 1);
+  const last = isIp(end) ? parseIp(end) : undefined;
+  if (last && familyOf(first) === familyOf(last) && compareIp(first, last) <= 0) return { first, last };
+  const why = last ? "its ends are reversed or of different families" : "its end is no whole address";
   throw new FabricError(
     "ADDR_INVALID_CIDR",
-    `parse range ${first}-${last}: its ends are reversed or of different families; write it as 192.0.2.200-192.0.2.220`,
+    `parse range ${JSON.stringify(text.slice(0, 128))}: ${why}; write it as 192.0.2.200-192.0.2.220`,
   );
 }
 

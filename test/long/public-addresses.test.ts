@@ -187,6 +187,14 @@ test("status names an exhausted range, an address that another host uses, and a 
   });
 });
 
+test("a server refuses a range with the broadcast address of its LAN", async () => {
+  const own = ["--data-dir", `${h2.dataDir}-server`, "--http", "127.0.0.1:8520", "--grpc", "127.0.0.1:8522"];
+  const { stderr } = await h2.runAsync(
+    h2.heddle("server", ...own, "--public-range", "10.77.1.250-10.77.1.255"),
+  );
+  expect(stderr).toContain("includes the broadcast address of 10.77.1.0/24");
+});
+
 test("a purge leaves the holder as it was", async () => {
   const { status, stderr } = await h2.runAsync(h2.heddle("down", "--purge", "--data-dir", h2.dataDir));
   expect(status, stderr).toBe(0);

@@ -1,6 +1,14 @@
 /** The parts that give out public addresses, and report which nodes announce them. */
+import { networkInterfaces } from "node:os";
 import { gauge, type PublicAddressBackend } from "../../../api/index.ts";
-import { cidrFirst, familyOf, type Ip } from "../../../base/addr/index.ts";
+import {
+  cidrFirst,
+  cidrFromIp,
+  cidrLast,
+  familyOf,
+  type Ip,
+  parseIpWithPrefix,
+} from "../../../base/addr/index.ts";
 import { addressesInUse } from "../../../host/index.ts";
 import {
   balancedService,
@@ -122,9 +130,25 @@ function usedAddresses(book: PublicAddressBook, own: Ip): ReadonlyMap<Ip, string
   const required = addressesInUse().filter(({ kind }) => kind === "address");
   return new Map([
     ...required.map(({ cidr, use }) => [cidrFirst(cidr), use] as const),
+    ...subnetEnds(),
     [own, `this server's address ${own}`],
     ...[...book.facts().nodes].map(([ip, node]) => [ip, `${ip}, the address of node ${node}`] as const),
   ]);
+}
+
+/** Returns the first and last address of this host's IPv4 subnets, at which no client reaches a host. */
+function subnetEnds(): (readonly [Ip, string])[] {
+  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return own.flatMap(({ family, cidr }) => {
+    if (family !== "IPv4" || cidr === null) return [];
+    const { ip, prefix } = parseIpWithPrefix(cidr);
+    const subnet = cidrFromIp(ip, prefix);
+    if (prefix > 30) return [];
+    return [
+      [cidrFirst(subnet), `the network address of ${subnet}`] as const,
+      [cidrLast(subnet), `the broadcast address of ${subnet}`] as const,
+    ];
+  });
 }
 
 function ownersOf({ publicAddresses }: RegistryReads): ReadonlyMap<Ip, string> {

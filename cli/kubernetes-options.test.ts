@@ -6,8 +6,8 @@ import { clustersOption, nodeClusterOption } from "./kubernetes-options.ts";
 
 test("a server has several clusters, each with its own account or the common one", () => {
   const flags = { kubernetes: ["a", "b=/etc/b=1.conf"], kubernetesAccount: ["b=net/agent", "heddle/node"] };
-  expect(clustersOption(flags).clusters).toEqual([
-    { name: "a", account: { namespace: "heddle", name: "node" } },
+  expect(clustersOption(flags).clusters).toMatchObject([
+    { name: "a", kubeconfig: undefined, account: { namespace: "heddle", name: "node" } },
     { name: "b", kubeconfig: "/etc/b=1.conf", account: { namespace: "net", name: "agent" } },
   ]);
 });

@@ -123,6 +123,13 @@ test("a policy admits the pods of its own namespace by label, at a named port", 
   expect(await reaches(web, db, 80)).toEqual(closed);
 });
 
+test("trace refuses the address of a Service, and names it", async () => {
+  const spec = { clusterIP: "10.96.7.7", ports: [{ port: 5432 }] };
+  await api.request("POST", "/api/v1/namespaces/shop/services", { metadata: { name: "db" }, spec });
+  const { stderr } = h1.tryRun(h1.heddle("trace", "shop/db-0", "10.96.7.7:5432"));
+  expect(stderr).toContain("kube-proxy chooses a pod for this address of the Service shop/db");
+});
+
 test("trace, flows and ipam who name pods and the deciding policy", async () => {
   const refused = heddle(h1, "trace", "guests/web-0", "shop/db-0:5432");
   expect(refused).toMatch(/^guests\/web-0 \(.* on h2\) → shop\/db-0 \(.* on h1\), port 5432/);

@@ -109,7 +109,7 @@ export const daemonCodes = [
   "DAEMON_TLS_FAILED",
   /**
    * `heddle trace` does not know one of the two ends, or several containers have an ID that starts with the given
-   * text.
+   * text, or the target is the address of a Kubernetes Service.
    * Fix: Use the full ID of the container, its address, the name of a service or node, or run the command on the
    * container's node.
    */

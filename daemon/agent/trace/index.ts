@@ -10,9 +10,11 @@ import { dataplanePart } from "../dataplane/part.ts";
 import { dnsPart } from "../dns/part.ts";
 import { enginePart } from "../docker/engine-part.ts";
 import { rangesPart } from "../host/part.ts";
+import { kubernetesPart } from "../kubernetes/part.ts";
 import { policyPart } from "../policy/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
 import { byLabels, withinSegments } from "./by-labels.ts";
+import { refuseClusterAddress } from "./cluster-address.ts";
 import { byNetworks } from "./policy.ts";
 import { Tracer } from "./tracer.ts";
 
@@ -20,6 +22,7 @@ export const tracePart = agentPart({
   name: "trace",
   needs: {
     engine: enginePart,
+    cluster: kubernetesPart,
     connection: connectionPart,
     dataplane: dataplanePart,
     names: containerNamesPart,
@@ -31,7 +34,7 @@ export const tracePart = agentPart({
   },
   open(
     { options, kernel, clock, log },
-    { engine, connection, dataplane, names, ranges, policies, bgp, services, dns },
+    { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns },
   ) {
     const tracer = new Tracer({
       node: connection.client.node.name,
@@ -60,6 +63,7 @@ export const tracePart = agentPart({
       probes: { echo, tryConnect },
       whyOutdated: () => whyOutdated(connection.client.state),
       ask: connection.ask,
+      checkOutside: cluster && ((address) => refuseClusterAddress(cluster, address)),
     });
     const answer = (json: string) => tracer.answer(json);
     return {

@@ -37,6 +37,8 @@ export interface TracerOptions extends SideSources {
   readonly log: Log;
   /** Asks the agent of another node. @throws CONTROL_* */
   readonly ask: (node: string, json: string) => Promise<string>;
+  /** Refuses an address outside of the fabric that another program translates. @throws DAEMON_TRACE_END */
+  readonly checkOutside?: ((address: Ip) => Promise<void>) | undefined;
 }
 
 interface Caller {
@@ -98,10 +100,12 @@ export class Tracer {
     return "{}";
   }
 
-  /** Logs after the wait, so that the pace limits the log as well. @throws CONTROL_LIMIT */
+  /** Logs after the wait, so that the pace limits the log as well. @throws CONTROL_LIMIT, DAEMON_TRACE_END */
   async #admit({ from, to, port, askedBy }: Omit<SendQuestion, "kind">): Promise<void> {
     await this.#pace.wait();
-    this.#options.log.info({ from, to, port, askedBy }, "tracing a connection");
+    const { log, view, checkOutside } = this.#options;
+    log.info({ from, to, port, askedBy }, "tracing a connection");
+    if (isIp(to) && endAt(parseIp(to), view()).kind === "outside") await checkOutside?.(parseIp(to));
   }
 
   /** Finds the node of the sender. @throws DAEMON_TRACE_END */

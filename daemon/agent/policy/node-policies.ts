@@ -16,6 +16,7 @@ import {
   type EndpointSpec,
   type FilterInput,
   hasSegment,
+  type PolicyEndpoint,
   PolicyFilter,
   type Problem,
 } from "../../../overlay/index.ts";
@@ -57,6 +58,8 @@ export class NodePolicies {
   readonly #filter: PolicyFilter;
   readonly #members: PeerMembers;
   readonly #endpoints: LocalEndpoints;
+  /** The endpoints since their last change. A pass for the members of other nodes need not list them again. */
+  #listed: readonly PolicyEndpoint[] | undefined;
   #policies: FabricPolicies = { all: [], unreadable: [] };
   readonly #listeners = new Listeners();
   /** Notified when a pod or its cluster's policies may have become known. */
@@ -163,6 +166,7 @@ export class NodePolicies {
   /** Resolves when the packet filter has the current policies and peers, or has failed to load them. */
   async applied(): Promise<void> {
     await this.#started.promise;
+    this.#listed = undefined;
     await this.#filter.update().catch(() => undefined);
   }
 
@@ -212,6 +216,7 @@ export class NodePolicies {
     const request = this.#options.dataplane.endpoints.get(spec)?.request;
     if (request) await this.#awaitPods([request]);
     this.#endpoints.arrives(spec);
+    this.#listed = undefined;
     await this.#filter.update();
   }
 
@@ -252,6 +257,7 @@ export class NodePolicies {
     // Labels of networks and the node's own record also decide who belongs to a group.
     const own = nodeKey(this.#options.node);
     if (hasPolicy || keys.some((key) => key === own || key.startsWith(ipamKeys.networks))) this.#publish();
+    this.#listed = undefined;
     this.#changed();
   }
 
@@ -265,9 +271,10 @@ export class NodePolicies {
   }
 
   #endpointsChanged(): void {
+    this.#listed = undefined;
     // Each step below visits all endpoints.
     if (!this.#mayRestrict && this.#options.labels.ids().length === 0) return;
-    this.#publish();
+    this.#listed = this.#publish();
     this.#changed();
   }
 
@@ -285,10 +292,10 @@ export class NodePolicies {
     this.#podListeners.notify();
   }
 
-  #facts(): Omit<FilterInput, "networks"> {
+  #facts(endpoints = this.#endpoints.list()): Omit<FilterInput, "networks"> {
     return {
       policies: this.all,
-      endpoints: this.#endpoints.list(),
+      endpoints,
       remoteMembers: (group) => this.#members.of(group),
       remotePorts: (group) => this.#members.portsOf(group),
     };
@@ -298,7 +305,7 @@ export class NodePolicies {
     const { view } = this.#options.dataplane;
     this.#members.next();
     return {
-      ...this.#facts(),
+      ...this.#facts(this.#listed),
       networks: [...view.networks.values()].map(({ name, labels, pools, backend }) => ({
         name,
         labels,
@@ -308,8 +315,11 @@ export class NodePolicies {
     };
   }
 
-  #publish(): void {
+  /** Returns the endpoints whose memberships it has published. */
+  #publish(): readonly PolicyEndpoint[] {
     this.#endpoints.prune();
-    this.#options.peers.set(GroupIndex.of(this.all), [...this.#endpoints.list(), this.#endpoints.node()]);
+    const endpoints = this.#endpoints.list();
+    this.#options.peers.set(GroupIndex.of(this.all), [...endpoints, this.#endpoints.node()]);
+    return endpoints;
   }
 }

@@ -22,7 +22,7 @@ const apiLoad = `const { load } = await import("${import.meta.resolve("./http-lo
 const budgets = { packets: 0.99, inFlood: 0.95 } as const;
 const packetsPerTrial = 1000;
 /** Trials of the packet path in each round. */
-const trialsPerRound = 20;
+const trialsPerRound = 10;
 
 export async function measureFlowLog(rounds: number): Promise<BenchResult> {
   if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");

@@ -130,7 +130,11 @@ describe("the embedded store", () => {
 
   async function isRecovering(node: string): Promise<boolean> {
     const store = await openStore(`sqlite:${diskOf(node)}/store.sqlite`, { clock: systemClock });
-    return isGathering(store).finally(() => store.close());
+    try {
+      return await isGathering(store);
+    } finally {
+      await store.close();
+    }
   }
 
   /** As after `kubectl delete -f` and `kubectl apply -f`. */

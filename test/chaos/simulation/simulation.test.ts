@@ -10,7 +10,7 @@ import type { PlantedBug } from "./simulation-state.ts";
 /** Short runs for many seeds, longer runs to reach the planted bugs. */
 const steps = 400;
 const huntSteps = 1000;
-const seeds = bySuite({ short: 6, long: 200 });
+const seeds = bySuite({ short: 10, long: 200 });
 
 async function firstFailure(bug: PlantedBug, seedsMax: number): Promise<RunResult | undefined> {
   for (let seed = 1; seed <= seedsMax; seed++) {

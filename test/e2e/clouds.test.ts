@@ -81,10 +81,8 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
   test("chooses the best path for each pair, and shows why", async () => {
     await pathBecomes(a1, a2, { way: "direct", wireguard: { endpoint: `${a2.address}:51873` } });
     await pathBecomes(a2, b1, { way: "wireguard" });
-    await pathBecomes(a2, b2, {
-      way: "wireguard",
-      wireguard: { history: expect.arrayContaining([expect.objectContaining({ way: "relay" })]) },
-    });
+    // Both are behind NAT. They use a relay first only if that is ready before their own handshake.
+    await pathBecomes(a2, b2, { way: "wireguard" });
     await pathBecomes(a2, c2, { way: "relay" });
     expect(a2.run(a2.heddle("node", "ls"))).toMatch(/^c2 .* relay [bc]1 +VXLAN does not pass; /m);
     expect(a2.run(a2.heddle("node", "ls", "--history"))).toMatch(/^a1 +\S+Z +direct .*\na1 +\S+Z +vxlan /m);

@@ -14,6 +14,8 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_paths_failing/, "cause"],
   [/^heddle_policy_refused/, "direction policy"],
   [/^heddle_filter_refused/, "rule"],
+  [/^heddle_public_addresses_announced/, "by"],
+  [/^heddle_public_addresses_free/, "family"],
   [/^heddle_fabric_problems/, "kind"],
   [/^heddle_fabric_(servers|store|nodes|paths|bgp|links)/, "state"],
   [/^heddle_dns_queries/, "clients transport"],

@@ -88,7 +88,14 @@ async function floodRows(rounds: number): Promise<BenchRow[]> {
     for (const side of round % 2 === 0 ? [ours, theirs] : [theirs, ours]) await side.measure();
   return (["dns_in_flood_queries_per_s", "api_in_flood_requests_per_s"] as const).map((metric) => {
     const peers = { [previous.version]: theirs[metric] };
-    return benchRow({ metric, heddle: ours[metric], peers, budget: budgets.inFlood, bound: "at least" });
+    return benchRow({
+      metric,
+      heddle: ours[metric],
+      peers,
+      budget: budgets.inFlood,
+      bound: "at least",
+      isPaired: true,
+    });
   });
 }
 

@@ -52,8 +52,7 @@ export class ServicesLab {
     vi.stubEnv("HEDDLE_TOKEN", rootToken);
     await this.startServer();
     await Promise.all([h1, h2, h3].map((host) => this.startAgent(host)));
-    for (const host of [h1, h2, h3])
-      await waitFor(`${host.name} to join`, () => this.row(host, "server")?.state === "ok", poll.timeout);
+    await this.connected();
     const anonymous = "00000000-0000-0000-0000-000000000002";
     this.http(h1, `/v1/acl/token/${anonymous}`, { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] });
     fabric.ask(h1, "network", "create", "pods", "--pool", ...pools, "--policy", "open");
@@ -61,6 +60,11 @@ export class ServicesLab {
       const folders = ["--bin-dir", host.binDir, "--conf-dir", host.confDir];
       fabric.ask(host, "cni", "install", "--network", "pods", ...folders);
     }
+  }
+
+  async connected(): Promise<void> {
+    for (const host of [this.h1, this.h2, this.h3])
+      await waitFor(`${host.name} to join`, () => this.row(host, "server")?.state === "ok", poll.timeout);
   }
 
   async startServer(...options: readonly string[]): Promise<void> {

@@ -172,6 +172,7 @@ test("a restarted server keeps addresses, and releases those of Services that we
   createService("blog/plain", {}, { type: "LoadBalancer" });
   createService("blog/public", {}, balanced);
   await rig.startServer("--no-default-load-balancer");
+  await rig.connected();
   await expect.poll(() => ingressOf("blog/public"), poll).toEqual(["10.77.1.200"]);
   expect(ingressOf("shop/front")).toEqual(wished);
   expect(ingressOf("blog/plain")).toEqual([]);

@@ -12,13 +12,13 @@ import {
 
 export interface KubernetesFlags {
   readonly kubernetes?: readonly string[];
-  /** Of servers. */
+  /** Server only. */
   readonly kubernetesAccount?: readonly string[];
-  /** Of servers. False: LoadBalancers without a class are left to another controller. */
+  /** Server only. If false, LoadBalancers without a class are left to another controller. */
   readonly defaultLoadBalancer?: boolean;
-  /** Of `heddle agent`. */
+  /** Agent only. */
   readonly kubernetesJoinToken?: string;
-  /** Of `heddle up`. False: the host is not a node of the first cluster. */
+  /** `heddle up` only. If false, the host is not a node of the first cluster. */
   readonly kubernetesNode?: boolean;
 }
 

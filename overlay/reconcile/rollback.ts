@@ -19,7 +19,7 @@ import { removeFloatingAddresses } from "../public-addresses/index.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 
 /** The releases to which a node can return. */
-export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0";
+export type RollbackTarget = "0.1.0" | "0.2.0" | "0.3.0" | "0.4.0";
 
 interface Unknown {
   readonly tables: readonly (readonly [family: string, name: string])[];
@@ -41,6 +41,7 @@ const unknownTo: Readonly<Record<RollbackTarget, Unknown>> = {
   },
   "0.2.0": { tables: [[segmentFamily, nftTableName]], hasEntry: () => false, hasDevice: () => false },
   "0.3.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
+  "0.4.0": { tables: [], hasEntry: () => false, hasDevice: () => false },
 };
 
 /** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED */
@@ -54,8 +55,8 @@ export async function rollBackKernel(
   const operations = removals(unknown, observed);
   const listed = await Promise.all(unknown.tables.map(([family, name]) => kernel.nftTable(family, name)));
   const tables = unknown.tables.filter((_table, i) => listed[i] !== undefined);
-  // No earlier release has public addresses. Each removes their routes and rules itself.
-  const addresses = await removeFloatingAddresses(kernel, isDryRun);
+  // Releases before 0.4.0 lack public addresses. Each removes their routes and rules itself.
+  const addresses = target === "0.4.0" ? [] : await removeFloatingAddresses(kernel, isDryRun);
   if (!isDryRun) {
     await applyAll(kernel, operations);
     if (tables.length > 0)

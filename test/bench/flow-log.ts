@@ -10,7 +10,7 @@ import { buildEarlierReleases, earlierReleases } from "../lab/releases.ts";
 import { type Rates, startPacketSender } from "./packet-sender.ts";
 import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
 
-const { previous } = earlierReleases;
+const previous = earlierReleases.third;
 const floodProgram = [process.execPath, join(import.meta.dirname, "../lab/flood.ts")];
 const policy = `{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: db, namespace: bench},
   spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}}`;

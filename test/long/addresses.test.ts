@@ -121,7 +121,7 @@ test("a node says that its pool is full, until containers elsewhere have release
 }, 120_000);
 
 test("an added pool works on running agents, also on one of the previous release", async () => {
-  await fabric.install("h1", earlierReleases.previous);
+  await fabric.install("h1", earlierReleases.third);
   expect(who("s2", web.addresses[0])).toMatchObject({
     kind: "unobserved",
     node: "h1",

@@ -4,7 +4,7 @@ import type { CheckShape } from "../../api/index.ts";
 import { current, MixedFabric } from "../lab/mixed-fabric.ts";
 import { earlierReleases } from "../lab/releases.ts";
 
-const { previous } = earlierReleases;
+const previous = earlierReleases.third;
 const fabric = new MixedFabric(previous);
 afterAll(() => fabric.dispose());
 

@@ -282,7 +282,7 @@ describe("with two servers", () => {
   });
 
   test("a node of the previous release is named as unobserved, and keeps no rule of this one", async () => {
-    await fabric.install("h1", earlierReleases.previous, "--rollback", "0.3.0");
+    await fabric.install("h1", earlierReleases.third, "--rollback", "0.3.0");
     expect(flowsAt("h2").unobserved).toEqual([
       { node: "h1", reason: expect.stringContaining("upgrade the agent") },
     ]);

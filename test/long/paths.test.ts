@@ -165,7 +165,7 @@ test("a stopped agent, a drained node, a node that is down and an earlier releas
     "--data-dir",
     far.dataDir,
   );
-  const earlier = far.start([programOf(earlierReleases.previous), ...agent]);
+  const earlier = far.start([programOf(earlierReleases.third), ...agent]);
   await names(h1, [], ({ summary }) => summary.includes("not observed: far (its release answers no probes)"));
   await earlier.killHard();
   await cluster.startAgent(far);

@@ -116,7 +116,7 @@ test("pods are closed from their first packet until a server has copied the clus
 
 test("an agent of the previous release ignores the cluster's policies, and no status complains", async () => {
   const previous = (...args: readonly string[]) => [
-    programOf(earlierReleases.previous),
+    programOf(earlierReleases.third),
     ...args,
     "--run-dir",
     h3.runDir,

@@ -182,7 +182,7 @@ describe("an upgrade and its rollback lose no packet", () => {
 });
 
 test("the status of the fabric raises no alarm during an upgrade from 0.3.0 and its rollback", async () => {
-  const { previous } = earlierReleases;
+  const previous = earlierReleases.third;
   await start(previous, [], { store: "etcd" });
   const shows = (name: HostName, expected: object) =>
     expect

@@ -6,6 +6,7 @@
  * node always reach each other.
  */
 import { cidrContains, type Ip } from "../base/addr/index.ts";
+import { domainPatternsOf, matchesDomainName } from "./domain-names.ts";
 import { matchesLabels } from "./label-selector.ts";
 import type { NetworkPolicy, PolicyPeer, PolicyProtocol, PolicyRule } from "./network-policy.ts";
 import { hasMembers, type PeerCandidate, peerGroup, selectsPeer } from "./peer-group.ts";
@@ -18,6 +19,8 @@ export interface PolicyEnd extends PeerCandidate {
   readonly groups?: ReadonlySet<string>;
   /** Named ports of a pod of another node, in place of `pod`. */
   readonly namedPorts?: readonly PodPort[];
+  /** For a destination: the DNS names for which the source was given this address. */
+  readonly names?: readonly string[];
 }
 
 export interface PolicyConnection {
@@ -46,12 +49,60 @@ export function allows(policies: readonly NetworkPolicy[], connection: PolicyCon
 
 /**
  * Decides for one end: `egress` for the source, `ingress` for the destination. A connection needs both. The labels of
- * this end must be known, so ask on its node.
+ * this end must be known, so ask on its node. Policies in audit mode do not count.
  *
  *     decide(policies, { from: web, to: db, protocol: "tcp", port: 5432 }, "ingress")
  *     // { kind: "allowed", policy: { name: "database", … }, rule: 0 }
  */
 export function decide(
+  policies: readonly NetworkPolicy[],
+  connection: PolicyConnection,
+  direction: "egress" | "ingress",
+): PolicyDecision {
+  return decideByAll(policies.filter(isEnforced), connection, direction);
+}
+
+/**
+ * Returns the decision that an end would get if its policies in audit mode were enforced. It is "open" if an enforced
+ * policy selects the end: further policies can only allow more, so there is no refusal to report.
+ */
+export function decideAudit(
+  policies: readonly NetworkPolicy[],
+  connection: PolicyConnection,
+  direction: "egress" | "ingress",
+): PolicyDecision {
+  if (decide(policies, connection, direction).kind !== "open") return { kind: "open" };
+  return decideByAll(policies, connection, direction);
+}
+
+/** The decision about an endpoint's query for an outside name. */
+export type QueryDecision =
+  | { readonly kind: "allowed" }
+  /** `policies` limit its queries. "audited": they are in audit mode, so the query is answered. */
+  | { readonly kind: "refused" | "audited"; readonly policies: readonly NetworkPolicy[] };
+
+/** One policy that limits queries is enough. The names of all the endpoint's policies are then allowed. */
+export function decideQuery(
+  policies: readonly NetworkPolicy[],
+  endpoint: PeerCandidate,
+  name: string,
+): QueryDecision {
+  const refusing = (among: readonly NetworkPolicy[]) =>
+    among.flatMap(domainPatternsOf).some((pattern) => matchesDomainName(pattern, name))
+      ? []
+      : among.filter(({ limitsQueries }) => limitsQueries);
+  const selecting = policies.filter((policy) => policy.egress && selects(policy, endpoint));
+  const enforced = refusing(selecting.filter(isEnforced));
+  if (enforced.length > 0) return { kind: "refused", policies: enforced };
+  const audited = refusing(selecting);
+  return audited.length > 0 ? { kind: "audited", policies: audited } : { kind: "allowed" };
+}
+
+function isEnforced({ isAudit }: NetworkPolicy): boolean {
+  return !isAudit;
+}
+
+function decideByAll(
   policies: readonly NetworkPolicy[],
   connection: PolicyConnection,
   direction: "egress" | "ingress",
@@ -91,7 +142,9 @@ function ruleAllows(
 }
 
 function isPeer(ownNetwork: string, peer: PolicyPeer, end: PolicyEnd): boolean {
-  const { ip, groups } = end;
+  const { ip, groups, names = [] } = end;
+  if (peer.kind === "names")
+    return peer.patterns.some((pattern) => names.some((name) => matchesDomainName(pattern, name)));
   if (peer.kind === "block")
     return cidrContains(peer.cidr, ip) && !peer.except.some((block) => cidrContains(block, ip));
   if (groups && hasMembers(peer)) return groups.has(peerGroup(ownNetwork, peer).id);

@@ -53,6 +53,7 @@ export function policyYaml(policy: KubernetesPolicy): string {
 function peerWords(network: string, peer: PolicyPeer): string {
   if (peer.kind === "block")
     return `${peer.cidr}${peer.except.length > 0 ? ` except ${peer.except.join(", ")}` : ""}`;
+  if (peer.kind === "names") return `the addresses of ${peer.patterns.join(" or ")}`;
   if (peer.kind === "pods")
     return `${selected("pods", peer.endpoints)} in ${namespaceWords(peer.namespaces)}`;
   if (selectsNodes(peer)) return selected("nodes", peer.endpoints);

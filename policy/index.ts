@@ -2,7 +2,8 @@
  * Network policies: their model, their Kubernetes form, and the reference implementation of their meaning.
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
-export { allows, decide, type PolicyEnd, selects } from "./allows.ts";
+export { allows, decide, decideAudit, decideQuery, type PolicyEnd, selects } from "./allows.ts";
+export { domainPatternsOf, matchesDomainName, patternsOfRule } from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
 export {
   defaultPolicyNetwork,
@@ -38,6 +39,7 @@ export {
   hasMembers,
   hasNodePeer,
   isGroupNetwork,
+  isSelectorPeer,
   type PeerGroup,
   peerGroup,
   peerGroupsOf,

@@ -6,6 +6,7 @@
  * - A selected endpoint is closed but for what one of its policies allows. Policies only add.
  * - An endpoint always reaches itself.
  * - A connection must be allowed by both ends. Replies belong to their connection.
+ * - A policy in audit mode takes no part in any of this. It only reports.
  *
  * Source: https://kubernetes.io/docs/concepts/services-networking/network-policies/
  */
@@ -38,7 +39,9 @@ export type PolicyPeer =
       readonly endpoints: LabelSelector;
     }
   /** Pods, by their labels in Kubernetes. `namespaces` always has a requirement for the cluster. */
-  | { readonly kind: "pods"; readonly namespaces: LabelSelector; readonly endpoints: LabelSelector };
+  | { readonly kind: "pods"; readonly namespaces: LabelSelector; readonly endpoints: LabelSelector }
+  /** The addresses that the source got in DNS answers for these names (domain-names.ts). Only in egress rules. */
+  | { readonly kind: "names"; readonly patterns: readonly string[] };
 
 export interface PolicyRule {
   /** Empty: everybody. */
@@ -56,6 +59,10 @@ export interface NetworkPolicy {
   readonly ingress?: readonly PolicyRule[];
   /** Rules for connections from the selected endpoints; absent: this policy does not restrict them. */
   readonly egress?: readonly PolicyRule[];
+  /** It neither refuses nor allows. Nodes record what they would refuse if all such policies were enforced. */
+  readonly isAudit?: true;
+  /** The selected endpoints may look up only those outside names that their egress rules have. */
+  readonly limitsQueries?: true;
 }
 
 export const allPorts = { first: 0, last: 65_535 } as const;

@@ -17,7 +17,7 @@ import {
 } from "./network-policy.ts";
 import { isOfCluster, namespaceLabelsOf, type Pod } from "./pod.ts";
 
-type SelectorPeer = Exclude<PolicyPeer, { kind: "block" }>;
+type SelectorPeer = Extract<PolicyPeer, { kind: "endpoints" | "pods" }>;
 
 export interface PeerGroup {
   /** 16 hex digits. */
@@ -60,6 +60,10 @@ export function hasMembers(peer: SelectorPeer): boolean {
   return peer.kind === "pods" || peer.endpoints.length > 0 || selectsNodes(peer);
 }
 
+export function isSelectorPeer(peer: PolicyPeer): peer is SelectorPeer {
+  return peer.kind === "endpoints" || peer.kind === "pods";
+}
+
 const knownGroups = new WeakMap<NetworkPolicy, readonly PeerGroup[]>();
 
 /** The groups of a policy whose members must be listed. */
@@ -71,7 +75,7 @@ export function peerGroupsOf(policy: NetworkPolicy): readonly PeerGroup[] {
 
 function groupsOf({ network, ingress = [], egress = [] }: NetworkPolicy): readonly PeerGroup[] {
   return [...ingress, ...egress].flatMap(({ peers }) =>
-    peers.flatMap((peer) => (peer.kind !== "block" && hasMembers(peer) ? [peerGroup(network, peer)] : [])),
+    peers.flatMap((peer) => (isSelectorPeer(peer) && hasMembers(peer) ? [peerGroup(network, peer)] : [])),
   );
 }
 

@@ -15,7 +15,7 @@ import {
   type PolicyPeer,
   type PolicyRule,
 } from "./network-policy.ts";
-import { selectsNetwork, selectsNodes } from "./peer-group.ts";
+import { isSelectorPeer, selectsNetwork, selectsNodes } from "./peer-group.ts";
 import { defaultPodNetwork, isOfCluster, networkLabel } from "./pod.ts";
 import type { ListedPolicy } from "./stored-policy.ts";
 
@@ -50,7 +50,7 @@ export function policyWarnings(written: ListedPolicy, networks: readonly KnownNe
 }
 
 function peerWarnings(policy: NetworkPolicy, peer: PolicyPeer, networks: readonly KnownNetwork[]): string[] {
-  if (peer.kind === "block") return [];
+  if (!isSelectorPeer(peer)) return [];
   if (peer.kind === "pods")
     return [
       ...(isOfCluster(policy) ? [] : isolationWarnings(policy.network, networks)),

@@ -10,6 +10,7 @@ import { type Cidr, cidrFamily, cidrPrefix, type Family } from "../../base/addr/
 import {
   allPorts,
   hasMembers,
+  isSelectorPeer,
   type LabelledNetwork,
   type NamedPort,
   type NetworkPolicy,
@@ -103,7 +104,7 @@ export function policyChain(
 function groupIds(ownNetwork: string, peers: readonly PolicyPeer[]): readonly (readonly string[])[] {
   const ids = { endpoints: new Set<string>(), pods: new Set<string>() };
   for (const peer of peers)
-    if (peer.kind !== "block" && hasMembers(peer)) ids[peer.kind].add(peerGroup(ownNetwork, peer).id);
+    if (isSelectorPeer(peer) && hasMembers(peer)) ids[peer.kind].add(peerGroup(ownNetwork, peer).id);
   const pods = [...ids.pods].sort();
   const ofPods = pods.length > separateRulesMax ? [pods] : pods.map((id) => [id]);
   return [[...ids.endpoints].sort(), ...ofPods].filter((groups) => groups.length > 0);

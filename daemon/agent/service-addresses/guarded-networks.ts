@@ -24,8 +24,9 @@ export class GuardedNetworks {
   of({ underlay, fabric = [] }: Pick<FabricSelf, "underlay" | "fabric">): ReadonlySet<string> {
     const sources = [...fabric, ...underlay.filter((ip) => !fabric.map(familyOf).includes(familyOf(ip)))];
     if (this.#known?.sources !== sources.join()) {
-      const guarding = this.#policies.filter(({ ingress = [] }) =>
-        ingress.some(({ peers }) => peers.some((peer) => prefersNode(peer, sources))),
+      const guarding = this.#policies.filter(
+        ({ ingress = [], isAudit }) =>
+          !isAudit && ingress.some(({ peers }) => peers.some((peer) => prefersNode(peer, sources))),
       );
       const names = guarding.map((policy) => (isOfCluster(policy) ? defaultPodNetwork : policy.network));
       this.#known = { sources: sources.join(), names: new Set(names) };
@@ -36,7 +37,7 @@ export class GuardedNetworks {
 
 /** A peer without a selector of endpoints stands for whole pools, which contain the addresses of nodes. */
 function prefersNode(peer: PolicyPeer, sources: readonly Ip[]): boolean {
-  if (peer.kind === "pods") return false;
+  if (peer.kind === "pods" || peer.kind === "names") return false;
   if (peer.kind === "endpoints") return peer.endpoints.length === 0 || selectsNodes(peer);
   const isEverybody = cidrPrefix(peer.cidr) === 0 && peer.except.length === 0;
   const admits = (ip: Ip) =>

@@ -41,6 +41,11 @@ const wireguard = [
   need("wireguard-tools", "wg", "reads and configures WireGuard devices"),
 ];
 
+const compiler = [
+  need("gcc", "gcc", "builds small programs that tests start"),
+  need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
+];
+
 const demo = [
   nftables,
   curl,
@@ -77,8 +82,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("nginx-light", "nginx", "is a web server to compare with"),
     need("chromium", "chromium", "opens the web page"),
     need("prometheus", "prometheus", "discovers services and reads metrics"),
-    need("gcc", "gcc", "builds small programs that tests start"),
-    need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
+    ...compiler,
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
     need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),
@@ -107,6 +111,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     ping,
     procps,
     bird,
+    dig,
+    ...compiler,
     need("iperf3", "iperf3", "measures TCP throughput"),
     ...wireguard,
     need("knot", "knotd", "is a DNS server to compare with"),

@@ -41,6 +41,16 @@ const benches: Readonly<Record<string, Bench>> = {
     options: { paths: "direct,vxlan", rounds: "41" },
     measure: async (options) => (await import("./path.ts")).measurePath(options),
   },
+  packets: {
+    title: "work per CPU second between containers, beside bare hosts and a path like flannel's",
+    options: {
+      paths: "vxlan,direct,bgp",
+      cases: "plain,policy,networks,flows,ipv6",
+      "fast-path": "off,on",
+      rounds: "121",
+    },
+    measure: async (options) => (await import("./packets.ts")).measurePackets(options),
+  },
   routes: {
     title: "rows of 10,000 remote nodes, and repair of drift",
     measure: async () => (await import("./routes.ts")).measureRoutes(),
@@ -167,7 +177,7 @@ function report({ rows }: BenchResult): string {
       const budget =
         row.budget === undefined
           ? ""
-          : `  budget ${row.bound} ${row.budget}${peers.length > 0 ? "×" : ""}: ${row.met ? "met" : "missed"}`;
+          : `  budget ${row.bound} ${row.budget}${peers.length > 0 ? "×" : ""}${row.budgetPeer ? ` ${row.budgetPeer}` : ""}: ${row.met ? "met" : "missed"}`;
       const without = Object.entries(row.leftOut ?? {})
         .map(([peer, reason]) => `  without ${peer}: ${reason}`)
         .join("");

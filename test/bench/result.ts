@@ -13,6 +13,8 @@ export interface BenchRow {
   readonly ratio: Readonly<Record<string, number>>;
   /** The target ratio, or the target value if there is no peer. Absent if the metric has no budget. */
   readonly budget?: number;
+  /** The peer that the budget refers to; absent if it refers to all. */
+  readonly budgetPeer?: string;
   /** `at most`: a cost. `at least`: a rate. */
   readonly bound?: "at most" | "at least";
   readonly met?: boolean;
@@ -31,6 +33,7 @@ export interface RowSpec {
   readonly heddle: readonly number[];
   readonly peers: Readonly<Record<string, readonly number[]>>;
   readonly budget?: number;
+  readonly budgetPeer?: string;
   readonly bound?: "at most" | "at least";
   readonly leftOut?: Readonly<Record<string, string>>;
   /** Rounds of one index ran next to each other, so a ratio is the median of their ratios. */
@@ -38,11 +41,11 @@ export interface RowSpec {
 }
 
 /**
- * Computes medians, ratios and whether the budget is met: by every ratio, or by our median where there is no
- * peer.
+ * Computes medians, ratios and whether the budget is met: by the ratio to `budgetPeer`, else by every ratio, or by our
+ * median where there is no peer.
  */
 export function benchRow(spec: RowSpec): BenchRow {
-  const { metric, heddle, peers, budget, bound = "at most", leftOut, isPaired } = spec;
+  const { metric, heddle, peers, budget, budgetPeer, bound = "at most", leftOut, isPaired } = spec;
   const ours = median(heddle);
   const ratioTo = (values: readonly number[]) =>
     isPaired
@@ -56,9 +59,10 @@ export function benchRow(spec: RowSpec): BenchRow {
   );
   const row = { metric, heddle: round(ours), peers: theirs, ratio, ...(leftOut && { leftOut }) };
   if (budget === undefined) return row;
-  const measured = Object.keys(ratio).length === 0 ? [ours] : Object.values(ratio);
+  const ratios = budgetPeer === undefined ? Object.values(ratio) : [ratio[budgetPeer] ?? Number.NaN];
+  const measured = ratios.length === 0 ? [ours] : ratios;
   const met = measured.every((value) => (bound === "at most" ? value <= budget : value >= budget));
-  return { ...row, budget, bound, met };
+  return { ...row, budget, ...(budgetPeer && { budgetPeer }), bound, met };
 }
 
 export function median(values: readonly number[]): number {

@@ -1,0 +1,100 @@
+/**
+ * The cost of the packet path, as work per CPU second: a TCP stream, requests of 64 bytes, and connections. Bare hosts, a
+ * path like flannel's and Heddle's paths exist at the same time and take turns of a few milliseconds, so other load meets
+ * all alike. A ratio is the median of the ratios within each round. packets/driver.c has the method.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { compileDriver, type Driver, type Work } from "./packets/driver.ts";
+import { type BackendName, backendLinks, type FabricSpec, openFabric } from "./packets/fabric.ts";
+import { bareHosts, likeFlannel } from "./packets/peers.ts";
+import { type BenchResult, type BenchRow, benchRow, machine, type RowSpec } from "./result.ts";
+
+interface Case extends Omit<FabricSpec, "backends" | "hasFastPath"> {
+  readonly works: readonly Work[];
+}
+
+const basicWorks = ["stream", "requests", "connections"] as const;
+const cases = {
+  plain: { family: 4, works: basicWorks },
+  policy: { family: 4, works: basicWorks, isGuarded: true },
+  networks: { family: 4, works: basicWorks, idleNetworks: 50 },
+  flows: { family: 4, works: ["flows"] },
+  ipv6: { family: 6, works: basicWorks },
+} as const satisfies Readonly<Record<string, Case>>;
+type CaseName = keyof typeof cases;
+
+const units: Readonly<Record<Work, string>> = {
+  stream: "gbit",
+  requests: "requests",
+  connections: "connections",
+  flows: "requests",
+};
+const roundsDefault = 121;
+/** A turn of `flows` takes as long as hundreds of the others. */
+const roundsPerFlowsRound = 40;
+
+interface Choice {
+  readonly backends: readonly BackendName[];
+  readonly fastPaths: readonly boolean[];
+  readonly rounds: number;
+}
+
+export async function measurePackets(
+  options: Readonly<Record<string, string | undefined>>,
+): Promise<BenchResult> {
+  const choose = <Name extends string>(option: string, known: readonly Name[]) => {
+    const names = options[option]?.split(",") ?? known;
+    const unknown = names.find((name) => !known.includes(name as Name));
+    if (unknown !== undefined)
+      throw new Error(`--${option}: no "${unknown}"; choose from ${known.join(", ")}`);
+    return known.filter((name) => names.includes(name));
+  };
+  const rounds = Number(options["rounds"] ?? roundsDefault);
+  if (!Number.isInteger(rounds) || rounds < 1) throw new Error("--rounds: expected a positive whole number");
+  const backends = choose("paths", Object.keys(backendLinks) as BackendName[]);
+  const fastPaths = choose("fast-path", ["off", "on"]).map((name) => name === "on");
+  const names = choose("cases", Object.keys(cases) as CaseName[]);
+  const directory = mkdtempSync(join(tmpdir(), "heddle-bench-packets-"));
+  try {
+    const driver = compileDriver(directory);
+    const rows: BenchRow[] = [];
+    for (const name of names)
+      rows.push(...(await measureCase(name, driver, { backends, fastPaths, rounds })));
+    return { bench: "packets", machine: machine(), rows };
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+}
+
+async function measureCase(name: CaseName, driver: Driver, choice: Choice): Promise<BenchRow[]> {
+  await using cleanup = new AsyncDisposableStack();
+  const { works, ...spec }: Case = cases[name];
+  const { backends, fastPaths, rounds } = choice;
+  const paths = [bareHosts(cleanup, spec.family), likeFlannel(cleanup, spec.family)];
+  for (const hasFastPath of fastPaths)
+    paths.push(...(await openFabric(cleanup, { ...spec, backends, hasFastPath })));
+  const sides = fastPaths.flatMap((hasFastPath) => backends.map((backend) => ({ backend, hasFastPath })));
+  return works.flatMap((work) => {
+    const count = work === "flows" ? Math.ceil(rounds / roundsPerFlowsRound) : rounds;
+    const [hosts = [], flannel = [], ...ours] = driver(work, count, paths);
+    return sides.map(({ backend, hasFastPath }, index) =>
+      benchRow({
+        metric: `${name}_${backend}${hasFastPath ? "_fast" : ""}_${units[work]}_per_cpu_s`,
+        heddle: ours[index] ?? [],
+        peers: { hosts, flannel },
+        isPaired: true,
+        bound: "at least",
+        ...budgetOf(name, work, hasFastPath),
+      }),
+    );
+  });
+}
+
+/** Flannel has no policies, so the default path has no budget with them. */
+function budgetOf(name: CaseName, work: Work, hasFastPath: boolean): Pick<RowSpec, "budget" | "budgetPeer"> {
+  if (work === "connections") return hasFastPath ? { budget: 0.8, budgetPeer: "flannel" } : {};
+  if (hasFastPath) return { budget: 0.65, budgetPeer: "hosts" };
+  return name === "policy" ? {} : { budget: 1.05, budgetPeer: "flannel" };
+}

@@ -10,7 +10,7 @@ import { knownNamingSchemes, type NamingSchemeName } from "./known-naming-scheme
 import { type DnsLimits, dnsLimitDefaults } from "./limits.ts";
 import type { CertificateFiles, Endpoint } from "./listen/index.ts";
 import type { FabricServer, NamingScheme, TtlPolicy } from "./naming/index.ts";
-import { type CookiePolicy, sipKeyBytes } from "./serve/index.ts";
+import { type CookiePolicy, type LookupGuard, sipKeyBytes } from "./serve/index.ts";
 
 export interface ForwardOptions {
   /** Servers to ask, best first. Default: the name servers in `resolvConf`, except this server itself. */
@@ -29,6 +29,8 @@ export interface ForwardOptions {
   readonly watch?: LoopWatch;
   /** Selects the clients whose questions are forwarded. Default: loopback only. */
   readonly allowed?: (client: Ip) => boolean;
+  /** Decides about each question of those clients, and sees its answer. Default: none. */
+  readonly guard?: LookupGuard;
   /** Mixes upper and lower case in forwarded names (0x20). Some old servers do not repeat it. Default: false. */
   readonly mixCase?: boolean;
 }
@@ -111,13 +113,15 @@ const uplinkConfsDefault = [
   "/run/NetworkManager/no-stub-resolv.conf",
 ] as const;
 
+type WithoutDefault = "servers" | "ca" | "guard";
+
 export interface SettledOptions {
   readonly listen: readonly Endpoint[];
   readonly catalog: CatalogReader;
   readonly domains: readonly [string, ...string[]];
   readonly datacenter: string;
   readonly forward:
-    | (Required<Omit<ForwardOptions, "servers" | "ca">> & Pick<ForwardOptions, "servers" | "ca">)
+    | (Required<Omit<ForwardOptions, WithoutDefault>> & Pick<ForwardOptions, WithoutDefault>)
     | undefined;
   readonly reversePools: () => readonly Cidr[];
   readonly networksOf: (client: Ip) => readonly string[];

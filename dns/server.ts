@@ -93,6 +93,7 @@ class Server implements DnsServer {
     this.#exchangeOptions = {
       forwarder: this.#forwarder,
       mayForward: options.forward?.allowed ?? (() => false),
+      guard: options.forward?.guard,
       facts: { recursionAvailable: options.forward !== undefined, udpBytesMax: limits.udpBytesMax },
       cookies,
       admission: this.#admission,

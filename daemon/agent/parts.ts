@@ -13,6 +13,7 @@ import { dataplanePart } from "./dataplane/part.ts";
 import { catalogPart, dnsPart } from "./dns/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { containersPart, dockerDriverPart } from "./docker/part.ts";
+import { egressNamesPart } from "./egress-names/part.ts";
 import { flowLogPart } from "./flow-log/part.ts";
 import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
@@ -65,6 +66,7 @@ export const agentParts: readonly AgentPart[] = [
   catalogPart,
   rightsPart,
   kubernetesServicesPart,
+  egressNamesPart,
   dnsPart,
   tracePart,
   flowLogPart,

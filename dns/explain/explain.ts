@@ -14,6 +14,8 @@ import {
   type ExchangeOptions,
   encodeShuffled,
   type Forwarder,
+  ignoreAnswer,
+  type LookupGuard,
   plainUdpBytesMax,
   replyBytesMax,
 } from "../serve/index.ts";
@@ -45,6 +47,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const forwards: { name: string; tookMs: number; failed: boolean }[] = [];
   const ignored = new Set<string>();
   let failure: string | undefined;
+  let isBlocked = false;
   const { clock } = parts;
   const resolver = new Resolver({
     ...parts.resolver,
@@ -56,6 +59,11 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     ...parts.exchange,
     resolver,
     forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards),
+    guard:
+      parts.exchange.guard &&
+      dryRun(parts.exchange.guard, () => {
+        isBlocked = true;
+      }),
     cache: { mark: () => 0, offer: () => undefined },
     onReply: () => undefined,
     onFailure: (_question, error) => {
@@ -79,6 +87,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     failure,
     hidden,
     forwarded: isForwarded,
+    isBlocked,
     isStale: since !== undefined,
   };
   return {
@@ -94,7 +103,11 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     ...(since !== undefined && { staleForMs: Math.max(0, clock.wallMs() - since) }),
     ...(hidden.length > 0 && { hidden }),
     choices,
-    path: { kind: pathOf(fullReply, isForwarded), forwards, ready: parts.isCached(query) },
+    path: {
+      kind: isBlocked && !fullReply.authoritative ? "refused" : pathOf(fullReply, isForwarded),
+      forwards,
+      ready: parts.isCached(query),
+    },
     ttl: {
       seconds: ttlSeconds(fullReply),
       reason: ttlReasonOf(fullReply, ttlReason, isForwarded, since !== undefined),
@@ -186,6 +199,18 @@ function watched(
         done(true);
         throw error;
       }
+    },
+  };
+}
+
+/** An explanation is no lookup by the client, so it must not admit addresses or count as refused. */
+function dryRun(guard: LookupGuard, onRefused: () => void): LookupGuard {
+  return {
+    permits: (client, name) => guard.permits(client, name),
+    async begin(client, name) {
+      if (await guard.permits(client, name)) return ignoreAnswer;
+      onRefused();
+      return undefined;
     },
   };
 }

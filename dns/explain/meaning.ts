@@ -13,6 +13,8 @@ export interface MeaningFacts {
   /** Reasons why results were withheld. */
   readonly hidden: readonly string[];
   readonly forwarded: boolean;
+  /** A network policy keeps the client from asking for an outside name. */
+  readonly isBlocked: boolean;
   /** The node has no contact with a server. */
   readonly isStale: boolean;
 }
@@ -62,6 +64,8 @@ export function meaningOf(reply: Message, facts: MeaningFacts): string {
     case "nodata":
       return `the name exists, but has no ${facts.typeName} record (NODATA)${by}`;
     case "nxdomain":
+      if (facts.isBlocked)
+        return "a network policy limits the queries of this client, and does not allow this name";
       if (facts.forwarded) return `there is no such name${by}`;
       if (facts.hidden.length > 0 && facts.choices.every(({ instances }) => instances.length === 0))
         return "ACLs hide this name, if it exists";

@@ -18,6 +18,7 @@ import {
   encodeMessage,
   extendedErrors,
   headerBytes,
+  lowerName,
   type Message,
   type Question,
   rcodes,
@@ -25,6 +26,7 @@ import {
 import { clientSubnetOf, replySubnet } from "./client-subnet.ts";
 import type { ClientView, CookieJar } from "./cookie.ts";
 import { clientView, keepalive, padded, viewCookie } from "./edns-options.ts";
+import { type AnswerListener, answeredAddresses, ignoreAnswer, type LookupGuard } from "./lookup-guard.ts";
 import { encodeShuffled } from "./order.ts";
 import type { RateAdmission } from "./rate-admission.ts";
 import { replyKind } from "./rate-limit.ts";
@@ -80,6 +82,7 @@ export interface ExchangeOptions {
   readonly resolver: Resolver;
   readonly forwarder: Forwarder | undefined;
   readonly mayForward: (client: Ip) => boolean;
+  readonly guard: LookupGuard | undefined;
   readonly facts: ReplyFacts;
   readonly cookies: CookieJar;
   readonly admission: RateAdmission;
@@ -221,8 +224,11 @@ export class Exchange {
   ): Promise<Reply> {
     const { forwarder, mayForward } = this.#options;
     if (!forwarder || !query.recursionDesired || !mayForward(client.ip)) return { message };
+    const onAnswer = await this.#beginLookup(client, name);
+    if (!onAnswer) return { message };
     const foreign = await forwarder.forward({ ...question, name }, bitsOf(query)).catch(() => undefined);
     if (!foreign) return { message };
+    await onAnswer(answeredAddresses(foreign.message, name));
     const answers = [...message.answers, ...foreign.message.answers];
     return { message: withExtendedErrors({ ...message, answers }, foreign.errors) };
   }
@@ -241,12 +247,19 @@ export class Exchange {
       const text = "a forwarding loop: this question was forwarded to this server";
       return this.#bare(request, rcodes.REFUSED, [{ code: extendedErrors.Other, text }]);
     }
+    const onAnswer = await this.#beginLookup(client, question.name);
+    if (!onAnswer) {
+      // At REFUSED, musl would not try the rest of its search list.
+      const text = "a network policy does not allow this name";
+      return this.#bare(request, rcodes.NXDOMAIN, [{ code: extendedErrors.Blocked, text }]);
+    }
     if (!forwarder.hasServerFor(question.name)) {
       const denial = await this.#denySearched(request, question);
       if (denial) return denial;
     }
     try {
       const forwarded = await forwarder.forward(question, bitsOf(query), client.ip);
+      await onAnswer(answeredAddresses(forwarded.message, question.name));
       const denial = isFailure(forwarded.message) && (await this.#denySearched(request, question));
       return denial || this.#passOn(request, forwarded);
     } catch (error) {
@@ -254,6 +267,11 @@ export class Exchange {
       if (denial) return denial;
       throw error;
     }
+  }
+
+  async #beginLookup({ ip }: ClientFacts, name: string): Promise<AnswerListener | undefined> {
+    const { guard } = this.#options;
+    return guard ? guard.begin(ip, lowerName(name)) : ignoreAnswer;
   }
 
   /**

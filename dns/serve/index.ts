@@ -11,6 +11,7 @@ export {
   type Forwarder,
   staleNotice,
 } from "./exchange.ts";
+export { type AnsweredAddress, type AnswerListener, ignoreAnswer, type LookupGuard } from "./lookup-guard.ts";
 export { encodeShuffled, fixedOrder } from "./order.ts";
 export { type ExemptRange, exemptRanges, RateAdmission } from "./rate-admission.ts";
 export type { RateLimitOptions } from "./rate-limit.ts";

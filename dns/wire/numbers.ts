@@ -90,6 +90,7 @@ export const extendedErrorOption = 15;
 export const extendedErrors = {
   Other: 0,
   StaleAnswer: 3,
+  Blocked: 15,
   Prohibited: 18,
   StaleNxdomain: 19,
   NotReady: 14,

@@ -17,6 +17,7 @@ import {
   type Explanation,
   type FabricServer,
   type ForwardOptions,
+  type LookupGuard,
   LoopWatch,
   type NameServer,
   type TlsOptions,
@@ -50,6 +51,8 @@ export interface DnsServiceOptions {
   readonly dnsTls?: TlsOptions;
   /** Pools of the fabric, whose clients may also resolve other names. */
   readonly pools: () => readonly Cidr[];
+  /** Applies network policies to the lookups of those clients, on both listeners. */
+  readonly guard: LookupGuard;
   /** Returns the networks of the client with this address. */
   readonly networksOf: (client: Ip) => readonly string[];
   /** Returns the location of the clients in a subnet. */
@@ -147,6 +150,7 @@ export class DnsService {
       ...(dnsTls && { tls: dnsTls }),
       forward: {
         allowed: (client) => isLoopback(client) || pools().some((pool) => cidrContains(pool, client)),
+        guard: this.#options.guard,
         zones: forwardZones,
         watch: this.#watch,
         ...(upstream && { servers: upstream }),

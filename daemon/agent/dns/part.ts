@@ -5,6 +5,7 @@ import { type AgentContext, agentPart } from "../agent-part.ts";
 import { connectionPart, rightsPart } from "../connection/part.ts";
 import { knownServers } from "../connection/server-connection.ts";
 import { dataplanePart } from "../dataplane/part.ts";
+import { egressNamesPart } from "../egress-names/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
 import { ClientLocations } from "./client-locations.ts";
@@ -38,8 +39,9 @@ export const dnsPart = agentPart({
     dataplane: dataplanePart,
     views: catalogPart,
     rights: rightsPart,
+    egressNames: egressNamesPart,
   },
-  async open(context, { node, underlay, connection, dataplane, views, rights }) {
+  async open(context, { node, underlay, connection, dataplane, views, rights, egressNames }) {
     const { options, clock, log, teardown } = context;
     const { dns: listen, upstream, forwardZones, dnsTls, answers, datacenter } = options;
     const damping = { ...dampingDefaults, enabled: answers.flapDamping };
@@ -60,6 +62,7 @@ export const dnsPart = agentPart({
         servers: () => knownServers(connection.client.state.address, options.servers, underlay.addresses[0]),
         listen,
         pools: () => dataplane.view.pools,
+        guard: egressNames.guard,
         networksOf: (ip) => {
           const lease = dataplane.ipam.leaseAt(ip);
           return lease ? [lease.network] : [];

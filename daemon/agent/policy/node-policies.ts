@@ -122,6 +122,7 @@ export class NodePolicies {
     });
     pods.source?.start(() => this.#podsChanged());
     await this.#awaitPods(dataplane.endpoints.list().map(({ request }) => request));
+    this.#listed = undefined;
     this.#filter.prepare();
     const late = new AbortController();
     const timer = clock.setTimer(policyMembersWaitMs, () => late.abort());
@@ -138,7 +139,7 @@ export class NodePolicies {
       "policy labels",
       labels.onChange(() => this.#endpointsChanged()),
     );
-    this.#publish();
+    this.#listed = this.#publish();
     const first = this.#filter.update();
     // Without a policy there is only an old table to remove, for which nobody has to wait.
     if (this.#mayRestrict) await first.catch((error: unknown) => this.#failed(error));
@@ -147,6 +148,12 @@ export class NodePolicies {
 
   get all(): readonly NetworkPolicy[] {
     return this.#policies.all;
+  }
+
+  /** The endpoints of this node. The list is a new object whenever they or the policies may have changed. */
+  get endpoints(): readonly PolicyEndpoint[] {
+    this.#listed ??= this.#endpoints.list();
+    return this.#listed;
   }
 
   /** The policies that refuse packets, by the mark of those packets. */

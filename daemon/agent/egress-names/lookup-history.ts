@@ -1,0 +1,42 @@
+/**
+ * The outside names that each container has looked up, with or without a policy. Entries do not expire, since a connection
+ * outlives its answer. They also outlive the container, because a refused job is often gone before anybody looks.
+ */
+import type { Ip } from "../../../base/addr/index.ts";
+import { egressNameLimits } from "./limits.ts";
+import { type Lookup, LookupTable } from "./lookup-table.ts";
+
+export class LookupHistory {
+  readonly #table = new LookupTable({
+    containerMax: egressNameLimits.historyPerContainerMax,
+    nodeMax: egressNameLimits.historyPerNodeMax,
+    reserved: egressNameLimits.reservedPerContainer,
+  });
+  /** Addresses of ended containers, the oldest first. */
+  readonly #ended = new Set<Ip>();
+
+  add(lookup: Lookup): void {
+    this.#table.put(lookup);
+  }
+
+  /** Returns the names for which the container was given the address, the newest first. */
+  namesOf(container: Ip, destination: Ip): readonly string[] {
+    return this.#table.between(container, destination).map(({ name }) => name);
+  }
+
+  /** Returns the lookups of the running container with this address. */
+  of(container: Ip): readonly Lookup[] {
+    return this.#ended.has(container) ? [] : this.#table.of(container);
+  }
+
+  end(container: Ip): void {
+    if (this.of(container).length > 0) this.#ended.add(container);
+    const [oldest] = this.#ended;
+    if (oldest && this.#ended.size > egressNameLimits.endedHistoriesMax) this.reuse(oldest);
+  }
+
+  /** Forgets the previous holder of an address. */
+  reuse(container: Ip): void {
+    if (this.#ended.delete(container)) this.#table.forget(container);
+  }
+}

@@ -82,7 +82,7 @@ export interface ExchangeOptions {
   readonly resolver: Resolver;
   readonly forwarder: Forwarder | undefined;
   readonly mayForward: (client: Ip) => boolean;
-  readonly guard: LookupGuard | undefined;
+  readonly guard?: LookupGuard | undefined;
   readonly facts: ReplyFacts;
   readonly cookies: CookieJar;
   readonly admission: RateAdmission;

@@ -4,7 +4,7 @@
  */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
-import { domainPatternsOf, type NetworkPolicy, selects } from "../../../policy/index.ts";
+import { domainPatternsOf, isOfCluster, type NetworkPolicy, selects } from "../../../policy/index.ts";
 import type { ContainerNames } from "../containers/container-names.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 
@@ -76,9 +76,14 @@ export class DnsClients {
   }
 
   #withPolicies(endpoint: PolicyEndpoint): ClientEndpoint {
-    const ofNetwork = this.policies.filter(({ network }) => network === endpoint.network);
-    const undecided = endpoint.labels ? [] : ofNetwork.filter(({ endpoints }) => endpoints.length > 0);
-    const policies = ofNetwork.filter((policy) => !undecided.includes(policy) && selects(policy, endpoint));
+    const undecided = this.policies.filter((policy) =>
+      isOfCluster(policy)
+        ? endpoint.pod === "unknown"
+        : !endpoint.labels && policy.network === endpoint.network && policy.endpoints.length > 0,
+    );
+    const policies = this.policies.filter(
+      (policy) => !undecided.includes(policy) && selects(policy, endpoint),
+    );
     return { endpoint, policies, patterns: policies.flatMap(domainPatternsOf), undecided };
   }
 }

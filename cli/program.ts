@@ -7,7 +7,7 @@ import { Command, CommanderError } from "commander";
 import { withoutMark } from "../base/files/index.ts";
 import manifest from "../package.json" with { type: "json" };
 import { findPlaces } from "./config/places.ts";
-import { isRole } from "./config/roles.ts";
+import { isRole, roles } from "./config/roles.ts";
 import { defineAcl } from "./definitions/acl.ts";
 import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";
@@ -85,7 +85,7 @@ Commands read their ACL token from HEDDLE_TOKEN.
 Exit status: 0 success, 1 failure, 2 wrong usage, 3 Heddle cannot be reached, 4 not found.`;
 
 /** Returns every command with its options; nothing runs yet. Subcommands inherit the settings of the program. */
-export function createProgram(): Command {
+export function createProgram(commands = definitions): Command {
   const program = new Command("heddle")
     .enablePositionalOptions()
     .description("Container networking and service discovery for one machine or many.")
@@ -95,7 +95,7 @@ export function createProgram(): Command {
     .showHelpAfterError("(run the command with --help to list its arguments and options)")
     .addHelpText("after", epilog);
   program.hook("preAction", (_, command) => (isRole(command) ? undefined : findPlaces(command)));
-  for (const define of definitions) define(program);
+  for (const define of commands) define(program);
   return program;
 }
 
@@ -107,9 +107,12 @@ export async function runProgram(): Promise<void> {
     if (error.code !== "EPIPE") throw error;
   });
   try {
-    const program = createProgram();
-    // For other commands, `--version` may also follow the command.
     const [first = "", second] = process.argv.slice(2);
+    // A process keeps its program in memory, so it defines only its own commands.
+    const program = createProgram(
+      roles.includes(first) ? [defineProcesses, defineServerForget] : definitions,
+    );
+    // For other commands, `--version` may also follow the command.
     // `server` has options of the same names as its subcommand.
     program.enablePositionalOptions(
       ["watch", "lock"].includes(first) || (first === "server" && second === "forget"),

@@ -7,6 +7,7 @@ export { isFloodMac, localTable, mainTable, scopeHost, scopeLink, scopeUniverse 
 export type * from "./kernel.ts";
 export { applyAll } from "./kernel.ts";
 export { openPipe, readFileAttributes, removeFileAttribute, setFileAttribute } from "./libc/files.ts";
+export { trimMalloc } from "./libc/malloc.ts";
 export { openKernel } from "./netlink/index.ts";
 export type * from "./objects.ts";
 export type * from "./operation.ts";

@@ -16,12 +16,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { isBuiltin, SourceMap, type SourceMapPayload } from "node:module";
 import { basename, join, relative } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { builtinOf, plainBuiltins } from "./builtins.ts";
 import { type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
 import { buildPage, pageSourcesFile } from "./page.ts";
-import { type SourceLine, writeSourceLines } from "./source-lines.ts";
+import { type Mappings, writeSourceLines } from "./source-lines.ts";
 
 /** Entry points of processes and threads, and a module that is loaded on demand, by the name that other code expects. */
 const entries = {
@@ -32,7 +32,12 @@ const entries = {
   re2: "registry/regex/re2.ts",
 };
 /** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
-const besides = ["cli/bundle/build.ts", "cli/bundle/page.ts", "node_modules/.package-lock.json"];
+const besides = [
+  "cli/bundle/build.ts",
+  "cli/bundle/builtins.ts",
+  "cli/bundle/page.ts",
+  "node_modules/.package-lock.json",
+];
 
 /** Builds the bundle of the project at `root` unless it is up to date. Returns its directory. */
 export async function bundle(root: string): Promise<string> {
@@ -92,6 +97,10 @@ async function write(root: string, directory: string): Promise<void> {
     mainFields: ["module", "main"],
     plugins: [ownSources(root, read), plainBuiltins],
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+    // V8 keeps the text of every loaded module. Names stay, for stack traces and profiles.
+    minifyWhitespace: true,
+    minifySyntax: true,
+    lineLimit: 200,
     sourcemap: "external",
     sourcesContent: false,
     legalComments: "none",
@@ -99,12 +108,16 @@ async function write(root: string, directory: string): Promise<void> {
     logLevel: "error",
   });
   const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
-  const origins = new Map<string, readonly (SourceLine | undefined)[]>();
+  const origins = new Map<string, Mappings>();
   for (const [name, text] of texts) {
     const map = texts.get(`${name}.map`);
     if (map === undefined) continue;
-    writeFileSync(join(directory, name), inAscii(text));
-    origins.set(name, originsOf(text, JSON.parse(map), relative(root, directory)));
+    writeFileSync(join(directory, name), inAscii(withChunkLoader(text)));
+    const { sources, mappings }: Mappings = JSON.parse(map);
+    origins.set(name, {
+      sources: sources.map((path) => builtinOf(path) ?? join(relative(root, directory), path)),
+      mappings,
+    });
   }
   writeSourceLines(directory, origins);
   const page = await buildPage(root, read);
@@ -122,14 +135,14 @@ function inAscii(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Every thread has its own `Error`. The import shares a line with the code that follows, so that line numbers stay correct. */
-const stacksFirst = Buffer.from('import "/cli/bundle/stacks.ts";');
-const isEntry = (path: string) => Object.values(entries).includes(path);
-
-/** esbuild keeps comments inside arrays, and those of the error codes are 50 KB of the manual. Line numbers stay. */
-function withoutComments(source: Buffer): string {
-  return source.toString().replace(/\/\*\*.*?\*\//gs, (comment) => comment.replace(/[^\n]/g, ""));
+/** See chunks.ts. */
+function withChunkLoader(code: string): string {
+  return code.replace(/\bimport(?=\(\s*"\.\/[\w.-]+\.js")/g, () => "$chunk");
 }
+
+/** Every thread has its own globals. The imports share a line with the code that follows, so that line numbers stay correct. */
+const prelude = Buffer.from('import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";');
+const isEntry = (path: string) => Object.values(entries).includes(path);
 
 function ownSources(root: string, read: (path: string) => Buffer): Plugin {
   return {
@@ -141,39 +154,11 @@ function ownSources(root: string, read: (path: string) => Buffer): Plugin {
         if (own.startsWith("..") || own.includes("node_modules/")) return undefined;
         const content = read(own);
         if (own.endsWith(".json")) return { contents: content, loader: "json" };
-        if (own.startsWith("base/errors/codes/")) return { contents: withoutComments(content), loader: "ts" };
-        const contents = isEntry(own) ? Buffer.concat([stacksFirst, content]) : content;
+        const contents = isEntry(own) ? Buffer.concat([prelude, content]) : content;
         return { contents, loader: "ts" };
       });
     },
   };
-}
-
-/**
- * Provides Node's modules as plain objects, because `import` reads every property, and reading those of node:http loads undici.
- * Dynamic imports are excluded: they would return an object with only a default export.
- */
-const plainBuiltins: Plugin = {
-  name: "plain builtins",
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[a-z:/_0-9]+$/ }, ({ path, kind }) => {
-      if (!isBuiltin(path)) return undefined;
-      return kind === "dynamic-import" ? { path, external: true } : { path, namespace: "builtin" };
-    });
-    onLoad({ filter: /.*/, namespace: "builtin" }, ({ path }) => ({
-      contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
-    }));
-  },
-};
-
-/** Maps each line by its first token, because the bundler starts a line per statement. */
-function originsOf(text: string, map: SourceMapPayload, directory: string): (SourceLine | undefined)[] {
-  const sourceMap = new SourceMap(map);
-  return text.split("\n").map((line, at) => {
-    const entry = sourceMap.findEntry(at, line.search(/\S|$/));
-    if (!("originalSource" in entry) || entry.generatedLine !== at) return undefined;
-    return { source: join(directory, entry.originalSource), line: entry.originalLine + 1 };
-  });
 }
 
 if (import.meta.main) await bundle(join(import.meta.dirname, "..", ".."));

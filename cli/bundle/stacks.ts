@@ -1,6 +1,6 @@
 /**
  * Makes stack traces of a bundled process show source files and lines. Loaded first in every thread. Costs nothing until a
- * stack is read, then 0.1 ms per frame.
+ * stack is read, then 0.5 ms per frame.
  */
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -15,9 +15,13 @@ Error.prepareStackTrace = (error, frames) =>
   );
 
 function inSources(frame: string): string {
-  return frame.replace(/(file:\/\/[^\s()]+):(\d+):\d+/, (place, file: string, line: string) => {
-    const path = fileURLToPath(file);
-    const origin = dirname(path) === bundle ? sourceLine(bundle, path, Number(line)) : undefined;
-    return origin ? `${root}${origin.source}:${origin.line}` : place;
-  });
+  return frame.replace(
+    /(file:\/\/[^\s()]+):(\d+):(\d+)/,
+    (place, file: string, line: string, column: string) => {
+      const path = fileURLToPath(file);
+      const origin =
+        dirname(path) === bundle ? sourceLine(bundle, path, Number(line), Number(column)) : undefined;
+      return origin ? `${root}${origin.source}:${origin.line}` : place;
+    },
+  );
 }

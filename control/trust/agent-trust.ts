@@ -157,7 +157,7 @@ export class AgentTrust {
     const current = this.#current;
     if (current && fabricOfAuthorities(authority) !== nodeOf(current)?.fabric)
       throw otherFabric(cluster, directory);
-    const { key, request } = await (current ? currentKeyPair(current) : createKeyPair());
+    const { key, request } = current ? currentKeyPair(current) : await createKeyPair();
     const reply = await askToEnroll(server, serverTls(authority), { node, cluster, secret, request });
     return this.#keep({ ...current, ...reply, key, cluster }, "enrolled");
   }
@@ -233,12 +233,12 @@ export class AgentTrust {
       return await join(await createKeyPair());
     } catch (error) {
       if (!current || !isFabricError(error, "CONTROL_TOKEN_REFUSED")) throw error;
-      return join(await currentKeyPair(current));
+      return join(currentKeyPair(current));
     }
   }
 
   async #readmit(server: string, current: NodeCertificate): Promise<NodeCertificate> {
-    const { key, request } = await currentKeyPair(current);
+    const { key, request } = currentKeyPair(current);
     const { node } = this.#options;
     const reply = await askToReturn(server, serverTls(current.authority), { node, request });
     return this.#keep({ ...current, ...reply, key }, "returned");
@@ -302,8 +302,8 @@ export class AgentTrust {
 }
 
 /** Creates a request signed with the node's current key. */
-async function currentKeyPair({ key }: NodeCertificate): Promise<KeyPair> {
-  return { key, request: await createRequest(key) };
+function currentKeyPair({ key }: NodeCertificate): KeyPair {
+  return { key, request: createRequest(key) };
 }
 
 /** Each in PEM. */

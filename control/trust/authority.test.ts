@@ -31,7 +31,7 @@ describe("a node whose certificate has expired", () => {
     await issuer.enroll({ tokenId: id, secret, node: "n1", request: pair.request });
   });
 
-  const readmit = async (withKey = key) => issuer.readmit("n1", await createRequest(withKey));
+  const readmit = async (withKey = key) => issuer.readmit("n1", createRequest(withKey));
 
   test("gets a new one for its key, for thirty days", async () => {
     clock.jumpWall(20 * dayMs);
@@ -48,7 +48,7 @@ describe("a node whose certificate has expired", () => {
     const other = await createKeyPair();
     const unknownNode = code("CONTROL_IDENTITY_REFUSED", /does not know it.*token create/);
     await expect(readmit(other.key)).rejects.toEqual(unknownNode);
-    await expect(issuer.readmit("n2", await createRequest(key))).rejects.toEqual(unknownNode);
+    await expect(issuer.readmit("n2", createRequest(key))).rejects.toEqual(unknownNode);
   });
 
   test("is refused if it was revoked or forgotten", async () => {
@@ -62,7 +62,7 @@ describe("a node whose certificate has expired", () => {
     const next = await createKeyPair();
     const later = await createKeyPair();
     const by = (pair: { readonly request: string }) => requestedKey(pair.request);
-    const first = { request: await createRequest(key) };
+    const first = { request: createRequest(key) };
     await issuer.renew("n1", 0, next.request, await by(first));
     clock.jumpWall(2 * dayMs);
     for (const one of [key, next.key]) await expect(readmit(one)).resolves.toBeDefined();

@@ -10,9 +10,10 @@ import { createHash, createPrivateKey, generateKeyPair, type KeyObject, X509Cert
 import { promisify } from "node:util";
 import { type PeerIdentity, printIdentity } from "./peer-identity.ts";
 import type { ServingNames } from "./serving-names.ts";
+import { createSigningRequest } from "./signing-request.ts";
 import type { LeafSpec, Signer, Validity } from "./x509.ts";
 
-/** Loaded with the first certificate or request: an agent that uses a unix socket never needs it. */
+/** Loaded when a server first signs a certificate or reads a request. */
 const x509 = () => import("./x509.ts");
 
 /** Secret: its owner can impersonate any node. */
@@ -67,14 +68,12 @@ export async function createBridge(
 }
 
 export async function createKeyPair(): Promise<KeyPair> {
-  const { createSigningRequest } = await x509();
   const key = await newKey();
-  return { key: printKey(key), request: await createSigningRequest(key) };
+  return { key: printKey(key), request: createSigningRequest(key) };
 }
 
 /** Creates a request signed with an existing key (PEM, PKCS#8), which proves that the sender has that key. */
-export async function createRequest(key: string): Promise<string> {
-  const { createSigningRequest } = await x509();
+export function createRequest(key: string): string {
   return createSigningRequest(createPrivateKey(key));
 }
 

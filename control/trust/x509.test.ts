@@ -1,18 +1,13 @@
 /** Certificates and requests as node:crypto and TLS read them, and requests that unauthenticated clients damage. */
 import "reflect-metadata";
-import {
-  createPrivateKey,
-  generateKeyPairSync,
-  type KeyObject,
-  webcrypto,
-  X509Certificate,
-} from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, KeyObject, webcrypto, X509Certificate } from "node:crypto";
 import * as library from "@peculiar/x509";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { Authority, createAuthority, createBridge, createKeyPair, requestedKey } from "./authority.ts";
-import { createSigningRequest, readSigningRequest, signAuthority } from "./x509.ts";
+import { createSigningRequest } from "./signing-request.ts";
+import { readSigningRequest, signAuthority } from "./x509.ts";
 
 const hourMs = 3600_000;
 const refused = expect.objectContaining({ code: "CONTROL_REQUEST_INVALID" });
@@ -96,8 +91,23 @@ describe("a request", () => {
     await expect(readSigningRequest(made.toString("pem"))).rejects.toThrow(/curve P-256/);
   });
 
+  test("has the content that the library writes for the same key, and a signature that it accepts", async () => {
+    const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
+    const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+    const expected = await library.Pkcs10CertificateRequestGenerator.create({
+      name: new library.Name([{ CN: [{ utf8String: "heddle" }] }]),
+      keys,
+      signingAlgorithm: algorithm,
+    });
+    const request = createSigningRequest(KeyObject.from(keys.privateKey));
+    // From the end of the outer header to the signature, whose length varies.
+    const content = (pem: string) => derOf(pem).subarray(3, 133);
+    expect(content(request)).toEqual(content(expected.toString("pem")));
+    expect(await new library.Pkcs10CertificateRequest(request).verify()).toBe(true);
+  });
+
   test("with the public key of another client is refused, because the signature does not match", async () => {
-    const [stolen, own] = await Promise.all([createSigningRequest(newKey()), createSigningRequest(newKey())]);
+    const [stolen, own] = [createSigningRequest(newKey()), createSigningRequest(newKey())];
     const [victim, thief] = [stolen, own].map(derOf) as [Buffer, Buffer];
     const keyBytes = 65;
     const at = (der: Buffer) => der.indexOf(Buffer.from("034200", "hex")) + 3;
@@ -106,7 +116,7 @@ describe("a request", () => {
   });
 
   test("with any damaged byte is refused, or still contains the same key", async () => {
-    const request = await createSigningRequest(newKey());
+    const request = createSigningRequest(newKey());
     const der = derOf(request);
     const expected = spkiOf(await readSigningRequest(request));
     const edit = fc.record({

@@ -1,5 +1,5 @@
 /**
- * Writes certificates, and writes and reads signing requests (PKCS#10, RFC 2986), with @peculiar/x509. Loading the library
+ * Writes certificates, and reads signing requests (PKCS#10, RFC 2986), with @peculiar/x509. Loading the library
  * takes about 40 ms of CPU, so this module is imported dynamically (decision 020).
  */
 import "reflect-metadata";
@@ -15,7 +15,6 @@ import {
   KeyUsagesExtension,
   Name,
   Pkcs10CertificateRequest,
-  Pkcs10CertificateRequestGenerator,
   type PublicKeyType,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
@@ -126,16 +125,6 @@ async function sign({ name, keyId, key }: Signer, spec: CertificateSpec): Promis
     extensions: [...spec.extensions, keyId],
   });
   return certificate.toString("pem");
-}
-
-/** Returns PEM. */
-export async function createSigningRequest(key: KeyObject): Promise<string> {
-  const request = await Pkcs10CertificateRequestGenerator.create({
-    name: commonName("heddle"),
-    keys: keysOf(key),
-    signingAlgorithm: algorithm,
-  });
-  return request.toString("pem");
 }
 
 /** Returns the public key, after verifying that the sender has the private key. @throws CONTROL_REQUEST_INVALID */

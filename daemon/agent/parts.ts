@@ -22,6 +22,7 @@ import { kubernetesPart } from "./kubernetes/part.ts";
 import { podsPart } from "./kubernetes/pods/part.ts";
 import { kubernetesServicesPart } from "./kubernetes/services/part.ts";
 import { leavePart } from "./leave/part.ts";
+import { memoryPart } from "./memory/part.ts";
 import { journalPart, nodePart, underlayPart } from "./node/part.ts";
 import { pathsPart } from "./paths/part.ts";
 import { policyPart } from "./policy/part.ts";
@@ -75,6 +76,7 @@ export const agentParts: readonly AgentPart[] = [
   statusPart,
   hostWatchPart,
   descriptorsPart,
+  memoryPart,
   configurationPart,
   httpsCertificatePart,
   httpPart,

@@ -55,8 +55,8 @@ export class AnswerCache {
   constructor(limits: AnswerCacheLimits, clock: Clock) {
     this.#limits = limits;
     this.#clock = clock;
+    // `put` limits the number of entries, because `max` would allocate room for all of them now.
     this.#entries = new LRUCache({
-      max: limits.entriesMax,
       maxSize: limits.bytesMax,
       sizeCalculation: ({ message }) => encodeMessage(message).length * memoryFactor,
     });
@@ -94,6 +94,7 @@ export class AnswerCache {
     const ttlSeconds = this.#ttlOf(message);
     if (ttlSeconds > 0)
       this.#entries.set(key, { message, storedAtMs: this.#clock.monotonicMs(), ttlSeconds, hits: 0 });
+    if (this.#entries.size > this.#limits.entriesMax) this.#entries.pop();
   }
 
   clear(): void {

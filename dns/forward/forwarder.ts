@@ -110,7 +110,8 @@ export class UpstreamForwarder implements Forwarder {
     this.#options = options;
     this.#upstreams = new UpstreamSet(options.zones, options.stubs, options);
     this.#cache = new AnswerCache(options.cache, options.clock);
-    this.#failures = new LRUCache({ max: options.cache.entriesMax });
+    // Unlike `max`, this allocates nothing in advance.
+    this.#failures = new LRUCache({ maxSize: options.cache.entriesMax, sizeCalculation: () => 1 });
   }
 
   /** @throws DNS_QUERY_FAILED, DNS_FORWARD_LOOP, DNS_FORWARD_OVERLOADED */

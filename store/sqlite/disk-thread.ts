@@ -3,12 +3,15 @@
  * commits one group at a time and replies after each COMMIT.
  */
 import { parentPort, workerData } from "node:worker_threads";
+import { shrinkHeap } from "../../base/memory/index.ts";
 import { Database } from "./database.ts";
 import { describeFailure, isUndone } from "./disk-failure.ts";
 import type { DiskOptions, DiskReply, DiskRequest, ItemRow } from "./protocol.ts";
 
 /** Rows per message while loading; limits the amount that is copied at once. */
 const loadRowsMax = 250;
+/** The thread returns the garbage of its start once, when the process no longer waits for it. Its heap is always small. */
+const shrinkAfterMs = 1000;
 
 const options = workerData as DiskOptions;
 const port = parentPort;
@@ -26,6 +29,7 @@ function serve(send: (reply: DiskReply) => void): void {
     fail(error, "open store");
     return;
   }
+  setTimeout(shrinkHeap, shrinkAfterMs).unref();
   port?.on("message", (request: DiskRequest) => {
     switch (request.kind) {
       case "commit":

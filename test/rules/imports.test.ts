@@ -15,7 +15,7 @@ const layers: readonly (readonly string[])[] = [
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],
   ["base/addr", "base/files"],
-  ["base/clock", "base/errors", "base/listeners", "base/queue", "base/search", "base/text"],
+  ["base/clock", "base/errors", "base/listeners", "base/memory", "base/queue", "base/search", "base/text"],
 ];
 
 /** npm packages and Node modules that only some folders may import, with the reason. */

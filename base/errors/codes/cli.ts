@@ -7,6 +7,12 @@ export const cliCodes = [
    */
   "CLI_CONFLICT",
   /**
+   * A process loads the code of a feature at its first use, and an upgrade has removed that file. Features that
+   * were in use before keep working.
+   * Fix: Restart the process, which then runs the new release.
+   */
+  "CLI_FILES_REPLACED",
+  /**
    * The key, name or node does not exist. Scripts can tell this case from a failure by the exit status.
    * Fix: Check the name; the message says which command lists the existing ones.
    */

@@ -107,7 +107,7 @@ export class LinkCertificate {
     if (clock.monotonicMs() < this.#notBeforeMs) return;
     this.#notBeforeMs = clock.monotonicMs() + limits.linkRenewRetryMs;
     const { key, authority: trusted } = this.#record;
-    const message = create(RenewRequestSchema, { node: this.#facts.name, request: await createRequest(key) });
+    const message = create(RenewRequestSchema, { node: this.#facts.name, request: createRequest(key) });
     const { chain, authority } = await ask(
       server,
       serverTls(trusted),

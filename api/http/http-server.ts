@@ -20,6 +20,7 @@ import {
   plainText,
 } from "./request.ts";
 import { createTlsFront, type TlsFront, type TlsFrontOptions } from "./tls-front.ts";
+import { WriteBatch } from "./write-batch.ts";
 import { abandon, writeResponse } from "./write-response.ts";
 
 export type HttpAddress =
@@ -47,6 +48,7 @@ export class HttpServer implements Departures {
   readonly #times: ResponseTimes | undefined;
   readonly #server: Server;
   readonly #front: TlsFront | undefined;
+  readonly #batch = new WriteBatch();
   /** Connections that have not sent a request yet. */
   readonly #silent = new Set<Socket>();
   /** Connections with a request that is not answered yet. */
@@ -165,15 +167,21 @@ export class HttpServer implements Departures {
   }
 
   #answer(message: IncomingMessage, response: ServerResponse, body: Uint8Array | ByteStream) {
-    const times = mayWait(message.url) ? undefined : this.#times;
-    const startMs = times ? performance.now() : 0;
+    // Blocking queries are answered in turns of their own (turns.ts).
+    const isBlocking = mayWait(message.url);
+    const startMs = isBlocking ? 0 : performance.now();
     this.#handle(new IncomingRequest(message, response, this, body)).then(
-      (answer) => {
-        this.#write(response, answer);
-        times?.note(response.req.method ?? "", answer.status, performance.now() - startMs);
-      },
+      (answer) =>
+        isBlocking ? this.#write(response, answer) : this.#writeInBatch(response, answer, startMs),
       () => this.#giveUp(response),
     );
+  }
+
+  #writeInBatch(response: ServerResponse, answer: ApiResponse, startMs: number): void {
+    this.#batch.add(() => {
+      this.#write(response, answer);
+      this.#times?.note(response.req.method ?? "", answer.status, performance.now() - startMs);
+    });
   }
 
   #write(response: ServerResponse, answer: ApiResponse): void {

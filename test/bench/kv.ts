@@ -42,9 +42,9 @@ const requests: Readonly<Record<Work, Readonly<Partial<Record<KvServer["name"], 
 
 /** Heddle ÷ peer, at least. */
 const budgets: Readonly<Record<Work, Readonly<Partial<Record<KvServer["name"], number>>>>> = {
-  get: { etcd: 3, consul: 1.2 },
+  get: { etcd: 3, consul: 1.5 },
   put: { etcd: 1 },
-  health: { consul: 1.2 },
+  health: { consul: 1.5 },
 };
 
 export function measureKv({ rounds = 5, roundSeconds = 2 }: KvBenchOptions = {}): Promise<BenchResult> {

@@ -11,7 +11,7 @@
  * behind the log receives the event `compacted`, and the stream ends. A stream without `?stale` also ends when the server
  * loses its store, because its heartbeats would say that nothing has changed.
  */
-import type { Clock } from "../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { Change, ChangeCursor, ChangePosition } from "../../registry/index.ts";
 import { type ContentReads, type RegistryProgress, seesChange } from "../access/guarded-reads.ts";
@@ -99,6 +99,10 @@ export async function openEventStream(
   };
 }
 
+/**
+ * One generator without a signal per wait. All that a stream allocates to wait outlives the young generation once there are
+ * thousands of streams, and the collector then takes more time than the events.
+ */
 async function* generate(
   source: EventSource,
   followed: Followed,
@@ -107,8 +111,19 @@ async function* generate(
 ): AsyncGenerator<Uint8Array, void, void> {
   const { registry, streams } = source;
   const signal = waitSignal(registry, call);
+  let cursor: ChangeCursor | undefined;
+  let heartbeat: Timer | undefined;
+  let hasStarted = false;
+  const interrupt = () => cursor?.interrupt();
+  // Changes do not restart the timer, which costs more than an event.
+  const startTimer = () =>
+    source.clock.setTimer(source.heartbeatMs, () => {
+      heartbeat = undefined;
+      interrupt();
+    });
   streams.enter();
   try {
+    signal.addEventListener("abort", interrupt);
     await turn(followed.prefix);
     // The initial state is consistent only if all changes after its revision will follow.
     if (position === undefined || position === "now")
@@ -116,17 +131,34 @@ async function* generate(
     else await reach(registry, position.revision);
     const start = position === undefined || position === "now" ? { revision: registry.index } : position;
     const state = position === undefined ? [currentAnswer(source, followed, call)] : [];
-    const cursor = registry.changesAfter(followed.prefix, start);
-    try {
-      const first = cursor.take();
-      yield Buffer.from(`retry: ${reconnectMs}\n\n`);
-      // Taken out of the list, so that the stream does not hold the state after sending it.
-      yield* partsOf(state.pop());
-      yield* go(source, followed, cursor, first, call, signal);
-    } finally {
-      cursor.close();
+    cursor = registry.changesAfter(followed.prefix, start);
+    let batch = cursor.take();
+    hasStarted = true;
+    yield Buffer.from(`retry: ${reconnectMs}\n\n`);
+    // Taken out of the list, so that the stream does not hold the state after sending it.
+    yield* partsOf(state.pop());
+    for (heartbeat = startTimer(); !signal.aborted; batch = cursor.take()) {
+      if (batch) {
+        const body = eventsOf(source, followed, batch, call);
+        if (isByteStream(body)) yield* body;
+        else if (body.length > 0) yield body;
+      } else if (heartbeat) {
+        await cursor.wait();
+        await turn(followed.prefix);
+      } else {
+        heartbeat = startTimer();
+        yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
+      }
     }
+    if (isFabricError(signal.reason, "STORE_UNAVAILABLE"))
+      yield Buffer.from(`: ${signal.reason.message}\n\n`);
+  } catch (error) {
+    if (!hasStarted || !isFabricError(error, "REGISTRY_COMPACTED")) throw error;
+    yield compactedEvent(error);
   } finally {
+    signal.removeEventListener("abort", interrupt);
+    heartbeat?.cancel();
+    cursor?.close();
     streams.leave();
   }
 }
@@ -149,70 +181,40 @@ function currentAnswer(
 }
 
 function partsOf(answer: Answer | undefined): ByteStream | Uint8Array[] {
-  const body = answer?.body ?? "";
+  const body = bytesOf(answer?.body ?? "");
   if (isByteStream(body)) return body;
-  return body.length === 0 ? [] : [typeof body === "string" ? Buffer.from(body) : body];
+  return body.length === 0 ? [] : [body];
 }
 
-async function* go(
-  { registry, clock, events, heartbeatMs: everyMs }: EventSource,
+/** Returns the events of one revision that the request may see, encoded once for all streams with its rights. */
+function eventsOf(
+  { registry, events }: EventSource,
   { prefix, shape }: Followed,
-  cursor: ChangeCursor,
-  first: ReturnType<ChangeCursor["take"]>,
+  { revision, changes, seen }: NonNullable<ReturnType<ChangeCursor["take"]>>,
   call: Call,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  let batch = first;
-  let interval = startInterval(clock, everyMs, signal);
-  try {
-    while (!signal.aborted) {
-      if (batch) {
-        const { revision, changes, seen } = batch;
-        const rights = call.rights();
-        const item = ([at, { action, subject }]: [number, Change]) => {
-          if (!seesChange(rights, subject)) return "";
-          const isLast = at === changes.length - 1;
-          const id = idOf(registry, revision, isLast ? undefined : seen + at + 1);
-          return `event: ${action}\nid: ${id}\ndata: ${JSON.stringify({ revision, ...shape(subject) })}\n\n`;
-        };
-        const build = () => ({
-          revision,
-          body: listBody([...changes.entries()], { open: "", item, separator: "", close: "" }),
-        });
-        yield* partsOf(events.findOrBuild(rights, `${revision}.${seen} ${prefix}`, revision, build));
-      } else if (interval.signal.aborted) {
-        interval = startInterval(clock, everyMs, signal);
-        yield Buffer.from(`: heartbeat\nid: ${idOf(registry, cursor.revision)}\n\n`);
-      } else {
-        await cursor.wait(interval.signal);
-        await turn(prefix);
-      }
-      batch = cursor.take();
-    }
-    if (isFabricError(signal.reason, "STORE_UNAVAILABLE"))
-      yield Buffer.from(`: ${signal.reason.message}\n\n`);
-  } catch (error) {
-    if (!isFabricError(error, "REGISTRY_COMPACTED")) throw error;
-    const { code, details } = error;
-    const message =
-      "the client was too slow, or the server lost the store for too long; start again without an id";
-    yield Buffer.from(`event: compacted\ndata: ${JSON.stringify({ code, message, details })}\n\n`);
-  } finally {
-    interval.end();
-  }
+): Uint8Array | ByteStream {
+  const rights = call.rights();
+  const item = ([at, { action, subject }]: [number, Change]) => {
+    if (!seesChange(rights, subject)) return "";
+    const isLast = at === changes.length - 1;
+    const id = idOf(registry, revision, isLast ? undefined : seen + at + 1);
+    return `event: ${action}\nid: ${id}\ndata: ${JSON.stringify({ revision, ...shape(subject) })}\n\n`;
+  };
+  const build = () => ({
+    revision,
+    body: bytesOf(listBody([...changes.entries()], { open: "", item, separator: "", close: "" })),
+  });
+  return bytesOf(events.findOrBuild(rights, `${revision}.${seen} ${prefix}`, revision, build).body);
 }
 
-/** The time until the next heartbeat. Changes do not restart it: a timer and a signal cost more than an event. */
-function startInterval(clock: Clock, everyMs: number, signal: AbortSignal) {
-  const over = new AbortController();
-  const end = () => {
-    timer.cancel();
-    signal.removeEventListener("abort", end);
-    over.abort();
-  };
-  const timer = clock.setTimer(everyMs, end);
-  signal.addEventListener("abort", end);
-  return { signal: over.signal, end };
+function bytesOf(body: Answer["body"]): Uint8Array | ByteStream {
+  return typeof body === "string" ? Buffer.from(body) : body;
+}
+
+function compactedEvent({ code, details }: FabricError): Uint8Array {
+  const message =
+    "the client was too slow, or the server lost the store for too long; start again without an id";
+  return Buffer.from(`event: compacted\ndata: ${JSON.stringify({ code, message, details })}\n\n`);
 }
 
 function idOf({ storeId }: RegistryProgress, revision: number, seen?: number): string {

@@ -73,7 +73,7 @@ describe("a cursor", () => {
     const cursor = log.follow("a/", { revision: 1 });
     expect(cursor.take()).toBeUndefined();
     for (let revision = 2; revision < 10; revision++) log.append(revision, [change("b/1")]);
-    const woken = cursor.wait(new AbortController().signal);
+    const woken = cursor.wait();
     log.append(10, [change("a/1")]);
     await woken;
     expect(drain(cursor)).toEqual(["10 a/1"]);
@@ -94,7 +94,7 @@ describe("a cursor", () => {
     log.reset(1);
     const cursor = log.follow("a/", { revision: 1 });
     cursor.take();
-    const woken = cursor.wait(new AbortController().signal);
+    const woken = cursor.wait();
     log.reset(5);
     await woken;
     expect(() => cursor.take()).toThrow(expect.objectContaining({ code: "REGISTRY_COMPACTED" }));

@@ -32,8 +32,10 @@ export interface ChangeCursor {
    * REGISTRY_COMPACTED
    */
   take(): (ChangeBatch & { readonly seen: number }) | undefined;
-  /** Resolves when there may be changes to read or when the signal aborts. */
-  wait(signal: AbortSignal): Promise<void>;
+  /** Resolves when there may be changes to read. */
+  wait(): Promise<void>;
+  /** Ends the current wait. */
+  interrupt(): void;
   close(): void;
 }
 
@@ -176,17 +178,16 @@ class Cursor implements ChangeCursor {
     return { revision: batch.revision, changes: batch.changes.slice(seen), seen };
   }
 
-  async wait(signal: AbortSignal): Promise<void> {
-    if (!this.#sleeping || signal.aborted) return;
-    await new Promise<void>((resolve) => {
-      const onAbort = () => this.#resolve?.();
-      signal.addEventListener("abort", onAbort, { once: true });
-      this.#resolve = () => {
-        this.#resolve = undefined;
-        signal.removeEventListener("abort", onAbort);
-        resolve();
-      };
+  wait(): Promise<void> {
+    if (!this.#sleeping) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#resolve = resolve;
     });
+  }
+
+  interrupt(): void {
+    this.#resolve?.();
+    this.#resolve = undefined;
   }
 
   /**
@@ -201,7 +202,7 @@ class Cursor implements ChangeCursor {
   close(): void {
     this.#sleeping = false;
     this.#log.awake(this.#prefix, this);
-    this.#resolve?.();
+    this.interrupt();
   }
 }
 

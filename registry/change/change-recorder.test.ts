@@ -123,7 +123,7 @@ describe("changes", () => {
     await written(store.txn(transaction([], [live])));
     expect(cursor.take()?.changes.map(({ action }) => action)).toEqual(["modify"]);
     cursor.take();
-    await cursor.wait(AbortSignal.timeout(5000));
+    await cursor.wait();
     expect(cursor.take()?.changes.map(({ action }) => action)).toEqual(["expire"]);
     await registry.close();
   });

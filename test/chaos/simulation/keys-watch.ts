@@ -45,11 +45,13 @@ export class KeysWatch {
     this.#seen ??= registry.index;
     const ending = AbortSignal.any([life.signal, at.signal]);
     const cursor = registry.changesAfter(prefix, { revision: this.#seen });
+    const interrupt = () => cursor.interrupt();
+    ending.addEventListener("abort", interrupt);
     try {
       while (!ending.aborted) {
         const batch = cursor.take();
         if (!batch) {
-          await cursor.wait(ending);
+          await cursor.wait();
           continue;
         }
         await scheduler.point(at, `tells ${this.#name} of ${batch.revision}`);
@@ -60,6 +62,7 @@ export class KeysWatch {
       if (!isFabricError(error, "REGISTRY_COMPACTED")) throw error;
       this.#seen = startOver(registry);
     } finally {
+      ending.removeEventListener("abort", interrupt);
       cursor.close();
     }
   }

@@ -76,6 +76,7 @@ export {
 export { type EntryPath, type PathEntry, pathEntries } from "./plan/index.ts";
 export {
   type FilterInput,
+  type LearnedAddress,
   type PolicyEndpoint,
   PolicyFilter,
   type PortMember,

@@ -16,6 +16,12 @@ export function patternsOfRule({ peers }: PolicyRule): readonly string[] {
   return peers.flatMap((peer) => (peer.kind === "names" ? peer.patterns : []));
 }
 
+/** Whether the policy has a rule by name, or limits queries. */
+export function usesDomainNames({ egress, limitsQueries }: NetworkPolicy): boolean {
+  if (!egress) return false;
+  return limitsQueries ?? egress.some(({ peers }) => peers.some(({ kind }) => kind === "names"));
+}
+
 /** Returns the patterns of all its egress rules. */
 export function domainPatternsOf({ egress = [] }: NetworkPolicy): readonly string[] {
   return egress.flatMap(patternsOfRule);

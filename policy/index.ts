@@ -3,7 +3,7 @@
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
 export { allows, decide, decideAudit, decideQuery, type PolicyEnd, selects } from "./allows.ts";
-export { domainPatternsOf, matchesDomainName, patternsOfRule } from "./domain-names.ts";
+export { domainPatternsOf, matchesDomainName, patternsOfRule, usesDomainNames } from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
 export {
   defaultPolicyNetwork,

@@ -12,7 +12,7 @@ import { type Connection, hasPorts, type LoggedPacket, protocolName } from "./tr
 /** The high byte is NFNL_SUBSYS_ULOG. */
 export const logMessageType = { packet: 0x400, config: 0x401 } as const;
 const config = { command: 1, mode: 2, timeout: 4, flags: 6 } as const;
-const nfula = { header: 1, mark: 2, link: 4, bridgePort: 6, payload: 9, conntrack: 18 } as const;
+const nfula = { header: 1, mark: 2, link: 4, bridgePort: 6, payload: 9, prefix: 10, conntrack: 18 } as const;
 const bindCommand = 1;
 const copyPacket = 2;
 const withConntrack = 4;
@@ -62,9 +62,15 @@ export function readLoggedPacket(body: Buffer): LoggedPacket | undefined {
     connection: isTranslated
       ? { ...packet, dialled: { address: original.destination, port: original.destinationPort } }
       : packet,
-    mark: readNetworkU32(attributes, nfula.mark) ?? 0,
+    mark: namedMark(attributes.get(nfula.prefix)) ?? readNetworkU32(attributes, nfula.mark) ?? 0,
     linkIndex: readNetworkU32(attributes, nfula.bridgePort) ?? readNetworkU32(attributes, nfula.link) ?? 0,
   };
+}
+
+/** A rule that must leave the packet's mark alone logs with the prefix `mark NUMBER`. */
+function namedMark(prefix: Buffer | undefined): number | undefined {
+  const [, digits] = /^mark (\d+)/.exec(prefix?.toString("latin1") ?? "") ?? [];
+  return digits === undefined ? undefined : Number(digits);
 }
 
 interface IpHeader {

@@ -3,22 +3,32 @@
  * endpoints gets into the table. With a thousand policies over a thousand endpoints this takes some milliseconds after
  * the first time, because compiled policies are kept.
  */
-import { hash } from "node:crypto";
 import type { Ip } from "../../base/addr/index.ts";
 import {
   isOfCluster,
   type Labels,
   matchesLabels,
   type NetworkPolicy,
+  parseScope,
   SelectorIndex,
   scopeOf,
+  usesDomainNames,
 } from "../../policy/index.ts";
-import { refusalMark, refuseText } from "../nft/index.ts";
+import {
+  closedChain,
+  type EndpointChain,
+  endpointChain,
+  isRestricting,
+  jointChain,
+  openChain,
+  resolverChain,
+} from "./endpoint-chain.ts";
 import type { FilterInput, PolicyEndpoint } from "./filter-input.ts";
 import {
   type Direction,
   type DirectionTable,
   type FilterTable,
+  type NameSelection,
   open,
   type PolicyRefusal,
   type SegmentTable,
@@ -38,26 +48,14 @@ interface SelectedPolicies {
   readonly chains: WeakMap<Labels, EndpointChain>;
 }
 
-/** The table contents for the endpoints that the same policies select. */
-interface EndpointChain {
-  readonly name: string;
-  readonly chains: readonly (readonly [name: string, rules: readonly string[]])[];
-  readonly policies: readonly PolicyChain[];
-  readonly refusal?: PolicyRefusal & { readonly mark: number };
-}
-
-const nameMax = 120;
 const noLabels: Labels = {};
-const openChain: EndpointChain = { name: open, chains: [], policies: [] };
-const closedChain: EndpointChain = {
-  name: "closed",
-  chains: [["closed", [refuseText("unlabelled")]]],
-  policies: [],
-};
 
 export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
-  #prepared: Prepared = new Map();
+  #enforced: Prepared = new Map();
+  #audited: Prepared = new Map();
+  /** A policy has a rule by name, or limits queries. */
+  #usesDns = false;
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
   readonly #selections = new Selections();
@@ -70,13 +68,13 @@ export class FilterDesigner {
     if (!hasNetworkPolicy && !endpoints.some(({ pod }) => pod)) return undefined;
     const pools = JSON.stringify(networks.map(({ name, pools: each, labels }) => [name, each, labels]));
     if (pools !== this.#networks) this.#chains = newChains();
-    if (policies !== this.#policies || pools !== this.#networks) this.#prepared = prepare(policies);
-    this.#policies = policies;
+    if (policies !== this.#policies || pools !== this.#networks) this.#prepare(policies);
     this.#networks = pools;
     const needed = new Set<EndpointChain>();
-    const egress = this.#direction("egress", networks, endpoints, needed);
-    const ingress = this.#direction("ingress", networks, endpoints, needed);
+    const egress = this.#direction("egress", input, needed);
+    const ingress = this.#direction("ingress", input, needed);
     if (!hasNetworkPolicy && needed.values().every((chain) => chain === openChain)) return undefined;
+    const dns = this.#dns(input, needed);
     const chains = new Map<string, readonly string[]>();
     const refusals = new Map<number, PolicyRefusal>();
     const used = new Set<Selection>();
@@ -86,14 +84,26 @@ export class FilterDesigner {
       if (chain.refusal) refusals.set(chain.refusal.mark, chain.refusal);
     }
     const members = this.#selections.members(used, input);
-    const segments = this.#segments(networks, endpoints, { egress, ingress });
-    return { egress, ingress, chains, refusals, ...members, ...(segments.ports.length > 0 && { segments }) };
+    const isEnforcing =
+      this.#enforced.keys().some((scope) => !parseScope(scope)) ||
+      needed.values().some(({ name }) => isRestricting(name));
+    const segments = this.#segments(input, { egress, ingress }, isEnforcing);
+    const table = { egress, ingress, chains, refusals, ...members, ...dns };
+    return segments.ports.length > 0 ? { ...table, segments } : table;
   }
 
+  #prepare(policies: readonly NetworkPolicy[]): void {
+    this.#policies = policies;
+    this.#enforced = prepare(policies.filter(({ isAudit }) => !isAudit));
+    this.#audited = prepare(policies.filter(({ isAudit }) => isAudit));
+    this.#usesDns = policies.some(usesDomainNames);
+  }
+
+  /** `isEnforcing`: the table would also exist without the policies in audit mode. */
   #segments(
-    networks: readonly PolicyNetwork[],
-    endpoints: readonly PolicyEndpoint[],
+    { networks, endpoints }: FilterInput,
     tables: Pick<FilterTable, Direction>,
+    isEnforcing: boolean,
   ): SegmentTable {
     const taken = new Set(this.#portNumbers.values());
     let last = 0;
@@ -105,11 +115,13 @@ export class FilterDesigner {
     const present = new Set<string>();
     const ports = endpoints.flatMap(({ network, pod, port: name, ips }) => {
       const [ip] = ips;
-      if (name === undefined || ip === undefined || !(pod || this.#prepared.has(network))) return [];
-      present.add(network);
+      if (name === undefined || ip === undefined) return [];
+      const isGuarded = (pod !== undefined && isEnforcing) || this.#enforced.has(network);
+      if (!isGuarded && !pod && !this.#audited.has(network)) return [];
+      if (isGuarded) present.add(network);
       const chainOf = (direction: Direction) => tables[direction].verdicts.get(ip) ?? open;
       const number = this.#portNumbers.get(name) ?? freeNumber();
-      return [{ name, number, ips, egress: chainOf("egress"), ingress: chainOf("ingress") }];
+      return [{ name, number, ips, isGuarded, egress: chainOf("egress"), ingress: chainOf("ingress") }];
     });
     this.#portNumbers = new Map(ports.map(({ name, number }) => [name, number]));
     return { ports, pools: networks.filter(({ name }) => present.has(name)).flatMap(({ pools }) => pools) };
@@ -117,36 +129,84 @@ export class FilterDesigner {
 
   #direction(
     direction: Direction,
-    networks: readonly PolicyNetwork[],
-    endpoints: readonly PolicyEndpoint[],
+    { networks, endpoints }: FilterInput,
     needed: Set<EndpointChain>,
   ): DirectionTable {
     const verdicts = new Map<Ip, string>();
     for (const endpoint of endpoints) {
-      const chain = this.#chainOf(endpoint, direction, networks);
+      const chain = this.#verdictOf(endpoint, direction, networks);
       if (!chain) continue;
       needed.add(chain);
       for (const ip of endpoint.ips) verdicts.set(ip, chain.name);
     }
     // A bridge also carries the packets of other nodes' containers, which have no verdict here.
     const guarded = networks.filter(
-      ({ name, hasSegment }) => !hasSegment && (this.#prepared.get(name)?.[direction].all.length ?? 0) > 0,
+      ({ name, hasSegment }) => !hasSegment && (this.#enforced.get(name)?.[direction].all.length ?? 0) > 0,
     );
     return { verdicts, guarded: new Set(guarded.flatMap(({ pools }) => pools)) };
   }
 
-  /** Returns undefined for an endpoint that needs no verdict: it is open, or closed by its network's guard. */
-  #chainOf(
-    { network, labels, pod, port }: PolicyEndpoint,
+  /** Adds the chains for other resolvers to `needed`. */
+  #dns(
+    { networks, endpoints }: FilterInput,
+    needed: Set<EndpointChain>,
+  ): Pick<FilterTable, "named" | "resolvers"> {
+    const named = new Map<Ip, readonly NameSelection[]>();
+    const resolvers = new Map<Ip, string>();
+    for (const endpoint of this.#usesDns ? endpoints : []) {
+      const egress = this.#verdictOf(endpoint, "egress", networks);
+      const selections = (egress?.policies ?? [])
+        .flatMap((policy) => policy.selections)
+        .filter((selection) => selection.kind === "names");
+      const resolver = resolverChain(egress) ?? resolverChain(this.#auditOf(endpoint, "egress", networks));
+      if (resolver) needed.add(resolver);
+      for (const ip of endpoint.ips) {
+        if (selections.length > 0) named.set(ip, selections);
+        if (resolver) resolvers.set(ip, resolver.name);
+      }
+    }
+    return { named, resolvers };
+  }
+
+  /**
+   * Returns undefined for an endpoint that needs no verdict: it is open, or closed by its network's guard. Policies in audit
+   * mode count only for an open endpoint: beside an enforced policy they would allow more, and refuse nothing more.
+   */
+  #verdictOf(
+    endpoint: PolicyEndpoint,
     direction: Direction,
     networks: readonly PolicyNetwork[],
   ): EndpointChain | undefined {
-    if (pod === "unknown") return closedChain;
-    const ofNamespace = pod && this.#prepared.get(scopeOf(pod))?.[direction];
+    if (endpoint.pod === "unknown") return closedChain;
+    const enforced = this.#chainOf(this.#enforced, endpoint, direction, networks);
+    if (enforced === "unknown") return endpoint.port === undefined ? undefined : closedChain;
+    if (enforced && enforced !== openChain) return enforced;
+    return this.#auditOf(endpoint, direction, networks) ?? enforced;
+  }
+
+  #auditOf(
+    endpoint: PolicyEndpoint,
+    direction: Direction,
+    networks: readonly PolicyNetwork[],
+  ): EndpointChain | undefined {
+    if (this.#audited.size === 0) return undefined;
+    const chain = this.#chainOf(this.#audited, endpoint, direction, networks);
+    return chain === "unknown" || chain === openChain ? undefined : chain;
+  }
+
+  /** Returns "unknown" if it depends on labels that are not known yet. */
+  #chainOf(
+    prepared: Prepared,
+    { network, labels, pod }: PolicyEndpoint,
+    direction: Direction,
+    networks: readonly PolicyNetwork[],
+  ): EndpointChain | "unknown" | undefined {
+    if (pod === "unknown") return pod;
+    const ofNamespace = pod && prepared.get(scopeOf(pod))?.[direction];
     const asPod = ofNamespace && this.#endpointChain(ofNamespace, pod.labels, direction, networks);
-    const ofNetwork = this.#prepared.get(network)?.[direction];
+    const ofNetwork = prepared.get(network)?.[direction];
     if (!ofNetwork || ofNetwork.all.length === 0) return asPod;
-    if (ofNetwork.selects && labels === undefined) return port === undefined ? undefined : closedChain;
+    if (ofNetwork.selects && labels === undefined) return "unknown";
     const asContainer = this.#endpointChain(ofNetwork, labels ?? noLabels, direction, networks);
     if (!asPod || asPod === openChain) return asContainer;
     return asContainer === openChain ? asPod : jointChain(asContainer, asPod, direction);
@@ -199,61 +259,4 @@ function selected(policies: readonly NetworkPolicy[], direction: Direction): Sel
   for (const policy of all) index.add(policy.endpoints, policy);
   const selects = all.some(({ endpoints }) => endpoints.length > 0);
   return { all, index, selects, chains: new WeakMap() };
-}
-
-const soleChains = new WeakMap<PolicyChain, EndpointChain>();
-
-/** With a single policy, as is common, the endpoint's chain has the rules itself. That saves a jump and a chain. */
-function soleChain(policy: PolicyChain, direction: Direction): EndpointChain {
-  const known = soleChains.get(policy);
-  if (known) return known;
-  const name = `e_${policy.name}`;
-  const { rule, refusal } = refusalBy([policy], direction);
-  const made: EndpointChain = {
-    name,
-    chains: [[name, [...policy.rules, rule]]],
-    refusal,
-    policies: [policy],
-  };
-  soleChains.set(policy, made);
-  return made;
-}
-
-const jointChains = new WeakMap<
-  EndpointChain,
-  { readonly other: EndpointChain; readonly joint: EndpointChain }
->();
-
-/** The chain of a pod that policies of both its network and its namespace select. */
-function jointChain(asContainer: EndpointChain, asPod: EndpointChain, direction: Direction): EndpointChain {
-  const known = jointChains.get(asContainer);
-  if (known?.other === asPod) return known.joint;
-  const joint = endpointChain([...asContainer.policies, ...asPod.policies], direction);
-  jointChains.set(asContainer, { other: asPod, joint });
-  return joint;
-}
-
-/** The chain of endpoints that these policies select. */
-function endpointChain(policies: readonly PolicyChain[], direction: Direction): EndpointChain {
-  const [only] = policies;
-  if (!only) return openChain;
-  if (policies.length === 1) return soleChain(only, direction);
-  const names = policies.map(({ name }) => name).sort();
-  const joined = `e_${names.join("_")}`;
-  const name = joined.length <= nameMax ? joined : `e${hash("sha256", joined)}`;
-  const { rule, refusal } = refusalBy(policies, direction);
-  const jumps = [...names.map((target) => `jump ${target}`), rule];
-  return {
-    name,
-    chains: [...policies.map((policy) => [policy.name, policy.rules] as const), [name, jumps]],
-    policies,
-    refusal,
-  };
-}
-
-/** The mark depends on names only, so a policy keeps its count when its rules change. */
-function refusalBy(chains: readonly PolicyChain[], direction: Direction) {
-  const policies = chains.map(({ key }) => key).sort();
-  const cause = `${direction} ${policies.join()}`;
-  return { rule: refuseText(cause), refusal: { mark: refusalMark(cause), direction, policies } };
 }

@@ -6,7 +6,7 @@
  * rules, but finds the new elements. A chain of the same transaction is empty for it, and a deleted map has no elements.
  */
 import { type Cidr, cidrFamily, type Family, familyOf, type Ip } from "../../base/addr/index.ts";
-import { hostPrefix } from "../entry/index.ts";
+import { gateway4, hostPrefix } from "../entry/index.ts";
 import { isRecordSet, recordChain, refusalChainsText, refuseChain, refuseText } from "../nft/index.ts";
 import {
   type Direction,
@@ -37,7 +37,11 @@ const emptyTable: FilterTable = {
   refusals: new Map(),
   peers: new Map(),
   ports: new Map(),
+  named: new Map(),
+  resolvers: new Map(),
 };
+/** The base chain on `input`, and the name of its maps. */
+const resolvers = "resolvers";
 
 /** Replaces whatever the table contains. */
 export function replaceFilter(after: FilterTable): Script {
@@ -58,7 +62,7 @@ interface ListedObject {
 export function refillFilter(listed: readonly unknown[], after: FilterTable): Script | undefined {
   const names = (kind: keyof ListedObject) =>
     (listed as readonly ListedObject[]).flatMap((object) => object[kind]?.name ?? []);
-  const chains = [...directions, ...after.chains.keys()];
+  const chains = [...directions, ...(after.resolvers.size > 0 ? [resolvers] : []), ...after.chains.keys()];
   // The table of release 0.3.0 lacks these two.
   const kept = names("chain").filter((name) => name !== recordChain && name !== refuseChain);
   if (after.segments || chains.sort().join() !== kept.sort().join()) return undefined;
@@ -93,8 +97,10 @@ export function changeFilter(before: FilterTable, after: FilterTable): readonly 
     ...portChanges(before.segments?.ports, after.segments?.ports),
     ...directions.flatMap((direction) => [
       ...guardChanges(direction, before[direction], after[direction]),
-      ...verdictChanges(direction, before[direction], after[direction]),
+      ...verdictChanges(direction, before[direction].verdicts, after[direction].verdicts),
     ]),
+    ...verdictChanges(resolvers, before.resolvers, after.resolvers),
+    ...resolverHookChanges(before.resolvers.size > 0, after.resolvers.size > 0),
     ...oldChains.map((name) => `flush chain ${table} ${name}`),
     ...oldChains.map((name) => `delete chain ${table} ${name}`),
   ];
@@ -109,6 +115,8 @@ function frame(): Script {
     ...families.flatMap(({ family, type }) => [
       `add set ${table} peers${family} { type ${type} . mark; }`,
       `add set ${table} ports${family} { type ${type} . inet_service . mark; }`,
+      `add set ${table} names${family} { type ${type} . ${type} . mark; flags timeout; }`,
+      `add map ${table} ${resolvers}${family} { type ${type} : verdict; }`,
       `add set ${table} self${family} { type ${type} . ${type}; }`,
       ...directions.flatMap((direction) => [
         `add map ${table} ${direction}${family} { type ${type} : verdict; }`,
@@ -128,6 +136,19 @@ function directionChain(name: Direction): Script {
     ...families.map(
       ({ family, ip }) =>
         `${link} "${hostPrefix}*" ${ip} ${side} @${name}_closed${family} ${refuseText("unlabelled")}`,
+    ),
+  ]);
+}
+
+/** The chain exists only while it is needed, because every packet to the node passes it. */
+function resolverHookChanges(wasNeeded: boolean, isNeeded: boolean): Script {
+  if (wasNeeded === isNeeded) return [];
+  if (wasNeeded) return ["flush", "delete"].map((verb) => `${verb} chain ${table} ${resolvers}`);
+  return baseChain(table, { name: resolvers, hook: "input", priority: 0 }, [
+    "ct state established,related accept",
+    `ip daddr ${gateway4} accept`,
+    ...families.flatMap(({ family, ip }) =>
+      ["udp", "tcp"].map((protocol) => `${protocol} dport 53 ${ip} saddr vmap @${resolvers}${family}`),
     ),
   ]);
 }
@@ -171,21 +192,20 @@ function restricted(of: FilterTable): ReadonlySet<Ip> {
   return ips;
 }
 
-function verdictChanges(direction: Direction, before: DirectionTable, after: DirectionTable): Script {
-  const differs = (ip: Ip) => before.verdicts.get(ip) !== after.verdicts.get(ip);
-  const gone = [...before.verdicts.keys()].filter(differs);
-  const added = [...after.verdicts.keys()].filter(differs);
+function verdictChanges(
+  map: string,
+  before: ReadonlyMap<Ip, string>,
+  after: ReadonlyMap<Ip, string>,
+): Script {
+  const differs = (ip: Ip) => before.get(ip) !== after.get(ip);
+  const gone = [...before.keys()].filter(differs);
+  const added = [...after.keys()].filter(differs);
   const mapping = (ip: Ip) => {
-    const target = after.verdicts.get(ip) ?? open;
+    const target = after.get(ip) ?? open;
     return `${ip} : ${target === open ? "accept" : `jump ${target}`}`;
   };
   return families.flatMap(({ family }) =>
-    elementChanges(
-      table,
-      `${direction}${family}`,
-      ofFamily(gone, family),
-      ofFamily(added, family).map(mapping),
-    ),
+    elementChanges(table, `${map}${family}`, ofFamily(gone, family), ofFamily(added, family).map(mapping)),
   );
 }
 

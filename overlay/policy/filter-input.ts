@@ -21,6 +21,17 @@ export interface PortMember {
   readonly port: number;
 }
 
+/** An address that a container of this node got in a DNS answer. */
+export interface LearnedAddress {
+  /** The container's address in the family of `destination`. */
+  readonly source: Ip;
+  readonly destination: Ip;
+  /** The name that it asked for, in lower case and without a final dot. */
+  readonly name: string;
+  /** Wall clock. */
+  readonly expiresAtMs: number;
+}
+
 export interface FilterInput {
   readonly policies: readonly NetworkPolicy[];
   readonly networks: readonly PolicyNetwork[];
@@ -29,4 +40,6 @@ export interface FilterInput {
   readonly remoteMembers: (group: string) => readonly Ip[];
   /** The same for a port group. Default: none. */
   readonly remotePorts?: (group: string) => readonly PortMember[];
+  /** The addresses that a source has learned. It is read when the source's rules by name change, and at a repair. */
+  readonly learned?: (source: Ip) => Iterable<LearnedAddress>;
 }

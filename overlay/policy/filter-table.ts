@@ -9,6 +9,8 @@
  * - Two sets, one per family, contain all peers that are selected by labels, as pairs of an address and the number of a
  *   selection. Linux searches the sets of a table one by one, so a set per selection would load in quadratic time.
  * - Two more sets contain the named ports of pods, as triples of an address, a port and the number of a selection.
+ * - Two more contain the addresses that endpoints have learned from DNS, with timeouts (learned-sets.ts).
+ * - While a policy limits queries, a base chain on `input` and two maps keep its endpoints from the node's other resolvers.
  *
  * A chain never changes: its name contains a hash of its rules. So two tables differ in names and elements only.
  */
@@ -32,10 +34,13 @@ export interface SegmentPort extends Readonly<Record<Direction, string>> {
   /** From 1; the same as long as the port exists. */
   readonly number: number;
   readonly ips: readonly Ip[];
+  /** It may send only from its own addresses. False if only policies in audit mode concern it. */
+  readonly isGuarded: boolean;
 }
 
 /** The layer-2 networks that have a policy and a container on this node: see segment-changes.ts. */
 export interface SegmentTable {
+  /** Those of the networks with a guarded port. */
   readonly pools: readonly Cidr[];
   readonly ports: readonly SegmentPort[];
 }
@@ -45,6 +50,14 @@ export interface PolicyRefusal {
   readonly direction: Direction;
   /** `SCOPE/NAME`, sorted. */
   readonly policies: readonly string[];
+  /** The policies are in audit mode, so the packet was accepted. */
+  readonly isAudit?: true;
+}
+
+/** The DNS names of one rule. */
+export interface NameSelection {
+  readonly number: number;
+  readonly patterns: readonly string[];
 }
 
 export type Members = ReadonlyMap<number, ReadonlySet<string>>;
@@ -57,6 +70,10 @@ export interface FilterTable extends Readonly<Record<Direction, DirectionTable>>
   readonly peers: Members;
   /** `ADDRESS . PORT` by the number of their selection. */
   readonly ports: Members;
+  /** The rules by name that apply to each address of an endpoint. */
+  readonly named: ReadonlyMap<Ip, readonly NameSelection[]>;
+  /** Endpoint whose queries are limited → its chain for queries to other resolvers of the node. */
+  readonly resolvers: ReadonlyMap<Ip, string>;
   readonly segments?: SegmentTable;
 }
 

@@ -1,5 +1,5 @@
 /** The packet filter of network policies. */
-export type { FilterInput, PolicyEndpoint, PortMember } from "./filter-input.ts";
+export type { FilterInput, LearnedAddress, PolicyEndpoint, PortMember } from "./filter-input.ts";
 export { policyTableName } from "./filter-table.ts";
 export { PolicyFilter } from "./policy-filter.ts";
 export { refusingTables, segmentFamily } from "./script.ts";

@@ -16,6 +16,7 @@ import {
   type NetworkPolicy,
   type PolicyPeer,
   type PortRange,
+  patternsOfRule,
   peerGroup,
   selectsNetwork,
 } from "../../policy/index.ts";
@@ -32,9 +33,11 @@ export type Selected =
   /** The members of the peer groups with these ids, which are sorted. */
   | { readonly kind: "peers"; readonly groups: readonly string[] }
   /** The pods' ports with these names, all of one protocol. An ingress rule needs only those of this node. */
-  | { readonly kind: "ports"; readonly ports: readonly NamedPort[]; readonly direction: Direction };
+  | { readonly kind: "ports"; readonly ports: readonly NamedPort[]; readonly direction: Direction }
+  /** The addresses that the source has learned for these names, which are sorted. */
+  | { readonly kind: "names"; readonly patterns: readonly string[] };
 
-/** Its members have this number in the sets of peers or ports. */
+/** Its members have this number in the sets of peers, ports or names. */
 export type Selection = Selected & { readonly number: number };
 
 export interface PolicyChain {
@@ -43,6 +46,8 @@ export interface PolicyChain {
   readonly key: string;
   readonly rules: readonly string[];
   readonly selections: readonly Selection[];
+  readonly isAudit: true | undefined;
+  readonly limitsQueries: true | undefined;
 }
 
 /** Matches a peer; without a family, every packet. */
@@ -71,30 +76,38 @@ export function policyChain(
   const rules: string[] = [];
   const selections: Selection[] = [];
   /** nft has no constants in the key of a lookup. `meta mark & 0 | N` is N for every packet, and changes no mark. */
-  const lookups = (selected: Selected, fields: string): readonly Place[] => {
+  const lookups = (selected: Selected, fields: (ip: string) => string): readonly Place[] => {
     const selection = selectionOf(selected);
     selections.push(selection);
     return used.map(({ family, ip }) => ({
       family,
-      match: `${ip} ${fields} . meta mark & 0 | ${selection.number} @${selected.kind}${family}`,
+      match: `${fields(ip)} . meta mark & 0 | ${selection.number} @${selected.kind}${family}`,
     }));
   };
-  for (const { peers, ports } of policy[direction] ?? []) {
+  for (const rule of policy[direction] ?? []) {
+    const { peers, ports } = rule;
     const places: Place[] =
       peers.length === 0 ? [{ match: "" }] : rangeMatches(policy.network, peers, side, networks);
     for (const groups of groupIds(policy.network, peers))
-      places.push(...lookups({ kind: "peers", groups }, side));
+      places.push(...lookups({ kind: "peers", groups }, (ip) => `${ip} ${side}`));
+    const patterns = [...new Set(patternsOfRule(rule))].sort();
+    if (patterns.length > 0)
+      places.push(...lookups({ kind: "names", patterns }, (ip) => `${ip} saddr . ${ip} daddr`));
     const ranges = ports.filter((port) => "first" in port);
     for (const port of ports.length === 0 ? [""] : portMatches(ranges))
       for (const { match } of places) rules.push(`${match} ${port} ${accept}`);
     const names = ports.filter((port) => "name" in port);
     for (const [protocol, alike] of Map.groupBy(names, (port) => port.protocol))
-      for (const named of lookups({ kind: "ports", ports: alike, direction }, `daddr . ${protocol} dport`))
+      for (const named of lookups(
+        { kind: "ports", ports: alike, direction },
+        (ip) => `${ip} daddr . ${protocol} dport`,
+      ))
         for (const { family = named.family, match } of places)
           if (family === named.family) rules.push(`${match} ${named.match} ${accept}`);
   }
   const digest = hash("sha256", `${key} ${direction} ${rules.join("\n")}`).slice(0, 12);
-  return { name: `p${digest}`, key, rules, selections };
+  const { isAudit, limitsQueries } = policy;
+  return { name: `p${digest}`, key, rules, selections, isAudit, limitsQueries };
 }
 
 /**

@@ -3,6 +3,8 @@
  * kernel accepted. It replaces the whole table, in one transaction, when that is unknown: at start, after a failure, and
  * when another program changed the table.
  *
+ * Learned addresses are written between passes, in transactions of their own, so a DNS answer costs no design of the table.
+ *
  * Nothing here removes the table when the agent ends, so that the policies outlive a crash and a restart.
  */
 import type { Ip } from "../../base/addr/index.ts";
@@ -12,9 +14,11 @@ import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftFamily } from "../entry/index.ts";
 import { startRecording } from "../nft/index.ts";
 import { type Problem, problemOf } from "../problem.ts";
+import { auditRecording } from "./audit-recording.ts";
 import { FilterDesigner } from "./design-filter.ts";
+import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
-import type { FilterInput } from "./filter-input.ts";
+import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import {
   type Direction,
   type FilterTable,
@@ -22,6 +26,7 @@ import {
   type PolicyRefusal,
   policyTableName,
 } from "./filter-table.ts";
+import { LearnedSets } from "./learned-sets.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
 
 const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
@@ -55,18 +60,22 @@ interface Applied {
 export class PolicyFilter {
   readonly #options: PolicyFilterOptions;
   readonly #designer = new FilterDesigner();
+  readonly #learned: LearnedSets;
   readonly #stopped = new AbortController();
   #applied: Applied | undefined;
   /** The kernel's tables may differ from `#applied`. */
   #isStale = false;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
+  /** Changes of learned addresses that wait for their shared transaction. */
+  #unwritten: { readonly changes: (() => Script)[]; readonly done: Promise<void> } | undefined;
   #retry: Timer | undefined;
   #problem: Problem | undefined;
   #recordingProblem: Problem | undefined;
 
   constructor(options: PolicyFilterOptions) {
     this.#options = options;
+    this.#learned = new LearnedSets(options.clock);
   }
 
   get status(): PolicyFilterStatus {
@@ -85,7 +94,30 @@ export class PolicyFilter {
 
   /** Whether the kernel's table restricts an address of this node. */
   restricts(direction: Direction, ip: Ip): boolean {
-    return (this.#applied?.table?.[direction].verdicts.get(ip) ?? open) !== open;
+    return isRestricting(this.#chainOf(direction, ip));
+  }
+
+  /** Whether the kernel's table records what policies in audit mode would refuse for an address of this node. */
+  audits(direction: Direction, ip: Ip): boolean {
+    return isAuditChain(this.#chainOf(direction, ip));
+  }
+
+  /**
+   * Resolves when the kernel admits these addresses for the rules that match their names. `learned` of the input must
+   * already have them. It never rejects: the status reports a failure, and the next pass loads them.
+   */
+  learn(addresses: readonly LearnedAddress[]): Promise<void> {
+    if (!addresses.some(({ source }) => this.#learned.has(source))) return Promise.resolve();
+    return this.#writeLearned(() => this.#learned.add(addresses));
+  }
+
+  /** Like `learn`, but removes the addresses that `learned` no longer has for these sources. */
+  forget(sources: readonly Ip[]): Promise<void> {
+    if (!sources.some((source) => this.#learned.has(source))) return Promise.resolve();
+    return this.#writeLearned(() => {
+      const { additions, removals } = this.#learned.reread(sources);
+      return [...additions, ...removals];
+    });
   }
 
   /** Asks for everything that a pass needs, and changes nothing. */
@@ -125,6 +157,32 @@ export class PolicyFilter {
     this.#retry?.cancel();
   }
 
+  #chainOf(direction: Direction, ip: Ip): string {
+    return this.#applied?.table?.[direction].verdicts.get(ip) ?? open;
+  }
+
+  /** `change` runs when no pass does, so its numbers are those of the kernel's table. */
+  #writeLearned(change: () => Script): Promise<void> {
+    if (!this.#unwritten) {
+      const changes: (() => Script)[] = [];
+      const done = this.#running.then(async () => {
+        this.#unwritten = undefined;
+        // Queries must not repeat a pass that keeps failing.
+        if (this.#problem || this.#stopped.signal.aborted) return;
+        try {
+          await this.#applyEach([changes.flatMap((each) => each())]);
+        } catch {
+          this.#isStale = true;
+          await this.#pass().catch(() => undefined);
+        }
+      });
+      this.#unwritten = { changes, done };
+      this.#running = done;
+    }
+    this.#unwritten.changes.push(change);
+    return this.#unwritten.done;
+  }
+
   async #follow(events: AsyncIterable<unknown>): Promise<void> {
     for await (const _ of events) {
       this.#isStale = true;
@@ -138,10 +196,11 @@ export class PolicyFilter {
     const { clock, input } = this.#options;
     this.#retry?.cancel();
     try {
-      const table = this.#designer.design(input());
+      const facts = input();
+      const table = this.#designer.design(facts);
       const before = this.#isStale ? undefined : this.#applied;
       this.#isStale = false;
-      await this.#load(before, table);
+      await this.#load(before, table, facts.learned);
       this.#applied = { table };
       this.#problem = undefined;
     } catch (error) {
@@ -166,14 +225,18 @@ export class PolicyFilter {
     return this.#options.kernel.nftApply(`${script.join("\n")}\n`, { isFrequent });
   }
 
+  async #applyEach(scripts: readonly Script[]): Promise<void> {
+    for (const script of scripts) if (script.length > 0) await this.#apply(script, true);
+  }
+
   /** Takes over the table of the previous process. Returns false if it has to be recreated. */
-  async #refill(table: FilterTable): Promise<boolean> {
+  async #refill(table: FilterTable, elements: Script): Promise<boolean> {
     try {
       const script = refillFilter(
         (await this.#options.kernel.nftTable(nftFamily, policyTableName)) ?? [],
         table,
       );
-      if (script) await this.#apply(script);
+      if (script) await this.#apply([...script, ...elements]);
       return script !== undefined;
     } catch {
       // Another program changed the table. Any other cause fails again, and is reported then.
@@ -181,22 +244,45 @@ export class PolicyFilter {
     }
   }
 
-  async #load(before: Applied | undefined, table: FilterTable | undefined): Promise<void> {
+  async #load(
+    before: Applied | undefined,
+    table: FilterTable | undefined,
+    learned: FilterInput["learned"],
+  ): Promise<void> {
+    const isChange =
+      before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join();
+    const { additions, removals } = this.#learned.follow(table?.named ?? new Map(), learned, !isChange);
     if (!table && (before ? !before.table : await this.#isAbsent())) return;
-    if (before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join()) {
-      for (const script of changeFilter(before.table, table)) await this.#apply(script, true);
-      return;
+    if (isChange) {
+      await this.#applyEach([additions, ...changeFilter(before.table, table), removals]);
+      return this.#recordAudits(table, before.table);
     }
-    if (!table || this.#applied || !(await this.#refill(table))) await this.#replace(before, table);
+    if (!table || this.#applied || !(await this.#refill(table, additions)))
+      await this.#replace(before, table, additions);
     if (!table) return;
     const { kernel } = this.#options;
     this.#recordingProblem =
       (await startRecording(kernel, packetTable)) ??
       (table.segments && (await startRecording(kernel, frameTable)));
+    await this.#recordAudits(table);
   }
 
-  async #replace(before: Applied | undefined, table: FilterTable | undefined): Promise<void> {
-    const commands = table ? replaceFilter(table) : removeTable(packetTable);
+  /** Fills the chains of the causes that `before` lacks. */
+  async #recordAudits({ refusals }: FilterTable, before?: FilterTable): Promise<void> {
+    const marks: number[] = [];
+    for (const [mark, { isAudit }] of refusals) if (isAudit && !before?.refusals.has(mark)) marks.push(mark);
+    if (marks.length === 0) return;
+    await this.#apply(auditRecording(marks), before !== undefined).catch((error: unknown) => {
+      this.#recordingProblem ??= problemOf(`nft table ${policyTableName}`, error);
+    });
+  }
+
+  async #replace(
+    before: Applied | undefined,
+    table: FilterTable | undefined,
+    elements: Script,
+  ): Promise<void> {
+    const commands = table ? [...replaceFilter(table), ...elements] : removeTable(packetTable);
     const hasLeftover = !table?.segments && (!before || before.table?.segments !== undefined);
     try {
       await this.#apply(hasLeftover ? [...removeTable(frameTable), ...commands] : commands);

@@ -9,12 +9,15 @@
  *
  * ARP and neighbour discovery always pass. A port may use only its own source addresses, because policies trust them.
  *
+ * A port in audit mode has a tag of another class, for which step 3 drops nothing. Its veth pair clears the priority.
+ *
  * While a table is replaced, its maps lose their elements before its rules and plain sets do. So each map has a rule
  * beside it that closes a restricted port when the lookup fails.
  */
 import { type Cidr, cidrFamily, familyOf } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { refusalChainsText, refuseText, tunnelLinks } from "../nft/index.ts";
+import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
 import { directions, open, type SegmentPort, type SegmentTable } from "./filter-table.ts";
 import {
   baseChain,
@@ -32,6 +35,7 @@ import {
 const priorities = { beforeIp: -200, afterIp: 200, untag: 2, keepSource: 98 } as const;
 
 const tagOf = (number: number) => `7272:${number.toString(16)}`;
+const auditTagOf = (number: number) => `7273:${number.toString(16)}`;
 const isTagged = `meta priority & ffff:0 == ${tagOf(0)}`;
 const unchecked = refuseText("unchecked");
 const unknownPort = 0xffff;
@@ -49,33 +53,42 @@ interface PortSet {
 }
 
 const portSets: readonly PortSet[] = [
-  { table: frameTable, name: "ports", type: "ifname", of: ({ name }) => [quoted(name)] },
+  {
+    table: frameTable,
+    name: "ports",
+    type: "ifname",
+    of: ({ name, isGuarded }) => (isGuarded ? [quoted(name)] : []),
+  },
   {
     table: frameTable,
     name: "senders",
     type: "ifname",
-    of: ({ name, egress }) => (egress === open ? [] : [quoted(name)]),
+    of: ({ name, egress }) => (isRestricting(egress) ? [quoted(name)] : []),
   },
   {
     table: frameTable,
     name: "restricted_receivers",
     type: "ifname",
-    of: ({ name, ingress }) => (ingress === open ? [] : [quoted(name)]),
+    of: ({ name, ingress }) => (isRestricting(ingress) ? [quoted(name)] : []),
   },
   {
     table: frameTable,
     name: "receivers",
     type: "ifname : classid",
-    of: ({ name, number, ingress }) => (ingress === open ? [] : [`${quoted(name)} : ${tagOf(number)}`]),
+    of: (port) =>
+      tagsOf(port)
+        .slice(0, 1)
+        .map((tag) => `${quoted(port.name)} : ${tag}`),
   },
   {
     table: packetTable,
     name: "receivers",
     type: "classid : verdict",
-    of: ({ number, ingress }) => (ingress === open ? [] : [`${tagOf(number)} : jump ${ingress}`]),
+    of: (port) => tagsOf(port).map((tag) => `${tag} : jump ${port.ingress}`),
   },
   ...families.flatMap(({ family, type }): PortSet[] => {
-    const ipsOf = ({ ips }: SegmentPort) => ips.filter((ip) => familyOf(ip) === family);
+    const ipsOf = ({ ips, isGuarded }: SegmentPort) =>
+      ips.filter((ip) => isGuarded && familyOf(ip) === family);
     return [
       {
         table: frameTable,
@@ -94,11 +107,17 @@ const portSets: readonly PortSet[] = [
         table: packetTable,
         name: `${direction}_restricted${family}`,
         type,
-        of: (port: SegmentPort) => (port[direction] === open ? [] : ipsOf(port)),
+        of: (port: SegmentPort) => (isRestricting(port[direction]) ? ipsOf(port) : []),
       })),
     ];
   }),
 ];
+
+/** Returns the tag of frames to a port, and in audit mode also that of frames from a restricted sender. */
+function tagsOf({ number, ingress }: SegmentPort): readonly string[] {
+  if (ingress === open) return [];
+  return isAuditChain(ingress) ? [auditTagOf(number), tagOf(number)] : [tagOf(number)];
+}
 
 /** Replaces the bridge table, and extends a new `inet` table. All sets are empty. */
 export function segmentFrame({ pools }: SegmentTable): Script {
@@ -143,6 +162,7 @@ function frameChains(): Script {
       `iifname @senders meta priority set ${tagOf(0)}`,
       `oifname @restricted_receivers meta priority set ${tagOf(unknownPort)}`,
       "meta priority set oifname map @receivers",
+      `meta priority & ffff:0 == ${auditTagOf(0)} iifname @senders meta priority set meta priority ^ 1:0`,
     ]),
     ...baseChain(frameTable, { name: "unchecked", hook: "forward", priority: priorities.afterIp }, [
       `${isTagged} ${unchecked}`,

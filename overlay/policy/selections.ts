@@ -35,6 +35,7 @@ export class Selections {
     const peers = new Map<number, ReadonlySet<string>>();
     const ports = new Map<number, ReadonlySet<string>>();
     for (const selection of used) {
+      if (selection.kind === "names") continue;
       if (selection.kind === "peers") {
         const own = selection.groups.flatMap((id) => ownPeers.get(id) ?? []);
         peers.set(selection.number, this.#union(selection, own, selection.groups.map(input.remoteMembers)));

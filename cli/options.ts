@@ -106,6 +106,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly flapDamping?: boolean;
   readonly stubZones?: boolean;
   readonly vxlanPort: string;
+  readonly fastPath?: boolean;
   readonly enableScripts?: boolean;
   readonly servicesDir: string;
   /** False: no Docker Engine. */

@@ -1,5 +1,6 @@
 /** The only interface to Linux: the contract and the netlink implementation. */
 
+export type * from "./bpf/traffic-control.ts";
 export { chosenRoute } from "./chosen-route.ts";
 export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";

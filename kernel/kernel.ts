@@ -9,6 +9,7 @@
 
 import type { Family, Ip, Mac } from "../base/addr/index.ts";
 import type { FabricError } from "../base/errors/index.ts";
+import type { TrafficControl } from "./bpf/traffic-control.ts";
 import type { Flow, FlowFilter } from "./conntrack/index.ts";
 import type { Address, FdbEntry, Link, Neighbour, NetnsPath, Route, Rule } from "./objects.ts";
 import type { KernelOperation } from "./operation.ts";
@@ -32,7 +33,7 @@ export interface RoutePath {
  * `sysctl`: the part of `/proc/sys/net/ipv{4,6}/conf` that RTM_NEWNETCONF reports (forwarding, rp_filter,
  * proxy_arp…). `nft FAMILY NAME`: changes to one nftables table, except those by the same kernel's `nftApply`.
  */
-export type KernelTopic = "link" | "address" | "route" | "rule" | "neighbour" | "sysctl" | NftTopic;
+export type KernelTopic = "link" | "address" | "route" | "rule" | "neighbour" | "qdisc" | "sysctl" | NftTopic;
 
 export type NftTopic = `nft ${string} ${string}`;
 
@@ -197,6 +198,15 @@ export interface Kernel {
 
   /** Absent in a kernel that carries no packets. @throws KERNEL_REFUSED */
   openLanPort?(options: LanPortOptions): LanPort;
+
+  /** Absent in a kernel that carries no packets. */
+  trafficControl?(): Promise<TrafficControl>;
+
+  /**
+   * Calls the listener after each `apply`, `nftApply` and `deleteFlows` of this object, before their callers continue.
+   * Returns a function that unsubscribes. Absent in a kernel that carries no packets.
+   */
+  onWritten?(listener: () => void): () => void;
 
   /** Opens another namespace. @throws KERNEL_NO_NETNS when the path is not a network namespace */
   inside(netns: NetnsPath): Promise<Kernel>;

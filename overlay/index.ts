@@ -46,6 +46,14 @@ export {
   routeProtocol,
   vxlanDevice,
 } from "./entry/index.ts";
+export {
+  type FastPath,
+  type FastPathStatus,
+  type FormerSettings,
+  fastPathTable,
+  loadFastPath,
+  loadFastPathRemoval,
+} from "./fast-path/index.ts";
 export { FlowSweeper, purgeFlows, type RemoteRelease } from "./flows/index.ts";
 export type { HostState, HostStateJournal } from "./host/index.ts";
 export {

@@ -84,6 +84,7 @@ async function write(root: string, directory: string): Promise<void> {
   };
   for (const path of besides) read(path);
   writeFileSync(join(directory, "author.txt"), read("render/author.ts"));
+  writeFileSync(join(directory, "flow-cache.o"), read("overlay/fast-path/flow-cache.o"));
   const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: entries,

@@ -264,6 +264,7 @@ function agentOptions(flags: AgentFlags, log: ProcessLog): AgentSettings {
     datacenter,
     zone,
     enableScripts,
+    fastPath: flags.fastPath ?? false,
     servicesDir: flags.servicesDir,
     insecure,
     ...(node !== undefined && { node }),

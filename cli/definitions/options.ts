@@ -149,6 +149,10 @@ export function agentOptions(command: Command): Command {
     .option("--flap-damping", "leave out instances that change state often, until they are stable (RFC 2439)")
     .option("--vxlan-port <port>", "UDP port for VXLAN", "4789")
     .option(
+      "--fast-path",
+      "forward established flows by a BPF cache; needs Linux 6.6, and relaxes the host's TCP connection tracking",
+    )
+    .option(
       "--public-address <ip[:port]>",
       "address at which nodes of other networks reach this node by WireGuard (UDP; default port: 51872)",
     )

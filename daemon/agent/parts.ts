@@ -14,6 +14,7 @@ import { catalogPart, dnsPart } from "./dns/part.ts";
 import { enginePart } from "./docker/engine-part.ts";
 import { containersPart, dockerDriverPart } from "./docker/part.ts";
 import { egressNamesPart } from "./egress-names/part.ts";
+import { fastPathPart } from "./fast-path/part.ts";
 import { flowLogPart } from "./flow-log/part.ts";
 import { flowsPart } from "./flows/part.ts";
 import { descriptorsPart, hostWatchPart, rangesPart } from "./host/part.ts";
@@ -56,6 +57,7 @@ export const agentParts: readonly AgentPart[] = [
   policyPart,
   podsPart,
   flowsPart,
+  fastPathPart,
   wireguardPart,
   bgpPart,
   pathsPart,

@@ -121,6 +121,7 @@ export interface AgentOptions extends ProcessOptions {
   readonly dnsTls?: TlsOptions;
   readonly answers: AnswerOptions;
   readonly vxlanPort: number;
+  readonly fastPath?: boolean;
   readonly wireguard: WireguardOptions;
   readonly enableScripts: boolean;
   /** Folder with definition files of services and checks, which need not exist. */

@@ -12,6 +12,7 @@ const fabricRows = [
   "underlay",
   "ipam",
   "overlay",
+  "fast path",
   "wireguard",
   "paths",
   "relay",

@@ -19,6 +19,9 @@ export const messageType = {
   newRule: 32,
   deleteRule: 33,
   getRule: 34,
+  newQdisc: 36,
+  deleteQdisc: 37,
+  getQdisc: 38,
   newNetconf: 80,
   deleteNetconf: 81,
 } as const;

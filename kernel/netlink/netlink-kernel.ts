@@ -7,6 +7,7 @@ import { closeSync } from "node:fs";
 import { cidrFamily, type Family, type Ip } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
+import { Listeners } from "../../base/listeners/index.ts";
 import { deleteFlows, type Flow, type FlowFilter, netfilterProtocol } from "../conntrack/index.ts";
 import { EventFeed } from "../event-feed.ts";
 import type {
@@ -58,6 +59,7 @@ export class NetlinkKernel implements Kernel {
   readonly #options: NetlinkKernelOptions;
   readonly #closing = new AbortController();
   readonly #nftRuns = new RecentRuns(systemClock);
+  readonly #written = new Listeners();
   #nftSession: NftSession | undefined;
   #nftTransactions = 0;
 
@@ -189,7 +191,7 @@ export class NetlinkKernel implements Kernel {
       openSocket: (fd: number) => withinNetns(fd, () => new NetlinkSocket(openChannel())),
       putSysctl: (path: readonly string[], value: string) => this.#within(() => writeSysctl(path, value)),
     };
-    return applyOperations(context, operations);
+    return applyOperations(context, operations).finally(() => this.#written.notify());
   }
 
   async sysctl(path: readonly string[]): Promise<string> {
@@ -201,6 +203,7 @@ export class NetlinkKernel implements Kernel {
     const isDone = isFrequent && (await this.#nftSession.tryApply(commands));
     if (!isDone) await applyRuleset(commands, this.#nftOptions());
     this.#nftTransactions++;
+    this.#written.notify();
   }
 
   async nftTable(family: string, name: string): Promise<readonly unknown[] | undefined> {
@@ -218,7 +221,7 @@ export class NetlinkKernel implements Kernel {
       openReader: () => this.#openNetfilter(),
       socket: () => this.#netfilterSocket(),
     };
-    return await deleteFlows(table, isStale, filters);
+    return await deleteFlows(table, isStale, filters).finally(() => this.#written.notify());
   }
 
   #netfilterSocket(): NetlinkSocket {
@@ -263,6 +266,15 @@ export class NetlinkKernel implements Kernel {
 
   openSynSocket(logGroup: number) {
     return openSynSocket(logGroup, this.#within);
+  }
+
+  async trafficControl() {
+    const { openTrafficControl } = await import("../bpf/index.ts");
+    return openTrafficControl(this.#socket, this.#within);
+  }
+
+  onWritten(listener: () => void): () => void {
+    return this.#written.add(listener);
   }
 
   async inside(netns: NetnsPath): Promise<Kernel> {

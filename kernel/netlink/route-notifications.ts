@@ -17,6 +17,7 @@ const netlinkRoute = 0;
 const groupsOf: Readonly<Record<RouteTopic, number>> = {
   link: groupBit(1),
   neighbour: groupBit(3),
+  qdisc: groupBit(4),
   address: groupBit(5) | groupBit(9),
   route: groupBit(7) | groupBit(11),
   rule: groupBit(8) | groupBit(19),
@@ -34,6 +35,8 @@ const topicOfType = new Map<number, RouteTopic>([
   [messageType.deleteNeighbour, "neighbour"],
   [messageType.newRule, "rule"],
   [messageType.deleteRule, "rule"],
+  [messageType.newQdisc, "qdisc"],
+  [messageType.deleteQdisc, "qdisc"],
   [messageType.newNetconf, "sysctl"],
   [messageType.deleteNetconf, "sysctl"],
 ]);

@@ -83,6 +83,8 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("chromium", "chromium", "opens the web page"),
     need("prometheus", "prometheus", "discovers services and reads metrics"),
     ...compiler,
+    need("clang", "clang", "compiles the fast path, to compare it with the committed object"),
+    need("libbpf-dev", "/usr/include/bpf/bpf_helpers.h", "has the C headers for the fast path"),
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
     need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),

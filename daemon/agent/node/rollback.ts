@@ -9,6 +9,7 @@ import { openKernel } from "../../../kernel/index.ts";
 import { type RollbackTarget, rollBackKernel } from "../../../overlay/index.ts";
 import { releasesName } from "../../process/release-component.ts";
 import { purgeBgp } from "../bgp/purge-bgp.ts";
+import { turnOffFastPath } from "../fast-path/turn-off.ts";
 import { wireguardFiles } from "../wireguard/purge-wireguard.ts";
 import { journalPath } from "./agent-journal.ts";
 import type { PurgeOptions } from "./purge.ts";
@@ -53,9 +54,10 @@ export async function rollBack(
     : wireguardFiles(dataDir).filter((path) => existsSync(path));
   const kernel = openKernel();
   try {
+    const ofFastPath = await turnOffFastPath(kernel, dataDir, isDryRun);
     const ofKernel = await rollBackKernel(kernel, target, isDryRun);
     if (!isDryRun) for (const path of files) rmSync(path, { force: true });
-    return [...ofBgp, ...ofKernel, ...files.map((path) => `rm ${path}`)];
+    return [...ofBgp, ...ofFastPath, ...ofKernel, ...files.map((path) => `rm ${path}`)];
   } finally {
     kernel.close();
   }

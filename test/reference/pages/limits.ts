@@ -106,6 +106,7 @@ const sections: readonly Section[] = [
       "serviceSlots",
       "electionLimits",
       "flowLimits",
+      "fastPathLimits",
       "samplingLimits",
     ],
   },

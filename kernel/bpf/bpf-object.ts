@@ -1,0 +1,112 @@
+/**
+ * The maps and programs of an object file, loaded with bpf(2) alone: a host needs no libbpf, BTF or bpffs. Linux keeps
+ * them while a descriptor is open or a program is attached.
+ */
+import { bpf, fixedBytes } from "../libc/bpf.ts";
+import { closeDescriptor } from "../libc/index.ts";
+import { refusal } from "../refusal.ts";
+import { commands, run } from "./commands.ts";
+import { type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";
+import type { LoadedObject, Program } from "./traffic-control.ts";
+
+/** BPF_PROG_TYPE_SCHED_CLS */
+const classifier = 3;
+const instructionBytes = 8;
+/** BPF_PSEUDO_MAP_FD as the source register of an instruction. */
+const loadsMap = 0x10;
+/** The programs call no helper that demands the GPL. */
+const licence = "Apache-2.0\0";
+/** Linux keeps the end of a longer log of the verifier. */
+const logBytes = 4096;
+/** The largest NR_CPUS. Linux writes one value per possible CPU, and does not ask for the buffer's size. */
+const cpusMax = 8192;
+
+export class BpfObject implements LoadedObject {
+  readonly #maps = new Map<string, { readonly fd: number; readonly valueBytes: number }>();
+  readonly #programs = new Map<string, Program>();
+
+  /** @throws KERNEL_REFUSED, KERNEL_BAD_MESSAGE */
+  constructor(file: Buffer) {
+    const { maps, programs } = readObjectFile(file);
+    try {
+      for (const { name, type, keyBytes, valueBytes, entriesMax } of maps) {
+        const attributes = { type, keyBytes, valueBytes, entriesMax, flags: 0, inner: 0, numaNode: 0, name };
+        this.#maps.set(name, { fd: run(`create BPF map ${name}`, "createMap", attributes), valueBytes });
+      }
+      for (const each of programs) this.#programs.set(each.name, { name: each.name, fd: this.#load(each) });
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  program(name: string): Program {
+    return named(this.#programs, name);
+  }
+
+  write(map: string, bytes: Buffer): void {
+    const { fd, valueBytes } = named(this.#maps, map);
+    run(`write BPF map ${map}`, "update", { fd, key: fixedBytes(4), value: fixedCopy(bytes, valueBytes) });
+  }
+
+  sum(map: string): readonly number[] {
+    const { fd, valueBytes } = named(this.#maps, map);
+    const value = fixedBytes(valueBytes * cpusMax);
+    run(`read BPF map ${map}`, "lookUp", { fd, key: fixedBytes(4), value });
+    return Array.from({ length: valueBytes / 8 }, (_, counter) => {
+      let sum = 0;
+      for (let at = counter * 8; at < value.length; at += valueBytes)
+        sum += value.readUInt32LE(at) + value.readUInt32LE(at + 4) * 2 ** 32;
+      return sum;
+    });
+  }
+
+  close(): void {
+    for (const open of [this.#programs, this.#maps]) {
+      for (const { fd } of open.values()) closeDescriptor(fd);
+      open.clear();
+    }
+  }
+
+  #load({ name, code: unlinked, mapUses }: ProgramDefinition): number {
+    const code = fixedCopy(unlinked);
+    for (const { at, map } of mapUses) {
+      code.writeUInt8(code.readUInt8(at + 1) | loadsMap, at + 1);
+      code.writeInt32LE(named(this.#maps, map).fd, at + 4);
+    }
+    const attempt = (log?: Buffer) =>
+      bpf(commands.loadProgram, {
+        type: classifier,
+        instructions: code.length / instructionBytes,
+        code,
+        licence: fixedCopy(Buffer.from(licence)),
+        logLevel: log ? 1 : 0,
+        logBytes: log?.length ?? 0,
+        log: log ?? 0n,
+        kernelVersion: 0,
+        flags: 0,
+        name,
+      });
+    const result = attempt();
+    if (result >= 0) return result;
+    // The log slows the verifier down, so only a second attempt asks for it.
+    const log = fixedBytes(logBytes);
+    const second = attempt(log);
+    if (second >= 0) return second;
+    const lines = textAt(log, 0).split("\n");
+    const reason = lines.findLast((line) => line !== "" && !line.startsWith("processed "));
+    throw refusal(`load BPF program ${name}`, -result, reason);
+  }
+}
+
+function fixedCopy(bytes: Buffer, size = bytes.length): Buffer {
+  const copy = fixedBytes(size);
+  copy.set(bytes);
+  return copy;
+}
+
+function named<T>(all: ReadonlyMap<string, T>, name: string): T {
+  const one = all.get(name);
+  if (one === undefined) throw refusal(`find ${name} in a BPF object`, "ENOENT");
+  return one;
+}

@@ -1,0 +1,68 @@
+/**
+ * The programs of the cache on the links of the node. A link is examined when it is first seen, which also replaces or
+ * removes the programs of an earlier agent, and afterwards only when its placement changes.
+ */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  type Link,
+  type LinkHook,
+  type Program,
+  refusedErrno,
+  type TrafficControl,
+} from "../../kernel/index.ts";
+import { type Problem, problemOf } from "../problem.ts";
+import { linkHooks, type Placement } from "./placement.ts";
+
+type Control = Pick<TrafficControl, "attach" | "attached">;
+
+export class Attachments {
+  readonly #control: Control;
+  readonly #programOf: (hook: LinkHook) => Program;
+  /** Whether each examined link has the program, by index. */
+  readonly #known = { ingress: new Map<number, boolean>(), egress: new Map<number, boolean>() };
+
+  constructor(control: Control, programOf: (hook: LinkHook) => Program) {
+    this.#control = control;
+    this.#programOf = programOf;
+  }
+
+  /** Continues after a refusal; the next call tries that link again. */
+  async apply(links: readonly Link[], { programs }: Placement, signal: AbortSignal): Promise<Problem[]> {
+    const problems: Problem[] = [];
+    const indexes = new Set(links.map(({ index }) => index));
+    for (const hook of linkHooks) {
+      const known = this.#known[hook];
+      for (const index of known.keys()) if (!indexes.has(index)) known.delete(index);
+      for (const { index, name } of links) {
+        const isDesired = programs[hook].has(index);
+        if (known.get(index) === isDesired || signal.aborted) continue;
+        try {
+          this.#control.attach(index, hook, isDesired ? this.#programOf(hook) : undefined);
+          known.set(index, isDesired);
+        } catch (error) {
+          if (refusedErrno(error) !== "ENODEV") problems.push(problemOf(`link ${name}`, error));
+        }
+        // Linux may wait for an RCU grace period in each call.
+        await nextTurn();
+      }
+    }
+    return problems;
+  }
+
+  /** Makes the next `apply` restore the programs that somebody has detached. Linux sends no notification for that. */
+  verify(): void {
+    for (const hook of linkHooks) {
+      const known = this.#known[hook];
+      for (const [index, isAttached] of known) if (isAttached && !this.#has(index, hook)) known.delete(index);
+    }
+  }
+
+  #has(index: number, hook: LinkHook): boolean {
+    try {
+      return this.#control.attached(index, hook) !== undefined;
+    } catch (error) {
+      if (refusedErrno(error) === undefined) throw error;
+      return false;
+    }
+  }
+}

@@ -1,0 +1,247 @@
+// A cache of forwarded flows that knows nothing of routes, policies or NAT. `arrive` notes a packet, Linux forwards it,
+// and `leave` records what Linux did. For one second, `arrive` does the same to the next packets of that flow.
+//
+//   link ─ arrive ─┬─ conntrack, nftables, routing ─ leave ─ [VXLAN device ─ leave] ─ link
+//                  └─────────────────────── recorded step ─────────────────────────────┘
+//
+// Invariants:
+// - A step repeats a verdict of the normal path: for the same link, VXLAN sender, addresses, ports, TTL and DSCP, and for
+//   a packet that is no longer. So Linux still creates all ICMP errors and fragments.
+// - Only nftables offers a flow (table.ts). The marks of a packet count only on the link where `arrive` has reset them.
+// - No step outlives its second or its generation, so the cache is also right without an agent.
+//
+// `npm run generate` compiles this file. flow-cache.ts shares `struct settings` and `struct counts`.
+#include "packet.h"
+
+enum { NEXT = -1, DROP = 2 };  // TCX_NEXT, TCX_DROP
+enum { TO_THIS_HOST = 0 };     // PACKET_HOST
+enum { VXLAN_HAS_ID = 0x08000000 };
+
+enum {
+  OFFERED = 0x72730000,  // the priority by which nftables offers a packet's flow
+  STEP_LIFE_NS = 1000000000,
+  STEPS_MAX = 16384,
+  SAMPLE = 32,         // one in so many packets of unknown flows is noted, so short connections rarely enter
+  NOTES_MAX = 64,      // per CPU; the VXLAN device queues that many packets between `arrive` and `leave`
+  TOKEN_BIT = 0x8000,  // set in every `tc_index` that refers to a note
+};
+
+// What Linux did to a packet.
+struct step {
+  __u64 seal;  // see `seal_of`
+  __u64 expires_ns;
+  __u32 generation;
+  __u32 link;
+  __u32 segment_max;
+  __u32 address_difference;
+  struct tuple tuple;
+  __u8 ttl, dscp;
+  bool translates, wraps;
+  struct envelope envelope;  // without `wraps`, only its Ethernet header
+};
+
+// A packet on the normal path, as it arrived.
+struct note {
+  struct packet packet;
+  __u32 generation;
+  __u16 token;
+  bool is_in_tunnel;
+};
+
+struct notes {
+  __u32 count;
+  struct note each[NOTES_MAX];
+};
+
+struct settings {
+  __u32 generation;
+  __u32 tunnel_link;
+  __u32 tunnel_address;  // 0 if packets are left to the VXLAN device; this and the next two in network order
+  __u32 tunnel_id;
+  __u16 tunnel_port;
+};
+
+// Packets of offered flows.
+struct counts {
+  __u64 hits, misses;
+};
+
+// The form that kernel/bpf/elf.ts reads.
+struct map {
+  __u32 type, key_size, value_size, entries_max;
+};
+
+struct map steps SEC("maps") = {BPF_MAP_TYPE_LRU_HASH, sizeof(struct flow), sizeof(struct step), STEPS_MAX};
+struct map notes SEC("maps") = {BPF_MAP_TYPE_PERCPU_ARRAY, sizeof(__u32), sizeof(struct notes), 1};
+struct map counts SEC("maps") = {BPF_MAP_TYPE_PERCPU_ARRAY, sizeof(__u32), sizeof(struct counts), 1};
+struct map settings SEC("maps") = {BPF_MAP_TYPE_ARRAY, sizeof(__u32), sizeof(struct settings), 1};
+
+// Lets a test tell whether the object belongs to the source, whichever compiler is installed.
+const char built_from[] SEC("origin") = "source " SOURCE_HASH ", clang " __clang_version__;
+
+INLINE void *only_value(struct map *map) {
+  __u32 first = 0;
+  return bpf_map_lookup_elem(map, &first);
+}
+
+// An LRU map reuses a replaced entry at once, even while another CPU reads it. So a reader copies the step, and trusts the
+// copy only if this hash of flow and step is right. That needs neither a lock nor an order of memory accesses.
+INLINE __u64 seal_of(const struct flow *flow, const struct step *step) {
+  const __u64 odd = 0x9e3779b97f4a7c15;
+  __u64 hash = 0;
+#pragma unroll
+  for (__u32 i = 0; i < sizeof *flow / 8; i++) hash = hash * odd + ((const __u64 *)flow)[i];
+#pragma unroll
+  for (__u32 i = 1; i < sizeof *step / 8; i++) hash = hash * odd + ((const __u64 *)step)[i];
+  return hash;
+}
+
+// True for a packet of the fabric's VXLAN, in either direction. `outer` was parsed at PLAIN.
+INLINE bool is_wrapped(struct __sk_buff *skb, const struct packet *outer, const struct settings *now) {
+  if (!is_ipv4(outer) || outer->flow.protocol != IPPROTO_UDP || outer->flow.tuple.destination_port != now->tunnel_port)
+    return false;
+  const __u32 *vxlan = peek(skb, offsetof(struct envelope, vxlan_flags), 2 * sizeof *vxlan);
+  return vxlan && vxlan[0] == bpf_htonl(VXLAN_HAS_ID) && vxlan[1] == now->tunnel_id;
+}
+
+// Parses the packet that Linux would forward: the inner one of a VXLAN packet for this node.
+INLINE bool parse_arrival(struct __sk_buff *skb, struct packet *packet, const struct settings *now) {
+  if (skb->pkt_type != TO_THIS_HOST || skb->vlan_present || !parse(skb, PLAIN, packet)) return false;
+  const __u32 *addresses = packet->flow.tuple.addresses;
+  if (addresses[1] == now->tunnel_address && is_wrapped(skb, packet, now)) {
+    __u32 sender = addresses[0];
+    // The VXLAN device passes a congestion mark on to the inner packet.
+    if (!sender || (packet->tos & ECN_MASK) == ECN_CONGESTED || !parse(skb, WRAPPED, packet)) return false;
+    packet->flow.sender = sender;
+  }
+  packet->flow.link = skb->ifindex;
+  return true;
+}
+
+INLINE bool applies(const struct step *step, const struct packet *packet, const struct settings *now) {
+  return step->generation == now->generation && packet->segment <= step->segment_max && packet->ttl == step->ttl &&
+         (packet->tos & ~ECN_MASK) == step->dscp && bpf_ktime_get_coarse_ns() < step->expires_ns &&
+         step->seal == seal_of(&packet->flow, step);
+}
+
+INLINE long rewrite(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct step *step) {
+  long error = bpf_skb_store_bytes(skb, 0, &step->envelope, at, 0) ?: decrease_ttl(skb, at, packet);
+  return error || !step->translates ? error : translate(skb, at, packet, &step->tuple, step->address_difference);
+}
+
+// The size changes first: if Linux refuses that, the packet can still take the normal path.
+INLINE int repeat(struct __sk_buff *skb, const struct packet *packet, struct step *step) {
+  if (step->wraps) {
+    if (grow(skb, packet)) return NEXT;
+    address(&step->envelope, packet);
+    if (rewrite(skb, WRAPPED, packet, step)) return DROP;
+  } else {
+    if (packet->flow.sender && shrink(skb, packet)) return NEXT;
+    if (rewrite(skb, PLAIN, packet, step)) return DROP;
+  }
+  struct counts *count = only_value(&counts);
+  if (count) count->hits++;
+  // Not bpf_redirect_peer, which would skip the link's queue and hide the packet from tcpdump.
+  return bpf_redirect(step->link, 0);
+}
+
+INLINE void take_note(struct __sk_buff *skb, const struct packet *packet, const struct settings *now) {
+  struct notes *all = only_value(&notes);
+  if (!all) return;
+  __u16 token = ++all->count | TOKEN_BIT;
+  all->each[token % NOTES_MAX] = (struct note){*packet, now->generation, token};
+  skb->tc_index = token;
+}
+
+SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
+  skb->tc_index = 0;
+  if (skb->priority == OFFERED) skb->priority = 0;
+
+  struct packet packet;
+  const struct settings *now = only_value(&settings);
+  if (!now || !parse_arrival(skb, &packet, now)) return NEXT;
+
+  const struct step *stored = bpf_map_lookup_elem(&steps, &packet.flow);
+  if (packet.changes_state) {
+    if (stored) bpf_map_delete_elem(&steps, &packet.flow);
+    return NEXT;
+  }
+  if (stored) {
+    struct step step = *stored;
+    asm volatile("" : : "r"(&step) : "memory");  // or clang might read `stored` again
+    if (applies(&step, &packet, now)) return repeat(skb, &packet, &step);
+  }
+  if (stored || bpf_get_prandom_u32() % SAMPLE == 0) take_note(skb, &packet, now);
+  return NEXT;
+}
+
+// Returns the note of this very packet. A token proves nothing by itself: the packet may come from a link without `arrive`.
+INLINE struct note *note_of(struct __sk_buff *skb, __u16 token, const struct settings *now) {
+  struct notes *all = only_value(&notes);
+  if (!all) return NULL;
+  struct note *note = &all->each[token % NOTES_MAX];
+  const struct flow *flow = &note->packet.flow;
+  // A tunnel clears the incoming link of the packets that it sends.
+  __u32 link = note->is_in_tunnel ? 0 : flow->sender ? now->tunnel_link : flow->link;
+  return note->token == token && skb->ingress_ifindex == link ? note : NULL;
+}
+
+// True if a step can express the difference.
+INLINE bool is_forwarded(const struct packet *before, const struct packet *after) {
+  return after->flow.ethertype == before->flow.ethertype && after->flow.protocol == before->flow.protocol &&
+         after->segment == before->segment && after->sequence == before->sequence && after->tos == before->tos &&
+         after->ttl == before->ttl - 1;
+}
+
+INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note) {
+  struct packet *before = &note->packet, after;
+  if (!parse(skb, at, &after) || !is_forwarded(before, &after)) return false;
+  struct step step = {
+      .expires_ns = bpf_ktime_get_coarse_ns() + STEP_LIFE_NS,
+      .generation = note->generation,
+      .link = skb->ifindex,
+      .segment_max = before->segment,
+      .tuple = after.flow.tuple,
+      .ttl = before->ttl,
+      .dscp = before->tos & ~ECN_MASK,
+      .wraps = at == WRAPPED,
+  };
+  __u32 *old = before->flow.tuple.addresses, *new = after.flow.tuple.addresses;
+  __u32 changed = before->flow.tuple.ports ^ after.flow.tuple.ports;
+#pragma unroll
+  for (__u32 i = 0; i < sizeof step.tuple.addresses / sizeof *old; i++) changed |= old[i] ^ new[i];
+  step.translates = changed != 0;
+  step.address_difference = bpf_csum_diff(old, sizeof step.tuple.addresses, new, sizeof step.tuple.addresses, 0);
+  if (bpf_skb_load_bytes(skb, 0, &step.envelope, at)) return false;
+  step.seal = seal_of(&before->flow, &step);
+  return bpf_map_update_elem(&steps, &before->flow, &step, BPF_ANY) == 0;
+}
+
+// A packet for another node passes twice. The step that leads to the VXLAN device is right for any underlay. Over plain
+// IPv4, the second pass replaces it with one that also skips the device.
+SEC("leave") int heddle_leave(struct __sk_buff *skb) {
+  __u16 token = skb->tc_index;
+  if (token & TOKEN_BIT) skb->tc_index = 0;
+  if (skb->priority != OFFERED) return NEXT;
+  skb->priority = 0;
+
+  const struct settings *now = only_value(&settings);
+  struct counts *count = only_value(&counts);
+  if (!now || !count) return NEXT;
+  if (skb->ingress_ifindex) count->misses++;
+  // A step could not repeat what routing rules and queues do with a mark.
+  struct note *note = token & TOKEN_BIT && !skb->mark ? note_of(skb, token, now) : NULL;
+  if (!note) return NEXT;
+  note->token = 0;
+
+  if (note->is_in_tunnel) {
+    struct packet outer;
+    if (parse(skb, PLAIN, &outer) && is_wrapped(skb, &outer, now)) record(skb, WRAPPED, note);
+  } else if (record(skb, PLAIN, note) && skb->ifindex == now->tunnel_link && !note->packet.flow.sender) {
+    note->is_in_tunnel = true;
+    note->token = token;
+    skb->tc_index = token;
+    skb->priority = OFFERED;
+  }
+  return NEXT;
+}

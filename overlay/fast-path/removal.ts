@@ -1,0 +1,60 @@
+/** Removes the fast path of any earlier process: programs, table and settings. Connections continue on the normal path. */
+import { type Kernel, refusedErrno } from "../../kernel/index.ts";
+import { deleteTable } from "../nft/index.ts";
+import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
+import { linkHooks } from "./placement.ts";
+import { fastPathTable } from "./table.ts";
+
+/** Returns the steps, one line per step; without `isDryRun` it also takes them. @throws KERNEL_REFUSED, KERNEL_NFT_REFUSED */
+export async function removeFastPath(
+  kernel: Kernel,
+  former: Settings,
+  isDryRun: boolean,
+): Promise<readonly string[]> {
+  return [
+    ...(await detachPrograms(kernel, isDryRun)),
+    ...(await removeTable(kernel, isDryRun)),
+    ...(await restoreSettings(kernel, former, isDryRun)),
+  ];
+}
+
+async function detachPrograms(kernel: Kernel, isDryRun: boolean): Promise<readonly string[]> {
+  const control = await kernel.trafficControl?.();
+  if (!control) return [];
+  const steps: string[] = [];
+  for (const link of await kernel.links()) {
+    for (const hook of linkHooks) {
+      try {
+        const name = control.attached(link.index, hook);
+        if (name === undefined) continue;
+        if (!isDryRun) control.attach(link.index, hook, undefined);
+        steps.push(`bpftool net detach tcx_${hook} dev ${link.name} # ${name}`);
+      } catch (error) {
+        // The link has just ended, or the kernel lacks tcx or BPF.
+        if (!["ENODEV", "EINVAL", "ENOSYS"].includes(refusedErrno(error) ?? "")) throw error;
+      }
+    }
+  }
+  return steps;
+}
+
+async function removeTable(kernel: Kernel, isDryRun: boolean): Promise<readonly string[]> {
+  const { family, name } = fastPathTable;
+  if (!(await kernel.nftTable(family, name))) return [];
+  if (!isDryRun) await kernel.nftApply(deleteTable(name, family));
+  return [`nft delete table ${family} ${name}`];
+}
+
+async function restoreSettings(
+  kernel: Kernel,
+  former: Settings,
+  isDryRun: boolean,
+): Promise<readonly string[]> {
+  const changes = await changesTo(kernel, former).catch((error: unknown) => {
+    // After a reboot, conntrack may not be loaded yet.
+    if (refusedErrno(error) === "ENOENT") return [];
+    throw error;
+  });
+  if (!isDryRun) await applyChanges(kernel, changes);
+  return changes.map(({ name, to }) => `sysctl -w net.netfilter.${name}=${to}`);
+}

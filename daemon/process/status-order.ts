@@ -23,6 +23,7 @@ const workloadRows = [
   "public addresses",
   "private addresses",
   "policies",
+  "egress names",
   "flows",
   "flow log",
   "docker-driver",

@@ -20,6 +20,7 @@ export interface ClientEndpoint {
 
 export interface DnsClient {
   readonly name: string;
+  readonly addresses: readonly Ip[];
   readonly endpoints: readonly ClientEndpoint[];
 }
 
@@ -53,6 +54,11 @@ export class DnsClients {
     return this.#byAddress().get(ip);
   }
 
+  /** Returns the names that policies allow for the endpoint with this address. */
+  patternsOf(ip: Ip): readonly string[] {
+    return this.at(ip)?.endpoints.find(({ endpoint }) => endpoint.ips.includes(ip))?.patterns ?? [];
+  }
+
   list(): readonly DnsClient[] {
     return [...new Set(this.#byAddress().values())];
   }
@@ -60,14 +66,15 @@ export class DnsClients {
   #byAddress(): ReadonlyMap<Ip, DnsClient> {
     const { endpoints } = this.#policies;
     if (this.#index?.of === endpoints) return this.#index.clients;
-    const byId = new Map<string, { name: string; endpoints: ClientEndpoint[] }>();
+    const byId = new Map<string, { name: string; addresses: Ip[]; endpoints: ClientEndpoint[] }>();
     const clients = new Map<Ip, DnsClient>();
     for (const endpoint of endpoints) {
       const [first] = endpoint.ips;
       if (!first) continue;
       const { id, name } = this.#names.at(first) ?? { id: first, name: first };
-      const client = byId.get(id) ?? { name, endpoints: [] };
+      const client = byId.get(id) ?? { name, addresses: [], endpoints: [] };
       byId.set(id, client);
+      client.addresses.push(...endpoint.ips);
       client.endpoints.push(this.#withPolicies(endpoint));
       for (const ip of endpoint.ips) clients.set(ip, client);
     }

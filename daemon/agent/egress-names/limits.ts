@@ -16,6 +16,8 @@ export const egressNameLimits = {
   historyPerNodeMax: 16_384,
   /** Pairs that a container may always have, both admitted and in the history. */
   reservedPerContainer: 128,
+  /** Replaced pairs that are deleted from the kernel together. */
+  displacedBatchMax: 64,
   /** Addresses of ended containers whose history is kept. */
   endedHistoriesMax: 64,
   /** Addresses that are taken from one answer. */

@@ -5,15 +5,10 @@
  * the table holds at most `nodeMax`, plus `reserved` per container. Adding and deleting cost a few map look-ups.
  */
 import type { Ip } from "../../../base/addr/index.ts";
+import type { LearnedAddress } from "../../../overlay/index.ts";
 
-export interface Lookup {
-  /** The container's address in the family of the destination. */
-  readonly source: Ip;
-  readonly destination: Ip;
-  readonly name: string;
-  /** Wall time, because it outlives the process. */
-  readonly expiresAtMs: number;
-}
+/** One address of an answer, for the container's address of the same family. */
+export type Lookup = LearnedAddress;
 
 export interface LookupTableLimits {
   readonly containerMax: number;

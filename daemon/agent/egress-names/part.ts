@@ -1,19 +1,32 @@
-/** The part for egress by DNS name. It loads its code at a container's first lookup of an outside name. */
+/**
+ * The part for egress by DNS name. It loads its code at a container's first lookup of an outside name, or when a policy or the
+ * previous process gives it something to restore or report.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { type Ip, isLoopback } from "../../../base/addr/index.ts";
+import { every } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { ignoreAnswer, type LookupGuard } from "../../../dns/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { policyPart } from "../policy/part.ts";
+import { concernsNames } from "./dns-clients.ts";
 import type { EgressNames } from "./egress-names.ts";
+import type { AppliedRanges } from "./inside-addresses.ts";
+import { egressNameLimits } from "./limits.ts";
 import type { RefusedQuery } from "./query-limit.ts";
+
+const fileIn = (runDir: string) => join(runDir, "egress-names");
 
 export const egressNamesPart = agentPart({
   name: "egress names",
   needs: { dataplane: dataplanePart, names: containerNamesPart, policies: policyPart },
-  open({ clock }, { dataplane, names, policies }) {
+  async open({ options, clock, teardown }, { dataplane, names, policies }) {
     const refusals = new Listeners<[RefusedQuery]>();
+    const file = fileIn(options.runDir);
+    let ranges: AppliedRanges = {};
     let loaded: EgressNames | undefined;
     const load = async () => {
       const { EgressNames } = await import("./egress-names.ts");
@@ -21,12 +34,23 @@ export const egressNamesPart = agentPart({
         clock,
         policies,
         names,
+        file,
+        forwardZones: options.forwardZones.map(({ zone }) => zone),
         view: () => dataplane.view,
+        ranges: () => ranges,
         leasedAtMs: (ip) => dataplane.ipam.leaseAt(ip)?.allocatedAtMs,
         onRefused: (query) => refusals.notify(query),
       });
       return loaded;
     };
+    // The first pass of the packet filter would delete the addresses that it does not find here.
+    if (existsSync(file)) await load();
+    policies.followNames({
+      of: (source) => loaded?.admitted.of(source) ?? [],
+      namesOf: (source, destination) => loaded?.admitted.namesOf(source, destination) ?? [],
+    });
+    const sweeps = every(egressNameLimits.expirySweepMs, clock, () => loaded?.sweep());
+    teardown.add("egress names", () => sweeps.cancel());
     const guard: LookupGuard = {
       begin: async (ip, name) => (isLoopback(ip) ? ignoreAnswer : (loaded ?? (await load())).begin(ip, name)),
       permits: async (ip, name) => isLoopback(ip) || (await load()).permits(ip, name),
@@ -39,14 +63,16 @@ export const egressNamesPart = agentPart({
         /** Calls the listener for each query that a policy refuses, or would refuse. Returns a function that unsubscribes. */
         onRefusedQuery: (listener: (query: RefusedQuery) => void) => refusals.add(listener),
       },
-      flows: {
-        end(addresses) {
-          for (const ip of addresses) loaded?.history.end(ip);
-        },
-        async clear(addresses) {
-          for (const ip of addresses) loaded?.history.reuse(ip);
-        },
+      applied(state) {
+        ranges = state;
       },
+      flows: {
+        end: (addresses) => void loaded?.end(addresses),
+        clear: async (addresses) => loaded?.reuse(addresses),
+      },
+      status: async () => (policies.all.some(concernsNames) ? (await load()).components() : []),
+      metrics: async () => (await load()).metrics(),
     };
   },
+  purge: ({ runDir }) => ({ files: [fileIn(runDir), `${fileIn(runDir)}.next`] }),
 });

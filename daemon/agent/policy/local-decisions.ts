@@ -3,7 +3,7 @@
  * on another node is known by the groups to which it belongs. An instance serves one moment: it keeps what it has read.
  */
 import type { Ip } from "../../../base/addr/index.ts";
-import type { FilterInput, PolicyEndpoint } from "../../../overlay/index.ts";
+import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import {
   decide,
   egressPortsOf,
@@ -13,8 +13,9 @@ import {
   portGroupId,
   selects,
 } from "../../../policy/index.ts";
+import type { DecisionFacts } from "./node-policies.ts";
 
-type Facts = Pick<FilterInput, "policies" | "endpoints" | "remoteMembers" | "remotePorts">;
+type Facts = Pick<DecisionFacts, "policies" | "endpoints" | "remoteMembers" | "remotePorts" | "namesOf">;
 type Connection = Parameters<typeof decide>[1];
 
 export class LocalDecisions {
@@ -31,8 +32,11 @@ export class LocalDecisions {
     return this.#endpoints.get(ip);
   }
 
-  /** Decides for the source (`egress`) or the destination. An end that is no endpoint of this node is open. */
-  decide(connection: Connection, direction: "egress" | "ingress"): ReturnType<typeof decide> {
+  /**
+   * Decides for the source (`egress`) or the destination. An end that is no endpoint of this node is open. A destination
+   * without `names` has those under which the source may reach it now. `by` may also be `decideAudit`.
+   */
+  decide(connection: Connection, direction: "egress" | "ingress", by = decide): ReturnType<typeof decide> {
     const own = this.endpoint(direction === "egress" ? connection.from.ip : connection.to.ip);
     if (!own) return { kind: "open" };
     const policies = this.#selectingPolicies(own);
@@ -51,11 +55,9 @@ export class LocalDecisions {
         );
       return { ...end, groups: new Set(groups.map(({ id }) => id)), namedPorts };
     };
-    return decide(
-      policies,
-      { ...connection, from: known(connection.from), to: known(connection.to) },
-      direction,
-    );
+    const { from, to } = connection;
+    const names = this.#facts.namesOf?.(from.ip, to.ip) ?? [];
+    return by(policies, { ...connection, from: known(from), to: known({ names, ...to }) }, direction);
   }
 
   #selectingPolicies(endpoint: PolicyEndpoint): readonly NetworkPolicy[] {

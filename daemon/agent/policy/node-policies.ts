@@ -16,6 +16,7 @@ import {
   type EndpointSpec,
   type FilterInput,
   hasSegment,
+  type LearnedAddress,
   type PolicyEndpoint,
   PolicyFilter,
   type Problem,
@@ -48,6 +49,17 @@ export interface NodePoliciesOptions {
   readonly log: Log;
 }
 
+/** The addresses that containers got for allowed names (egress-names/). */
+export interface NameSource {
+  of(source: Ip): Iterable<LearnedAddress>;
+  namesOf(source: Ip, destination: Ip): readonly string[];
+}
+
+export type DecisionFacts = Omit<FilterInput, "networks"> & {
+  readonly namesOf?: NameSource["namesOf"];
+  readonly problem: string | undefined;
+};
+
 /** Time that a starting agent waits for the peers of network policies; the old rules apply meanwhile. */
 export const policyMembersWaitMs = 2000;
 /** Time that a new pod or a starting agent waits for the labels of pods; afterwards those pods are closed until known. */
@@ -62,9 +74,10 @@ export class NodePolicies {
   #listed: readonly PolicyEndpoint[] | undefined;
   #policies: FabricPolicies = { all: [], unreadable: [] };
   readonly #listeners = new Listeners();
-  /** Notified when a pod or its cluster's policies may have become known. */
-  readonly #podListeners = new Listeners();
+  /** Notified when the labels of an endpoint or the policies of a cluster may have become known. */
+  readonly #knownListeners = new Listeners();
   #podsPending: NodeJS.Immediate | undefined;
+  #names: NameSource | undefined;
   #isStarted = false;
   readonly #started = Promise.withResolvers<void>();
   readonly #openedAtMs: number;
@@ -109,6 +122,11 @@ export class NodePolicies {
   followPods(source: PodSource): void {
     this.#options.pods.source = source;
     this.#publish();
+  }
+
+  /** Gives rules by name their addresses. Call it while parts open: the first pass deletes all others. */
+  followNames(source: NameSource): void {
+    this.#names = source;
   }
 
   /** Must end before the first endpoint is attached. */
@@ -156,6 +174,10 @@ export class NodePolicies {
     return this.#listed;
   }
 
+  get filter(): Pick<PolicyFilter, "learn" | "forget" | "status"> {
+    return this.#filter;
+  }
+
   /** The policies that refuse packets, by the mark of those packets. */
   get refusals(): PolicyFilter["refusals"] {
     return this.#filter.refusals;
@@ -190,8 +212,9 @@ export class NodePolicies {
   }
 
   /** Returns the facts that explain a decision about one of its endpoints. */
-  facts(): Omit<FilterInput, "networks"> & { readonly problem: string | undefined } {
-    return { ...this.#facts(), problem: this.#filter.status.problem?.message };
+  facts(): DecisionFacts {
+    const namesOf = (source: Ip, destination: Ip) => this.#names?.namesOf(source, destination) ?? [];
+    return { ...this.#facts(), namesOf, problem: this.#filter.status.problem?.message };
   }
 
   /** The rows `policies` and `bridge filter`; none while there is nothing to enforce. */
@@ -201,11 +224,15 @@ export class NodePolicies {
     const endpoints = this.#mayRestrict ? this.#endpoints.list() : [];
     const restricted = (direction: "ingress" | "egress") =>
       endpoints.filter(({ ips }) => ips.some((ip) => this.#filter.restricts(direction, ip))).length;
+    const isAudited = (ip: Ip) => this.#filter.audits("ingress", ip) || this.#filter.audits("egress", ip);
     const rows = policyComponents({
       policies: this.#policies,
       ingress: restricted("ingress"),
       egress: restricted("egress"),
-      unknown: this.all.length > 0 ? endpoints.filter(({ labels, pod }) => !labels && !pod).length : 0,
+      audited: endpoints.filter(({ ips }) => ips.some(isAudited)).length,
+      unknown: this.all.some(({ isAudit }) => !isAudit)
+        ? endpoints.filter(({ labels, pod }) => !labels && !pod).length
+        : 0,
       problem,
       ...(pods.source && { cluster: await this.#clusterFacts(pods.source.cluster) }),
     });
@@ -227,18 +254,22 @@ export class NodePolicies {
     await this.#filter.update();
   }
 
+  /** Resolves when a condition on the labels of endpoints holds, or after the time. */
+  async whenKnown(isKnown: () => boolean, timeoutMs: number): Promise<void> {
+    if (isKnown()) return;
+    const known = Promise.withResolvers<void>();
+    const unsubscribe = this.#knownListeners.add(() => isKnown() && known.resolve());
+    await waitAtMost(this.#options.clock, timeoutMs, known.promise);
+    unsubscribe();
+  }
+
   get #mayRestrict(): boolean {
     return this.all.length > 0 || this.#options.pods.source !== undefined;
   }
 
   /** A closed pod would lose its first packets, and many programs do not try again. */
-  async #awaitPods(requests: readonly AttachRequest[]): Promise<void> {
-    const areKnown = () => !requests.some((request) => this.#endpoints.isUnknownPod(request));
-    if (areKnown()) return;
-    const known = Promise.withResolvers<void>();
-    const unsubscribe = this.#podListeners.add(() => areKnown() && known.resolve());
-    await waitAtMost(this.#options.clock, podWaitMs, known.promise);
-    unsubscribe();
+  #awaitPods(requests: readonly AttachRequest[]): Promise<void> {
+    return this.whenKnown(() => !requests.some((each) => this.#endpoints.isUnknownPod(each)), podWaitMs);
   }
 
   async #clusterFacts(name: string): Promise<ClusterFacts> {
@@ -266,6 +297,7 @@ export class NodePolicies {
     if (hasPolicy || keys.some((key) => key === own || key.startsWith(ipamKeys.networks))) this.#publish();
     this.#listed = undefined;
     this.#changed();
+    if (hasPolicy) this.#knownListeners.notify();
   }
 
   /** A watch delivers changes in bursts, which get one pass. */
@@ -273,7 +305,6 @@ export class NodePolicies {
     this.#podsPending ??= setImmediate(() => {
       this.#podsPending = undefined;
       this.#endpointsChanged();
-      this.#podListeners.notify();
     });
   }
 
@@ -283,6 +314,7 @@ export class NodePolicies {
     if (!this.#mayRestrict && this.#options.labels.ids().length === 0) return;
     this.#listed = this.#publish();
     this.#changed();
+    this.#knownListeners.notify();
   }
 
   #changed(): void {
@@ -296,7 +328,6 @@ export class NodePolicies {
   #read(): void {
     this.#policies = readFabricPolicies(this.#options.fabric.items);
     this.#listeners.notify();
-    this.#podListeners.notify();
   }
 
   #facts(endpoints = this.#endpoints.list()): Omit<FilterInput, "networks"> {
@@ -313,6 +344,7 @@ export class NodePolicies {
     this.#members.next();
     return {
       ...this.#facts(this.#listed),
+      learned: (source) => this.#names?.of(source) ?? [],
       networks: [...view.networks.values()].map(({ name, labels, pools, backend }) => ({
         name,
         labels,

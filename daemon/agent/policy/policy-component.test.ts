@@ -8,6 +8,7 @@ function row(records: Readonly<Record<string, unknown>>, cluster?: Partial<Clust
     policies: readFabricPolicies(new Map(Object.entries(records))),
     ingress: 1,
     egress: 0,
+    audited: 0,
     unknown: 0,
     problem: undefined,
     ...(cluster && {

@@ -13,6 +13,8 @@ export interface PolicyFacts {
   /** Numbers of restricted endpoints. */
   readonly ingress: number;
   readonly egress: number;
+  /** Number of endpoints for which policies in audit mode record refusals. */
+  readonly audited: number;
   /** Number of Docker's containers whose labels are not known. */
   readonly unknown: number;
   /** Why the packet filter is not up to date. */
@@ -37,7 +39,7 @@ interface Finding {
 
 /** Empty while there is nothing to enforce or to report. */
 export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[] {
-  const { policies, ingress, egress, unknown, problem, cluster } = facts;
+  const { policies, ingress, egress, audited, unknown, problem, cluster } = facts;
   if (policies.all.length === 0 && !problem && !cluster) return [];
   const findings = [
     ...(problem ? [fault(`the packet filter is not up to date: ${problem.message}`)] : []),
@@ -51,6 +53,7 @@ export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[]
       state: findings.some(({ isFault }) => isFault) ? "degraded" : "ok",
       summary: [
         `${count(policies.all.length, "policy restricts", "policies restrict")} ingress of ${count(ingress, "endpoint")} and egress of ${egress}`,
+        ...(audited > 0 ? [`${count(audited, "endpoint is", "endpoints are")} only audited`] : []),
         ...findings.map(({ text }) => text),
         ...(unknown > 0 ? [waiting] : []),
       ].join("; "),
@@ -58,6 +61,7 @@ export function policyComponents(facts: PolicyFacts): readonly ComponentStatus[]
         policies: policies.all.length,
         ingress,
         egress,
+        audited,
         unknown,
         damaged: policies.unreadable.length,
         problem,

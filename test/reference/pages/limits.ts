@@ -61,6 +61,7 @@ const sections: readonly Section[] = [
       "releaseLimits",
       "addressLimits",
       "flowLogLimits",
+      "egressNameLimits",
       "aliasNodesMax",
       "checkLogLimits",
       "nodePathsMax",

@@ -1,0 +1,59 @@
+/**
+ * The addresses that no DNS answer may admit. Whoever controls an allowed name could otherwise point it at a container, at a
+ * node, or at the metadata service of a cloud.
+ */
+import {
+  type Cidr,
+  cidrContains,
+  type Ip,
+  ipFromBytes,
+  ipToBytes,
+  parseCidr,
+} from "../../../base/addr/index.ts";
+import type { NodeDesired } from "../../../overlay/index.ts";
+import type { FabricView } from "../dataplane/fabric-view.ts";
+
+/** Unspecified, loopback, link-local, multicast and reserved (RFC 6890); then AWS's metadata service over IPv6. */
+const specialRanges = [
+  ...["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"],
+  ...["::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8"],
+  "fd00:ec2::/32",
+].map((text) => parseCidr(text));
+
+/** A NAT64 gateway translates these to the IPv4 address in their last four bytes (RFC 6052). */
+const nat64Range = parseCidr("64:ff9b::/96");
+
+export type AppliedRanges = Pick<NodeDesired, "serviceRanges" | "publicRanges" | "delegatedPools">;
+
+export class InsideAddresses {
+  readonly #view: () => Pick<FabricView, "pools" | "nodes">;
+  readonly #applied: () => AppliedRanges;
+  #nodes: { readonly of: FabricView["nodes"]; readonly addresses: ReadonlySet<string> } | undefined;
+
+  constructor(view: () => Pick<FabricView, "pools" | "nodes">, applied: () => AppliedRanges) {
+    this.#view = view;
+    this.#applied = applied;
+  }
+
+  has(ip: Ip): boolean {
+    if (cidrContains(nat64Range, ip)) return this.has(ipFromBytes(ipToBytes(ip).subarray(12)));
+    const { serviceRanges = [], publicRanges = [], delegatedPools = [] } = this.#applied();
+    const contain = (ranges: readonly Cidr[]) => ranges.some((range) => cidrContains(range, ip));
+    return (
+      [specialRanges, this.#view().pools, serviceRanges, publicRanges, delegatedPools].some(contain) ||
+      this.#nodeAddresses().has(ip)
+    );
+  }
+
+  /** A node without an agent is only an entry of the catalog, such as that of an external service. */
+  #nodeAddresses(): ReadonlySet<string> {
+    const { nodes } = this.#view();
+    if (this.#nodes?.of !== nodes) {
+      const addresses = nodes
+        .values()
+        .flatMap(({ address, fabric }) => (fabric ? [address, ...fabric.underlay] : []));
+      this.#nodes = { of: nodes, addresses: new Set(addresses) };
+    }
+    return this.#nodes.addresses;
+  }
+}

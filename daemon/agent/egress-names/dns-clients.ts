@@ -4,7 +4,13 @@
  */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { PolicyEndpoint } from "../../../overlay/index.ts";
-import { domainPatternsOf, isOfCluster, type NetworkPolicy, selects } from "../../../policy/index.ts";
+import {
+  domainPatternsOf,
+  isOfCluster,
+  type NetworkPolicy,
+  selects,
+  usesDomainNames,
+} from "../../../policy/index.ts";
 import type { ContainerNames } from "../containers/container-names.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 
@@ -22,10 +28,6 @@ export interface DnsClient {
   readonly name: string;
   readonly addresses: readonly Ip[];
   readonly endpoints: readonly ClientEndpoint[];
-}
-
-export function concernsNames(policy: NetworkPolicy): boolean {
-  return policy.limitsQueries === true || domainPatternsOf(policy).length > 0;
 }
 
 export class DnsClients {
@@ -46,7 +48,7 @@ export class DnsClients {
   /** The policies of the fabric that have names or limit queries. */
   get policies(): readonly NetworkPolicy[] {
     const { all } = this.#policies;
-    if (this.#concerning?.of !== all) this.#concerning = { of: all, found: all.filter(concernsNames) };
+    if (this.#concerning?.of !== all) this.#concerning = { of: all, found: all.filter(usesDomainNames) };
     return this.#concerning.found;
   }
 

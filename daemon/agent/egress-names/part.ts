@@ -8,11 +8,11 @@ import { type Ip, isLoopback } from "../../../base/addr/index.ts";
 import { every } from "../../../base/clock/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import { ignoreAnswer, type LookupGuard } from "../../../dns/index.ts";
+import { usesDomainNames } from "../../../policy/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { policyPart } from "../policy/part.ts";
-import { concernsNames } from "./dns-clients.ts";
 import type { EgressNames } from "./egress-names.ts";
 import type { AppliedRanges } from "./inside-addresses.ts";
 import { egressNameLimits } from "./limits.ts";
@@ -70,7 +70,7 @@ export const egressNamesPart = agentPart({
         end: (addresses) => void loaded?.end(addresses),
         clear: async (addresses) => loaded?.reuse(addresses),
       },
-      status: async () => (policies.all.some(concernsNames) ? (await load()).components() : []),
+      status: async () => (policies.all.some(usesDomainNames) ? (await load()).components() : []),
       metrics: async () => (await load()).metrics(),
     };
   },

@@ -4,6 +4,7 @@
  */
 
 import { type Command, Option } from "commander";
+import { FabricError } from "../../base/errors/index.ts";
 import { connectionHeading } from "./help.ts";
 
 /** Options of every command that talks to a running Heddle. */
@@ -148,10 +149,13 @@ export function agentOptions(command: Command): Command {
     )
     .option("--flap-damping", "leave out instances that change state often, until they are stable (RFC 2439)")
     .option("--vxlan-port <port>", "UDP port for VXLAN", "4789")
-    .option(
-      "--fast-path",
-      "forward established flows by a BPF cache; needs Linux 6.6, and relaxes the host's TCP connection tracking",
+    .addOption(
+      new Option(
+        "--fast-path",
+        "forward established flows by a BPF cache; needs Linux 6.6, and relaxes the host's TCP connection tracking",
+      ).env("HEDDLE_FAST_PATH"),
     )
+    .hook("preAction", readFastPathVariable)
     .option(
       "--public-address <ip[:port]>",
       "address at which nodes of other networks reach this node by WireGuard (UDP; default port: 51872)",
@@ -210,6 +214,15 @@ export function define(
     .aliases(aliases[name] ?? [])
     .description(description)
     .addHelpText("after", `\n${title}:\n${examples.map((line) => `  ${line}`).join("\n")}`);
+}
+
+/** Commander sets a switch for every value of its variable, even for `false`. */
+function readFastPathVariable(command: Command): void {
+  if (command.getOptionValueSource("fastPath") !== "env") return;
+  const value = process.env["HEDDLE_FAST_PATH"] ?? "";
+  if (!/^(true|1|false|0|)$/.test(value))
+    throw new FabricError("CLI_USAGE", "read HEDDLE_FAST_PATH: the value is no switch; use true or false");
+  command.setOptionValueWithSource("fastPath", value === "true" || value === "1", "env");
 }
 
 export function runDirOption(description: string): Option {

@@ -6,7 +6,7 @@ import { bpf, fixedBytes } from "../libc/bpf.ts";
 import { closeDescriptor } from "../libc/index.ts";
 import { refusal } from "../refusal.ts";
 import { commands, run } from "./commands.ts";
-import { type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";
+import { type MapDefinition, type ProgramDefinition, readObjectFile, textAt } from "./elf.ts";
 import type { LoadedObject, Program } from "./traffic-control.ts";
 
 /** BPF_PROG_TYPE_SCHED_CLS */
@@ -25,14 +25,12 @@ export class BpfObject implements LoadedObject {
   readonly #maps = new Map<string, { readonly fd: number; readonly valueBytes: number }>();
   readonly #programs = new Map<string, Program>();
 
-  /** @throws KERNEL_REFUSED, KERNEL_BAD_MESSAGE */
-  constructor(file: Buffer) {
+  /** `openExisting` returns a descriptor for a map that is not to be created. @throws KERNEL_REFUSED, KERNEL_BAD_MESSAGE */
+  constructor(file: Buffer, openExisting: (map: MapDefinition) => number | undefined) {
     const { maps, programs } = readObjectFile(file);
     try {
-      for (const { name, type, keyBytes, valueBytes, entriesMax } of maps) {
-        const attributes = { type, keyBytes, valueBytes, entriesMax, flags: 0, inner: 0, numaNode: 0, name };
-        this.#maps.set(name, { fd: run(`create BPF map ${name}`, "createMap", attributes), valueBytes });
-      }
+      for (const map of maps)
+        this.#maps.set(map.name, { fd: openExisting(map) ?? createMap(map), valueBytes: map.valueBytes });
       for (const each of programs) this.#programs.set(each.name, { name: each.name, fd: this.#load(each) });
     } catch (error) {
       this.close();
@@ -97,6 +95,11 @@ export class BpfObject implements LoadedObject {
     const reason = lines.findLast((line) => line !== "" && !line.startsWith("processed "));
     throw refusal(`load BPF program ${name}`, -result, reason);
   }
+}
+
+function createMap({ name, type, keyBytes, valueBytes, entriesMax }: MapDefinition): number {
+  const attributes = { type, keyBytes, valueBytes, entriesMax, flags: 0, inner: 0, numaNode: 0, name };
+  return run(`create BPF map ${name}`, "createMap", attributes);
 }
 
 function fixedCopy(bytes: Buffer, size = bytes.length): Buffer {

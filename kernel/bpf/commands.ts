@@ -10,6 +10,7 @@ export const commands = {
   attach: 8,
   detach: 9,
   openProgram: 13,
+  openMap: 14,
   describe: 15,
   listAttached: 16,
 } as const;

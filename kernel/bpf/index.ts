@@ -3,7 +3,7 @@ import { messageType } from "../netlink/constants.ts";
 import { readAttributes, readText } from "../netlink/message-reader.ts";
 import type { NetlinkSocket } from "../netlink/netlink-socket.ts";
 import { BpfObject } from "./bpf-object.ts";
-import { attachedName, setProgram } from "./tcx.ts";
+import { attachedName, openAttachedMap, setProgram } from "./tcx.ts";
 import type { Qdisc, TrafficControl } from "./traffic-control.ts";
 
 /** `struct tcmsg` and TCA_KIND of linux/rtnetlink.h. */
@@ -13,7 +13,12 @@ const kindAttribute = 1;
 /** `within` runs its action in the namespace of the socket. */
 export function openTrafficControl(socket: NetlinkSocket, within: <T>(action: () => T) => T): TrafficControl {
   return {
-    load: (file) => new BpfObject(file),
+    load: (file, inheritance) =>
+      new BpfObject(file, (map) =>
+        inheritance?.maps.includes(map.name)
+          ? within(() => openAttachedMap(inheritance.linkIndexes, map))
+          : undefined,
+      ),
     attached: (link, hook) => within(() => attachedName(link, hook)),
     attach: (link, hook, program) => within(() => setProgram(link, hook, program)),
     qdiscs: () =>

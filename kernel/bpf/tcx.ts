@@ -3,11 +3,11 @@
  * attachment outlives the process and ends with its link. Heddle's programs are recognized by their names, and those of
  * others are never changed. All functions work in the namespace of the calling thread.
  */
-import { fixedBytes } from "../libc/bpf.ts";
+import { addressOf, fixedBytes } from "../libc/bpf.ts";
 import { closeDescriptor } from "../libc/index.ts";
 import { refusedErrno } from "../refusal.ts";
 import { run } from "./commands.ts";
-import { textAt } from "./elf.ts";
+import { type MapDefinition, textAt } from "./elf.ts";
 import type { LinkHook, Program } from "./traffic-control.ts";
 
 const ownPrefix = "heddle_";
@@ -17,8 +17,11 @@ const attachTypes = { ingress: 46, egress: 47 } as const;
 const position = { replace: 4, first: 8, last: 16 } as const;
 /** BPF_MPROG_MAX */
 const programsMax = 64;
-/** The name in `struct bpf_prog_info`. */
-const info = { nameAt: 64, bytes: 80 } as const;
+/** MAX_USED_MAPS */
+const mapsMax = 64;
+/** Offsets in `struct bpf_prog_info` and `struct bpf_map_info`. */
+const programInfo = { mapCount: 52, mapIds: 56, name: 64, bytes: 80 } as const;
+const mapInfo = { type: 0, keyBytes: 8, valueBytes: 12, entriesMax: 16, name: 24, bytes: 40 } as const;
 
 export function attachedName(link: number, hook: LinkHook): string | undefined {
   return withOwn(link, hook, (own) => own?.name);
@@ -35,15 +38,45 @@ export function setProgram(link: number, hook: LinkHook, program: Program | unde
   });
 }
 
+/** Opens the map of that name and shape which Heddle's ingress program on one of the links uses. */
+export function openAttachedMap(links: readonly number[], wanted: MapDefinition): number | undefined {
+  for (const link of links) {
+    try {
+      const fd = withOwn(link, "ingress", (own) => own && openMapOf(own, wanted));
+      if (fd !== undefined) return fd;
+    } catch (error) {
+      if (refusedErrno(error) !== "ENODEV") throw error;
+    }
+  }
+  return undefined;
+}
+
+function openMapOf(program: Program, wanted: MapDefinition): number | undefined {
+  const ids = fixedBytes(4 * mapsMax);
+  const request = fixedBytes(programInfo.bytes);
+  request.writeUInt32LE(mapsMax, programInfo.mapCount);
+  request.writeBigUInt64LE(addressOf(ids), programInfo.mapIds);
+  describe(program.fd, request);
+  for (const id of idsIn(ids)) {
+    const fd = run(`open BPF map ${id}`, "openMap", { id });
+    const info = describe(fd, fixedBytes(mapInfo.bytes));
+    const shape = ["type", "keyBytes", "valueBytes", "entriesMax"] as const;
+    const isAlike = shape.every((field) => info.readUInt32LE(mapInfo[field]) === wanted[field]);
+    if (isAlike && textAt(info, mapInfo.name) === wanted.name) return fd;
+    closeDescriptor(fd);
+  }
+  return undefined;
+}
+
 function withOwn<T>(link: number, hook: LinkHook, use: (own: Program | undefined) => T): T {
   const ids = fixedBytes(4 * programsMax);
   const query = { link, type: attachTypes[hook], queryFlags: 0, attachFlags: 0, ids, count: programsMax };
   run(`list the tcx programs of link ${link}`, "listAttached", query);
-  for (const id of new Uint32Array(ids.buffer).filter(Boolean)) {
+  for (const id of idsIn(ids)) {
     const fd = openProgram(id);
     if (fd === undefined) continue;
     try {
-      const name = nameOf(fd);
+      const name = textAt(describe(fd, fixedBytes(programInfo.bytes)), programInfo.name);
       if (name.startsWith(ownPrefix)) return use({ name, fd });
     } finally {
       closeDescriptor(fd);
@@ -62,8 +95,12 @@ function openProgram(id: number): number | undefined {
   }
 }
 
-function nameOf(fd: number): string {
-  const description = fixedBytes(info.bytes);
-  run("describe a BPF program", "describe", { fd, bytes: info.bytes, description });
-  return textAt(description, info.nameAt);
+/** Lets Linux fill in `info`, and returns it. */
+function describe(fd: number, info: Buffer): Buffer {
+  run("describe a BPF object", "describe", { fd, bytes: info.length, info });
+  return info;
+}
+
+function idsIn(list: Buffer): Uint32Array {
+  return new Uint32Array(list.buffer).filter((id) => id !== 0);
 }

@@ -18,6 +18,14 @@ export interface LoadedObject {
   close(): void;
 }
 
+/** Maps whose contents outlive a process. */
+export interface Inheritance {
+  /** The new programs share each of these with Heddle's attached programs, if those have one of that name and shape. */
+  readonly maps: readonly string[];
+  /** The links on whose ingress to look for such programs. */
+  readonly linkIndexes: readonly number[];
+}
+
 export interface Qdisc {
   readonly linkIndex: number;
   /** As tc(8) names it, such as `noqueue`, `tbf`, `ingress` or `clsact`. */
@@ -26,7 +34,7 @@ export interface Qdisc {
 
 export interface TrafficControl {
   /** Loads an object file of clang; elf.ts says what it may contain. */
-  load(file: Buffer): LoadedObject;
+  load(file: Buffer, inheritance?: Inheritance): LoadedObject;
   /** Returns the name of Heddle's program on this hook, also of one that an earlier process attached. */
   attached(linkIndex: number, hook: LinkHook): string | undefined;
   /**

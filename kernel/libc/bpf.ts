@@ -23,6 +23,11 @@ export function fixedBytes(size: number): Buffer {
   return Buffer.from(new ArrayBuffer(size));
 }
 
+/** The caller must still use the buffer after Linux has used its address. */
+export function addressOf(fixed: Buffer): bigint {
+  return address(fixed);
+}
+
 /** Returns the result, or the negative errno. */
 export function bpf(command: number, attributes: Struct): number {
   inUse.add(attributes);

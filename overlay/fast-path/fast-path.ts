@@ -58,17 +58,22 @@ export class FastPath {
     if (!control) throw new FabricError("KERNEL_REFUSED", "load BPF programs: this kernel has no BPF");
     // Fails without tcx.
     control.attached(loopbackIndex, "ingress");
-    const fastPath = new FastPath(options, control);
+    const links = await options.kernel.links();
+    const cache = new FlowCache(
+      control,
+      links.map(({ index }) => index),
+    );
+    const fastPath = new FastPath(options, control, cache);
     await fastPath.#pass();
     return fastPath;
   }
 
-  private constructor(options: FastPathOptions, control: TrafficControl) {
+  private constructor(options: FastPathOptions, control: TrafficControl, cache: FlowCache) {
     const { kernel, clock } = options;
     const { signal } = this.#stopping;
     this.#options = options;
     this.#control = control;
-    this.#cache = new FlowCache(control);
+    this.#cache = cache;
     this.#attachments = new Attachments(control, (hook) => this.#cache.program(hook));
     const unsubscribe = kernel.onWritten?.(() => this.#cache.forget());
     const checks = every(fastPathLimits.fastPathCheckMs, clock, () => {

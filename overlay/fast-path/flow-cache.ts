@@ -21,10 +21,12 @@ export class FlowCache {
   readonly #settings = Buffer.alloc(layout.bytes);
   #generation = 0;
 
-  /** @throws KERNEL_REFUSED */
-  constructor(control: Pick<TrafficControl, "load">) {
+  /** `linkIndexes` are the links that may have the programs of an earlier agent. @throws KERNEL_REFUSED */
+  constructor(control: Pick<TrafficControl, "load">, linkIndexes: readonly number[]) {
     // A bundle has the object beside its modules too.
-    this.#object = control.load(readFileSync(join(import.meta.dirname, "flow-cache.o")));
+    const file = readFileSync(join(import.meta.dirname, "flow-cache.o"));
+    // Without their sequence numbers, idle connections would stay tracked after a reset (bpf/resets.h).
+    this.#object = control.load(file, { maps: ["sequences"], linkIndexes });
   }
 
   program(hook: LinkHook): Program {

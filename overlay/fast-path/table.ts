@@ -1,7 +1,9 @@
 /**
- * The nftables table that offers flows to the cache (bpf/flow-cache.c). Its chain is the last on `forward`, so a packet
+ * The nftables table that offers flows to the cache (bpf/flow-cache.c). Its chain `offer` is the last on `forward`, so a packet
  * has passed all filters of Heddle and of the host. The offer is a priority, which Linux resets when a packet leaves a
  * container. The cache removes it again.
+ *
+ * A second chain drops the segments that bpf/resets.h shows to conntrack alone.
  */
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix, nftFamily } from "../entry/index.ts";
@@ -11,9 +13,11 @@ export const fastPathTable = { family: nftFamily, name: "heddle_fast_path" } as 
 
 /** OFFERED in bpf/flow-cache.c. */
 const offered = "7273:0";
+/** FOR_CONNTRACK in bpf/resets.h. */
+const forConntrack = "7273:1";
 /** IPS_HELPER and IPS_SEQ_ADJUST: conntrack must read or change every packet of such a flow, as for FTP. */
 const needsConntrack = "0x2040";
-const lastPriority = 2 ** 31 - 2;
+const priorities = { afterConntrack: -199, last: 2 ** 31 - 2 } as const;
 
 /** Returns one transaction that creates or replaces the table. */
 export function tableScript(): string {
@@ -36,8 +40,11 @@ export function tableScript(): string {
     `add table ${table}`,
     `delete table ${table}`,
     `add table ${table}`,
-    `add chain ${table} offer { type filter hook forward priority ${lastPriority}; }`,
+    `add chain ${table} offer { type filter hook forward priority ${priorities.last}; }`,
     ...rules.map((rule) => `add rule ${table} offer ${rule}`),
+    `add chain ${table} resets { type filter hook prerouting priority ${priorities.afterConntrack}; }`,
+    // The outer packet of VXLAN has that priority too, and must pass.
+    `add rule ${table} resets meta priority ${forConntrack} meta l4proto tcp drop`,
   ];
   return `${lines.join("\n")}\n`;
 }

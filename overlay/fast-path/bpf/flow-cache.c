@@ -12,6 +12,7 @@
 //
 // `npm run generate` compiles this file. flow-cache.ts shares `struct settings` and `struct counts`.
 #include "packet.h"
+#include "resets.h"
 
 enum { NEXT = -1, DROP = 2 };  // TCX_NEXT, TCX_DROP
 enum { TO_THIS_HOST = 0 };     // PACKET_HOST
@@ -64,11 +65,6 @@ struct settings {
 // Packets of offered flows.
 struct counts {
   __u64 hits, misses;
-};
-
-// The form that kernel/bpf/elf.ts reads.
-struct map {
-  __u32 type, key_size, value_size, entries_max;
 };
 
 struct map steps SEC("maps") = {BPF_MAP_TYPE_LRU_HASH, sizeof(struct flow), sizeof(struct step), STEPS_MAX};
@@ -162,6 +158,7 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
   if (!now || !parse_arrival(skb, &packet, now)) return NEXT;
 
   const struct step *stored = bpf_map_lookup_elem(&steps, &packet.flow);
+  if (packet.flow.protocol == IPPROTO_TCP) follow_sequence(skb, &packet, stored != NULL);
   if (packet.changes_state) {
     if (stored) bpf_map_delete_elem(&steps, &packet.flow);
     return NEXT;

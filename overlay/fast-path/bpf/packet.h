@@ -17,6 +17,11 @@
 
 #define INLINE static __always_inline
 
+// The form that kernel/bpf/elf.ts reads.
+struct map {
+  __u32 type, key_size, value_size, entries_max;
+};
+
 enum { ECN_MASK = 3, ECN_CAPABLE = 2, ECN_CONGESTED = 3 };
 enum { TCP_FIN = 1, TCP_SYN = 2, TCP_RST = 4, TCP_ACK = 16 };
 enum { IP_FRAGMENT_BITS = 0x3fff, IP_LENGTH_MAX = 0xffff };
@@ -47,11 +52,13 @@ struct packet {
   struct flow flow;
   __u32 length;    // from the IP header on
   __u32 segment;   // the same on the wire, where a GSO packet is cut into pieces
+  __u32 payload;   // bytes after the TCP or UDP header
   __u32 sequence;  // of TCP
   __u16 id;        // of IPv4
   __u16 checksum;  // of the IPv4 header
   __u8 ttl;
   __u8 tos;
+  __u8 flags;          // of TCP
   bool changes_state;  // a TCP segment that conntrack must see
 };
 
@@ -99,6 +106,7 @@ INLINE bool parse_ipv4(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   packet->tos = ip->tos;
   packet->id = ip->id;
   packet->checksum = ip->check;
+  if (!skb->gso_size) packet->payload = bpf_ntohs(ip->tot_len);  // without the padding of a short frame
   return bpf_ntohs(ip->tot_len) <= packet->length;
 }
 
@@ -124,6 +132,7 @@ INLINE __u32 parse_transport(struct __sk_buff *skb, __u32 at, struct packet *pac
   if (!tcp) return 0;
   packet->flow.tuple.ports = tcp->ports;
   packet->sequence = tcp->sequence;
+  packet->flags = tcp->flags;
   // Conntrack shortens the life of a flow whose last window was closed.
   packet->changes_state = (tcp->flags & (TCP_FIN | TCP_SYN | TCP_RST | TCP_ACK)) != TCP_ACK || tcp->window == 0;
   return (tcp->words >> 4) * 4;
@@ -133,7 +142,7 @@ INLINE __u32 parse_transport(struct __sk_buff *skb, __u32 at, struct packet *pac
 INLINE bool parse(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   const __u16 *ethertype = peek(skb, at - sizeof *ethertype, sizeof *ethertype);
   if (!ethertype) return false;
-  *packet = (struct packet){.flow.ethertype = *ethertype, .length = skb->len - at};
+  *packet = (struct packet){.flow.ethertype = *ethertype, .length = skb->len - at, .payload = skb->len - at};
   __u32 network, transport;
   if (is_ipv4(packet) && parse_ipv4(skb, at, packet))
     network = sizeof(struct iphdr);
@@ -142,6 +151,7 @@ INLINE bool parse(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   else
     return false;
   transport = parse_transport(skb, at + network, packet);
+  packet->payload -= network + transport;
   packet->segment = skb->gso_size ? network + transport + skb->gso_size : packet->length;
   return transport != 0;
 }

@@ -19,6 +19,7 @@ import type {
 import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
 import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
+import type { SetBackend, SetRecords } from "./heddle/sets.ts";
 import type { ApiHandler, ApiRequest } from "./http/request.ts";
 import type { Meter } from "./metrics/metric.ts";
 
@@ -68,6 +69,8 @@ export interface ServerBackends {
   readonly publicAddresses?: PublicAddressBackend;
   readonly datacenters?: Datacenters;
   readonly links?: LinkStore;
+  readonly sets?: SetBackend;
+  readonly setRecords?: SetRecords;
   /** Only for the socket of the server's own host. */
   readonly trust?: TrustBackend;
   /** Maximum number of open event streams. */

@@ -26,6 +26,9 @@ export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export type { LogEntry } from "./consul/routes/monitor.ts";
 export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export { createApi } from "./create-api.ts";
+export type { DeclarationHost } from "./declaration/kind.ts";
+export type { Change as SetChange, Member as SetMember, Planner } from "./declaration/planner.ts";
+export type { Declaration } from "./declaration/schema.ts";
 export type {
   AddressBackend,
   AddressHolder,
@@ -74,6 +77,16 @@ export type { PolicyBackend } from "./heddle/policy.ts";
 export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
 export {
+  type ImportedSet,
+  type PlanStep,
+  type SetBackend,
+  type SetPlan,
+  type SetRecords,
+  type SetRequest,
+  type SetSummary,
+  setLimits,
+} from "./heddle/sets.ts";
+export {
   type CheckShape,
   type FabricNode,
   type InstanceShape,
@@ -111,3 +124,6 @@ export { ResponseTimes } from "./metrics/response-times.ts";
 export { pageLimits } from "./ui/limits.ts";
 export type { SourceFailure, SourceValue } from "./ui/page-sources.ts";
 export { withPage } from "./ui/with-page.ts";
+
+/** Loads the schema and the planner of sets, which a fabric without sets does not need. */
+export const loadDeclarations = () => import("./declaration/index.ts");

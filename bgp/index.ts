@@ -9,7 +9,7 @@ export type { IgnoredRoute } from "./ignored-routes.ts";
 export { deleteLearned, isLearned, learnedRoutes } from "./learned-routes.ts";
 export { bgpLimits } from "./limits.ts";
 export { type BgpPeer, type BgpPeerSpec, definePeer, isPeerOf, peersPrefix } from "./peer.ts";
-export { PeerStore } from "./peer-store.ts";
+export { assertNoDuplicate, PeerStore } from "./peer-store.ts";
 export { type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";

@@ -37,16 +37,7 @@ export class PeerStore {
         { details: { limit: "peersMax", value: bgpLimits.peersMax } },
       );
     }
-    const duplicate = others.find(
-      (other) => other.name !== peer.name && other.address === peer.address && canMeet(other, peer),
-    );
-    if (duplicate) {
-      throw new FabricError(
-        "BGP_PEER_EXISTS",
-        `add BGP peer "${peer.name}": ${peer.address ?? "a mesh"} is already peer "${duplicate.name}" of the same nodes; remove that one, or give each its own nodes or zones`,
-        { details: { name: peer.name, other: duplicate.name } },
-      );
-    }
+    assertNoDuplicate(peer, others);
     const key = `${peersPrefix}${peer.name}`;
     const value = new TextEncoder().encode(JSON.stringify(peer));
     const { succeeded } = await this.#store.txn({
@@ -73,6 +64,20 @@ export class PeerStore {
       "BGP_PEER_NOT_FOUND",
       `remove BGP peer ${JSON.stringify(name)}: there is none of that name; \`heddle bgp peer ls\` lists them`,
       { details: { name } },
+    );
+  }
+}
+
+/** @throws BGP_PEER_EXISTS if a node would have two peers at one address */
+export function assertNoDuplicate(peer: BgpPeer, others: readonly BgpPeer[]): void {
+  const duplicate = others.find(
+    (other) => other.name !== peer.name && other.address === peer.address && canMeet(other, peer),
+  );
+  if (duplicate) {
+    throw new FabricError(
+      "BGP_PEER_EXISTS",
+      `add BGP peer "${peer.name}": ${peer.address ?? "a mesh"} is already peer "${duplicate.name}" of the same nodes; remove that one, or give each its own nodes or zones`,
+      { details: { name: peer.name, other: duplicate.name } },
     );
   }
 }

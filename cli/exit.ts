@@ -19,6 +19,7 @@ const usage: readonly ErrorCode[] = [
   "STORE_UNKNOWN_ENGINE",
   "IPAM_NETWORK_INVALID",
   "POLICY_INVALID",
+  "SET_INVALID",
   "DNS_INVALID_OPTION",
   "ADDR_INVALID_IP",
   "ADDR_INVALID_CIDR",
@@ -34,6 +35,7 @@ const notFound: readonly ErrorCode[] = [
   "IPAM_NETWORK_NOT_FOUND",
   "IPAM_NODE_NOT_FOUND",
   "POLICY_NOT_FOUND",
+  "SET_NOT_FOUND",
 ];
 
 /** Returns 1 for a failure, 2 for wrong usage, 3 if Heddle cannot be reached, 4 for not found. */

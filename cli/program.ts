@@ -13,6 +13,7 @@ import { defineBgp } from "./definitions/bgp.ts";
 import { defineCa } from "./definitions/ca.ts";
 import { defineCheck } from "./definitions/check.ts";
 import { defineCni } from "./definitions/cni.ts";
+import { defineDeclaration } from "./definitions/declaration.ts";
 import { defineDns } from "./definitions/dns.ts";
 import { defineDocker } from "./definitions/docker.ts";
 import { defineDoctor } from "./definitions/doctor.ts";
@@ -46,6 +47,7 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineServerForget,
   defineStatus,
   defineDoctor,
+  defineDeclaration,
   defineNetwork,
   definePolicy,
   defineBgp,

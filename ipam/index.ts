@@ -18,6 +18,7 @@ export {
   type AddressLease,
   type BlockClaim,
   changeNetwork,
+  checkPlan,
   defaultBlockPrefix,
   defineNetwork,
   drawPool,

@@ -15,6 +15,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { declarationJsonSchema, declarationTypes } from "../api/declaration/index.ts";
 import { bundle } from "../cli/bundle/build.ts";
 import { inputsFile } from "../cli/bundle/inputs.ts";
 import { pageSourcesFile } from "../cli/bundle/page.ts";
@@ -64,6 +65,8 @@ function generatedFiles(
     NOTICES: notices(packages),
     "heddle.cdx.json": cycloneDx(packages, nodeVersion),
     "heddle.yaml": configurationFile(program),
+    "declaration.schema.json": `${JSON.stringify(declarationJsonSchema(), null, 2)}\n`,
+    "declaration.d.ts": declarationTypes(),
     "man/heddle.1": manual(program, manifest.version),
     "completion/heddle.bash": bashCompletion(program),
     "completion/heddle.zsh": zshCompletion(program),

@@ -4,12 +4,11 @@ import type * as z from "zod";
 import type { Path } from "./manifest-objects.ts";
 
 /** Returns the place of the mistake in the document, and one sentence about it. */
-export function explainIssue(issue: z.core.$ZodIssue): readonly [Path, string] {
+export function explainIssue(issue: z.core.$ZodIssue, whole = "a network policy"): readonly [Path, string] {
   const path = issue.path.map((part) => (typeof part === "symbol" ? String(part) : part));
   if (issue.code === "unrecognized_keys") {
     const [key = ""] = issue.keys;
-    const inside =
-      path.length === 0 ? "a network policy" : path.filter((part) => typeof part === "string").at(-1);
+    const inside = path.length === 0 ? whole : path.filter((part) => typeof part === "string").at(-1);
     return [[...path, key], `${inside} has no field ${JSON.stringify(key.slice(0, 100))}; correct its name`];
   }
   const name = path.map((part) => (typeof part === "number" ? `[${part}]` : `.${part}`)).join("");

@@ -12,6 +12,7 @@ export {
   policyBytesMax,
   policyOf,
   policyShape,
+  withoutNulls,
 } from "./kubernetes-form.ts";
 export {
   type LabelRequirement,
@@ -73,3 +74,4 @@ export {
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");
 export const loadPolicyWriter = () => import("./describe-policy.ts");
+export const loadMistakeFinder = () => import("./explain-mistake.ts");

@@ -73,6 +73,7 @@ export {
   catalogPrefix,
   checkKey,
   clusterPoliciesPrefix,
+  declaredSetsPrefix,
   kvPrefix,
   liveKey,
   livePrefix,
@@ -85,8 +86,10 @@ export {
   queriesPrefix,
   serviceAddressPrefix,
   serviceKey,
+  setsPrefix,
 } from "./keys.ts";
 export { expireKeys } from "./kv/expire-keys.ts";
+export { assertKey, assertValue } from "./kv/kv-writer.ts";
 export { registryLimits } from "./limits.ts";
 export {
   addressOfNode,
@@ -125,7 +128,7 @@ export {
   worstStatus,
 } from "./model.ts";
 export { ClusterPolicyWriter, type CopiedPolicies } from "./policy/cluster-policy-writer.ts";
-export { NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
+export { assertPolicySize, NetworkPolicyWriter } from "./policy/network-policy-writer.ts";
 export {
   PublicAddressBook,
   type PublicWish,
@@ -139,6 +142,7 @@ export type { Datacenters, LinkedDatacenter } from "./query/datacenters.ts";
 export { Failback, failbackLimits } from "./query/failback.ts";
 export { type FailoverTarget, failoverPolicyOf, failoverTargets } from "./query/failover-policy.ts";
 export { placeQuery } from "./query/query-failover.ts";
+export { assertQuery } from "./query/query-writer.ts";
 export { queryTopic, runQuery } from "./query/run-query.ts";
 export type { RegistryReads } from "./reads.ts";
 export { LinearRegex } from "./regex/linear-regex.ts";

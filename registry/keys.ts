@@ -24,6 +24,9 @@ export const queryNamesPrefix = "query-names/";
 export const networkPoliciesPrefix = "network-policies/";
 /** Copies of Kubernetes' policies. Release 0.3.0 does not read this prefix, so it cannot take a namespace for a network. */
 export const clusterPoliciesPrefix = "cluster-policies/";
+/** The sets of `heddle apply`. The registry does not load them, but snapshots contain the declared ones. */
+export const setsPrefix = "sets/";
+export const declaredSetsPrefix = `${setsPrefix}declared/`;
 export const sessionTtlPrefix = "session-ttl/";
 export const serviceAddressPrefix = "service-addresses/";
 export const serviceRangesKey = `${serviceAddressPrefix}ranges`;

@@ -54,6 +54,8 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/health/node/*": node,
     "/v1/health/state/*": { rest: "any" },
     "/v1/heddle/addresses/*": { rest: "127.0.0.1" },
+    "/v1/heddle/apply": { body: { declaration: {} } },
+    "/v1/heddle/plan": { body: { declaration: {} } },
     "/v1/heddle/bgp/peers": { body: { name } },
     "/v1/heddle/discover": { query: "?need=/all" },
     "/v1/heddle/explain": { query: "?name=example.org" },

@@ -17,7 +17,7 @@ export interface BgpBackend {
 const names = z.array(z.string().max(253)).max(1024);
 
 /** Checks the format only; `definePeer` validates the content. */
-const spec = z
+export const peerSpec = z
   .strictObject({
     name: z.string().max(64),
     address: z.string().max(64).exactOptional().describe("Absent: each node is a peer of all others."),
@@ -30,7 +30,7 @@ const spec = z
   })
   .register(models, { id: "BgpPeerSpec" });
 
-const { password: _, ...shown } = spec.shape;
+const { password: _, ...shown } = peerSpec.shape;
 const peer = z
   .strictObject({ ...shown, as: z.int(), localAs: z.int(), hasPassword: z.boolean() })
   .register(models, { id: "BgpPeer" });
@@ -56,7 +56,7 @@ export function bgpOperations(backend: BgpBackend): readonly Operation[] {
       method: "POST",
       path,
       summary: "Adds a BGP peer.",
-      body: spec,
+      body: peerSpec,
       answers: { 201: { description: "The peer.", schema: peer } },
       handle: async (call, { body }) => json(call, withoutPassword(await backend.add(body)), {}, 201),
     }),

@@ -20,7 +20,7 @@ const poolSpec = z.strictObject({
 const labelText = z.string().max(317);
 
 /** Checks the format only; the address plan validates the content. */
-const networkSpec = z
+export const networkSpec = z
   .strictObject({
     name: z.string().max(63),
     pools: z.array(poolSpec).min(1).max(8),

@@ -26,6 +26,7 @@ import { publicAddressesOperation, releaseClusterOperation } from "./public-addr
 import { recoveryOperations } from "./recovery.ts";
 import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
+import { setOperations } from "./sets.ts";
 import { traceOperation } from "./trace.ts";
 import { trustOperations } from "./trust.ts";
 import { watchOperations } from "./watch.ts";
@@ -68,6 +69,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
       ? [publicAddressesOperation(publicAddresses), releaseClusterOperation(publicAddresses)]
       : [],
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),
+  ({ backends: { sets } }) => (sets ? setOperations(sets) : []),
   ({ backends: { trust } }) => relayOperations(trust),
   ({ backends: { trust }, self, clock }) => trustOperations(trust, self.datacenter, () => clock.wallMs()),
   ({ context, backends: { acl } }) => [rightsOperation(context, acl)],

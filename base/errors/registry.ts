@@ -24,6 +24,7 @@ import { policyCodes } from "./codes/policy.ts";
 import { registrarCodes } from "./codes/registrar.ts";
 import { registryCodes } from "./codes/registry.ts";
 import { renderCodes } from "./codes/render.ts";
+import { setCodes } from "./codes/set.ts";
 import { storeCodes } from "./codes/store.ts";
 
 export const errorCodes = [
@@ -47,6 +48,7 @@ export const errorCodes = [
   ...registrarCodes,
   ...registryCodes,
   ...renderCodes,
+  ...setCodes,
   ...storeCodes,
 ] as const;
 

@@ -5,4 +5,4 @@ export { federationPrefix } from "./federation-records.ts";
 export { datacenterViews, type RemoteViewItem } from "./federation-views.ts";
 export { type LinkLimits, linkLimits } from "./limits.ts";
 export type { AdmittedDatacenter, LinkStatus, LinkSummary } from "./link-status.ts";
-export { type LinkStore, linkTokenSpec } from "./link-store.ts";
+export { exportedName, type LinkStore, linkTokenSpec } from "./link-store.ts";

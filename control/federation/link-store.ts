@@ -37,6 +37,12 @@ export function linkTokenSpec(datacenter: string, spec: TokenSpec): TokenSpec {
   );
 }
 
+/** Returns the name in lower case. @throws CONTROL_LINK_INVALID */
+export function exportedName(text: string): string {
+  if (/^(\*|[^*,\s\p{C}]{1,255})$/u.test(text)) return text.toLowerCase();
+  throw invalid(`export ${quoted(text)}: the text is not a service name; give whole names, or * for all`);
+}
+
 export class LinkStore {
   readonly #context: FederationContext;
   readonly #links: () => Promise<readonly Link[]>;
@@ -128,16 +134,19 @@ export class LinkStore {
     }));
   }
 
+  /** Returns the exported names, with the latest writes of all servers. */
+  async currentExports(): Promise<readonly string[]> {
+    const { records } = this.#context;
+    await records.update(records.exports, "", (stored) => stored);
+    return records.exported;
+  }
+
   /** The services need not exist yet. @throws CONTROL_LINK_INVALID, CONTROL_LIMIT */
   async addExports(services: readonly string[]): Promise<void> {
     const { records } = this.#context;
-    const malformed = services.find((name) => !/^(\*|[^*,\s\p{C}]{1,255})$/u.test(name));
-    if (malformed !== undefined)
-      throw invalid(
-        `export ${quoted(malformed)}: the text is not a service name; give whole names, or * for all`,
-      );
+    const added = services.map(exportedName);
     await records.update(records.exports, "", (stored = []) => {
-      const names = new Set([...stored, ...services.map((name) => name.toLowerCase())]);
+      const names = new Set([...stored, ...added]);
       this.#assertWithin("exportsMax", names.size, "export services");
       return [...names].sort();
     });

@@ -4,7 +4,16 @@
  */
 import type { ComponentStatus } from "../../api/index.ts";
 
-const serverRows = ["configuration", "recovery", "store", "redundancy", "registry", "control", "descriptors"];
+const serverRows = [
+  "configuration",
+  "recovery",
+  "store",
+  "redundancy",
+  "registry",
+  "sets",
+  "control",
+  "descriptors",
+];
 const fabricRows = [
   "links",
   "server",

@@ -17,6 +17,7 @@ import { peersPrefix } from "../../bgp/index.ts";
 import { federationPrefix } from "../../control/index.ts";
 import { gatheringMark, ipamKeys } from "../../ipam/index.ts";
 import {
+  declaredSetsPrefix,
   isSnapshotRecord,
   type Registry,
   type SnapshotRecord,
@@ -26,7 +27,15 @@ import {
 } from "../../registry/index.ts";
 import type { Store } from "../../store/index.ts";
 
-const prefixes = ["acl/", "trust/", "ipam/", peersPrefix, serviceAddressPrefix, federationPrefix];
+const prefixes = [
+  declaredSetsPrefix,
+  "acl/",
+  "trust/",
+  "ipam/",
+  peersPrefix,
+  serviceAddressPrefix,
+  federationPrefix,
+];
 const leftOut = ["trust/tokens/", ipamKeys.recovery, ipamKeys.restated];
 const pageItems = 1000;
 

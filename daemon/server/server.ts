@@ -13,12 +13,13 @@ import { version } from "../process/version.ts";
 import { questionsPart } from "./addresses/part.ts";
 import { serverFlows } from "./flows.ts";
 import type { LocalServer } from "./local-server.ts";
-import { backendsPart, issuerPart } from "./parts/backends.ts";
+import { issuerPart } from "./parts/backends.ts";
 import { controlPart } from "./parts/control.ts";
 import { presencePart } from "./parts/duties.ts";
 import { serverParts } from "./parts/index.ts";
 import { poolsPart } from "./parts/state.ts";
 import { selfOf, serverIdentity } from "./server-identity.ts";
+import { setsPart } from "./sets/part.ts";
 
 /** Starts everything except the HTTP listeners, which `up` shares with its agent. For `onRolledBack` see `startServer`. */
 export async function runServer(
@@ -28,7 +29,7 @@ export async function runServer(
 ): Promise<LocalServer> {
   const { log, grpc } = options;
   const parts = await Parts.run(serverParts, { options, onRolledBack, clock: systemClock, log, teardown });
-  const api = parts.get(backendsPart);
+  const api = parts.get(setsPart);
   const { issuer, trust } = parts.get(issuerPart);
   return {
     api,

@@ -27,6 +27,15 @@ export const networkPoliciesMax = 5000;
 /** Network policy as JSON. */
 export const networkPolicyBytesMax = policyBytesMax;
 
+/** @throws POLICY_INVALID */
+export function assertPolicySize(plain: KubernetesPolicy): void {
+  if (Buffer.byteLength(JSON.stringify(plain)) <= networkPolicyBytesMax) return;
+  throw new FabricError(
+    "POLICY_INVALID",
+    `apply policy ${plain.metadata.namespace}/${plain.metadata.name}: it has more than ${networkPolicyBytesMax} bytes; split it into several policies`,
+  );
+}
+
 export interface NetworkPolicyWriterOptions {
   readonly store: Store;
   readonly registry: RegistryReads;
@@ -53,11 +62,7 @@ export class NetworkPolicyWriter {
       const plain = plainPolicy(policy);
       const { name, namespace = "" } = plain.metadata;
       const value = encodeNetworkPolicy(plain);
-      if (Buffer.byteLength(JSON.stringify(plain)) > networkPolicyBytesMax)
-        throw new FabricError(
-          "POLICY_INVALID",
-          `apply policy ${namespace}/${name}: it has more than ${networkPolicyBytesMax} bytes; split it into several policies`,
-        );
+      assertPolicySize(plain);
       return { op: "put", key: networkPolicyKey(namespace, name), value };
     });
     const known = registry

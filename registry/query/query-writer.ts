@@ -53,13 +53,8 @@ export class QueryWriter {
   }
 
   async #write(id: string, record: QueryRecord | undefined, whenAbsent?: () => void): Promise<number> {
-    if (record) assertTemplate(record);
+    if (record) assertQuery(record);
     const value = record && encodeQuery(record);
-    if (value && value.length > queryBytesMax)
-      throw new FabricError(
-        "REGISTRY_INVALID",
-        `write a prepared query: it is larger than ${queryBytesMax} bytes`,
-      );
     let isSure = false;
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const existing = this.#registry.query(id);
@@ -104,6 +99,16 @@ export class QueryWriter {
     const existing = this.#registry.session(session);
     return existing && !existing.ending ? existing : "unknown";
   }
+}
+
+/** @throws REGISTRY_INVALID */
+export function assertQuery(record: QueryRecord): void {
+  assertTemplate(record);
+  if (encodeQuery(record).length > queryBytesMax)
+    throw new FabricError(
+      "REGISTRY_INVALID",
+      `write a prepared query: it is larger than ${queryBytesMax} bytes`,
+    );
 }
 
 /** Deletes the query and releases its name. */

@@ -7,6 +7,7 @@
  * The records come from the registry's memory, which is at a single revision. A snapshot is therefore consistent with
  * every store.
  */
+import { parseJson } from "../../base/text/index.ts";
 import {
   decodeCheck,
   decodeNode,
@@ -21,6 +22,7 @@ import { decodeRule, encodeJson } from "../history/history-model.ts";
 import { isInternal } from "../internal-records.ts";
 import {
   checkKey,
+  declaredSetsPrefix,
   historyCutsPrefix,
   historyPrefix,
   historyRuleKey,
@@ -37,6 +39,7 @@ import {
   queryNameKey,
   queryNamesPrefix,
   serviceKey,
+  setsPrefix,
 } from "../keys.ts";
 import { decodeKv, encodeKv } from "../kv/kv-codec.ts";
 import type { QueryRecord } from "../model.ts";
@@ -50,7 +53,10 @@ export interface SnapshotRecord {
 }
 
 /** Records are encoded each time they are read, but reflect the state at the time of the call. */
-export function snapshotRecords(registry: RegistryReads): {
+export function snapshotRecords(
+  registry: RegistryReads,
+  sets: readonly SnapshotRecord[] = [],
+): {
   readonly revision: number;
   readonly records: Iterable<SnapshotRecord>;
 } {
@@ -66,6 +72,7 @@ export function snapshotRecords(registry: RegistryReads): {
   function* records(): Generator<SnapshotRecord> {
     for (const { key, value, flags, lockIndex } of keys)
       yield { key: kvKey(key), value: encodeKv({ value, flags, lockIndex }) };
+    yield* sets;
     for (const rule of rules) yield { key: historyRuleKey(rule.prefix), value: encodeJson(rule) };
     for (const policy of policies) {
       const { namespace = "", name } = policy.metadata;
@@ -84,6 +91,7 @@ export function snapshotRecords(registry: RegistryReads): {
 
 /** Whether a snapshot may contain this record, and the record is complete and valid. */
 export function isSnapshotRecord({ key, value }: SnapshotRecord): boolean {
+  if (key.startsWith(declaredSetsPrefix)) return Array.isArray(Object(parseJson(value)).members);
   const parts = parseKey(key);
   if (!parts) return false;
   switch (parts.kind) {
@@ -143,6 +151,7 @@ export function isReplaced(key: string, isFabricNode: (node: string) => boolean)
     queriesPrefix,
     queryNamesPrefix,
     networkPoliciesPrefix,
+    setsPrefix,
   ];
   if (replacedPrefixes.some((prefix) => key.startsWith(prefix))) return true;
   const node = nodeOf(parseKey(key));

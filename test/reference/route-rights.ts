@@ -103,6 +103,7 @@ const rows = `
 /v1/heddle/addresses/* | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/admitted | GET | operator:read | - | no no yes
 /v1/heddle/admitted/* | DELETE | operator:write | - | no no yes
+/v1/heddle/apply | POST | operator:write | - | no no yes
 /v1/heddle/authority | GET | operator:read | - | no no yes
 /v1/heddle/authority/reset | POST | operator:write | - | no no yes
 /v1/heddle/authority/rotation | POST | operator:write | - | no no yes
@@ -114,6 +115,7 @@ const rows = `
 /v1/heddle/public-addresses/kubernetes/* | DELETE | operator:write | - | no no yes
 /v1/heddle/checks | GET | - | node:read service:read | empty part yes
 /v1/heddle/containers | GET | operator:read | node:read service:read | no no yes
+/v1/heddle/declaration/* | GET | operator:read | - | no no yes
 /v1/heddle/discover | GET | - | node:read service:read | empty part yes
 /v1/heddle/explain | GET | agent:read | - | no no yes
 /v1/heddle/exports | GET | operator:read | - | no no yes
@@ -138,6 +140,7 @@ const rows = `
 /v1/heddle/nodes/* | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/nodes/* | DELETE | operator:write | - | no no yes
 /v1/heddle/openapi.json | GET | - | - | yes yes yes
+/v1/heddle/plan | POST | operator:read | - | no no yes
 /v1/heddle/policies | GET | operator:read | - | no no yes
 /v1/heddle/policies | POST | operator:write | - | no no yes
 /v1/heddle/policies/* | DELETE | operator:write | - | no no yes
@@ -148,6 +151,8 @@ const rows = `
 /v1/heddle/relays | PUT DELETE | operator:write | - | no no yes
 /v1/heddle/revocations | POST | operator:write | - | no no yes
 /v1/heddle/servers/* | DELETE | operator:write | - | no no yes
+/v1/heddle/sets | GET | operator:read | - | no no yes
+/v1/heddle/sets/* | DELETE | operator:write | - | no no yes
 /v1/heddle/status | GET | agent:read | - | no no yes
 /v1/heddle/status/fabric | GET | operator:read | - | no no yes
 /v1/heddle/tokens | GET POST | operator:write | - | no no yes

@@ -54,8 +54,13 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
   ({ context, self }) => sessionRoutes(context, self),
   ({ context, self, backends }) => operatorRoutes(context, self, backends),
   ({ self, backends: { autopilot } }) => (autopilot ? [autopilotRoute(autopilot, self)] : []),
-  ({ context, backends: { unfiltered }, clock }) => [
-    snapshotRoute({ ...context, unfiltered, wallMs: () => clock.wallMs() }),
+  ({ context, backends: { unfiltered, setRecords }, clock }) => [
+    snapshotRoute({
+      ...context,
+      unfiltered,
+      ...(setRecords && { setRecords }),
+      wallMs: () => clock.wallMs(),
+    }),
   ],
   ({ context, backends: { acl }, clock }) => (acl ? aclRoutes({ ...context, acl, clock }) : []),
   ({ context, clock, backends: { authorities } }) =>

@@ -14,7 +14,7 @@ import { packForConsul, packSnapshot, unpackSnapshot } from "../snapshot/archive
 /** The routes read and replace everything, so they use the unfiltered registry and check for that right. */
 export interface SnapshotContext
   extends Pick<ReadContext, "registry" | "defaultPolicy" | "writes">,
-    Pick<RouteBackends, "unfiltered"> {
+    Pick<RouteBackends, "unfiltered" | "setRecords"> {
   readonly wallMs: () => number;
 }
 
@@ -29,7 +29,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     if (mode !== "stale") await registry.barrier();
     const headers = { ...readHeaders(context, registry.index, mode), "Content-Type": "application/x-gzip" };
     if (request.method === "HEAD") return empty(200, headers);
-    const { revision, records } = snapshotRecords(everything);
+    const { revision, records } = snapshotRecords(everything, await context.setRecords?.());
     const at = new Date(wallMs()).toISOString();
     return {
       status: 200,

@@ -16,7 +16,8 @@ import { watchRecovery } from "../recovery.ts";
 import { guardedPools } from "../releases.ts";
 import { selfOf, serverIdentity } from "../server-identity.ts";
 import { serverPart } from "../server-part.ts";
-import { backendsPart, federationPart, issuerPart } from "./backends.ts";
+import { setsPart } from "../sets/part.ts";
+import { federationPart, issuerPart } from "./backends.ts";
 import { nodeReportsPart, poolsPart, storePart } from "./state.ts";
 
 export const controlPart = serverPart({
@@ -26,7 +27,7 @@ export const controlPart = serverPart({
     plan: poolsPart,
     authority: issuerPart,
     federation: federationPart,
-    api: backendsPart,
+    api: setsPart,
     reports: nodeReportsPart,
     clusters: kubernetesPart,
   },

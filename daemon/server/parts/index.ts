@@ -9,6 +9,7 @@ import { kubernetesPart } from "../kubernetes/part.ts";
 import { podNetworkPart } from "../pod-network.ts";
 import { announcementsPart, publicAddressesPart } from "../public-addresses/part.ts";
 import type { ServerPart } from "../server-part.ts";
+import { setsPart } from "../sets/part.ts";
 import { backendsPart, federationPart, issuerPart } from "./backends.ts";
 import { controlPart, recoveryPart } from "./control.ts";
 import { presencePart, singletonsPart } from "./duties.ts";
@@ -32,6 +33,7 @@ export const serverParts: readonly ServerPart[] = [
   federationPart,
   questionsPart,
   backendsPart,
+  setsPart,
   kubernetesPart,
   controlPart,
   recoveryPart,

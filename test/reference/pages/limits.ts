@@ -22,6 +22,7 @@ const sections: readonly Section[] = [
       "fanoutLimits",
       "pageLimits",
       "loginLimits",
+      "setLimits",
       "waitDefaultMs",
       "waitMaxMs",
       "txnBytesMax",

@@ -1,0 +1,130 @@
+/** The kinds of members that only an operator may change: networks, policies, BGP peers and exports. */
+import { isDeepStrictEqual } from "node:util";
+import { FabricError } from "../../base/errors/index.ts";
+import { count, someOf } from "../../base/text/index.ts";
+import { assertNoDuplicate, type BgpPeer, definePeer } from "../../bgp/index.ts";
+import { exportedName } from "../../control/index.ts";
+import { checkPlan, defineNetwork, type NetworkRecord } from "../../ipam/index.ts";
+import { assertNetworksExist, type KubernetesPolicy, plainPolicy, policyOf } from "../../policy/index.ts";
+import { assertPolicySize, fabricNodeName } from "../../registry/index.ts";
+import { byName, type DeclarationHost, type Kind, secretOf } from "./kind.ts";
+import type { Entry } from "./schema.ts";
+
+type Network = Omit<NetworkRecord, "createdAtMs" | "generation">;
+
+export function networkKind(host: DeclarationHost): Kind<Entry<"networks">, Network> {
+  const { fabric, addresses } = host;
+  const specOf = ({ createdAtMs: _, generation: __, labels = {}, ...rest }: NetworkRecord): Network => ({
+    ...rest,
+    ...(Object.keys(labels).length > 0 && { labels }),
+  });
+  const recordOf = (spec: Network): NetworkRecord => ({ ...spec, createdAtMs: 0 });
+  const fixedPart = ({ labels: _, pools: __, ...rest }: Network) => rest;
+  return {
+    title: "network",
+    define: (entry) => ({ name: entry.name, spec: specOf(defineNetwork(entry, 0)) }),
+    read: async () => byName((await fabric.networks()).map(specOf), ({ name }) => name),
+    // An added pool is stored last, wherever the file has it.
+    show: ({ name: _, pools, ...rest }) => ({
+      pools: pools.toSorted((a, b) => (a.cidr < b.cidr ? -1 : 1)),
+      ...rest,
+    }),
+    async check(spec, after) {
+      const others = (await after<Network>("networks")).filter(({ name }) => name !== spec.name);
+      checkPlan(recordOf(spec), others.map(recordOf));
+      host.assertNoServiceRange(recordOf(spec));
+      host.assertOffered(`declare network "${spec.name}"`, { networks: [spec] });
+    },
+    async checkRemoval(name) {
+      const refuse = (why: string) =>
+        new FabricError("IPAM_NETWORK_IN_USE", `delete network "${name}": ${why}`);
+      const { containers, unobserved } = await addresses.containers({ network: name });
+      const nodes = someOf([...new Set(containers.map(({ node }) => node))]);
+      if (containers.length > 0)
+        throw refuse(`it is in use by ${count(containers.length, "container")} on ${nodes}; stop them first`);
+      const [silent] = unobserved;
+      if (silent) throw refuse(`node ${silent.node} holds addresses of it, and ${silent.reason}`);
+      if ((await fabric.poolUse(name)).some(({ quarantined }) => quarantined !== "0"))
+        throw refuse("addresses of stopped containers are in quarantine; wait until it ends");
+    },
+    replaces: (before, after) =>
+      !isDeepStrictEqual(fixedPart(before), fixedPart(after)) ||
+      before.pools.some((pool) => !after.pools.some((other) => isDeepStrictEqual(pool, other))),
+    put(spec, before) {
+      if (!before) return fabric.createNetwork(spec);
+      const removed = Object.fromEntries(Object.keys(before.labels ?? {}).map((label) => [label, null]));
+      return fabric.updateNetwork(spec.name, { labels: { ...removed, ...spec.labels }, pools: spec.pools });
+    },
+    remove: ({ name }) => fabric.deleteNetwork(name, { force: false }),
+    declare: (spec) => (spec.deleting ? undefined : spec),
+  };
+}
+
+export function policyKind(host: DeclarationHost): Kind<Entry<"policies">, KubernetesPolicy> {
+  const { policies } = host;
+  const nameOf = ({ metadata }: KubernetesPolicy) => `${metadata.namespace}/${metadata.name}`;
+  return {
+    title: "policy",
+    define(entry) {
+      const spec = plainPolicy(entry);
+      assertPolicySize(spec);
+      return { name: nameOf(spec), spec };
+    },
+    async read() {
+      const own = (await policies.policies()).filter(({ origin }) => !origin);
+      return byName(
+        own.map((policy) => plainPolicy(policy)),
+        nameOf,
+      );
+    },
+    show: ({ metadata: { annotations }, spec }) => ({ annotations, ...spec }),
+    async check(spec, after) {
+      assertNetworksExist([spec], await after<Network>("networks"));
+      host.assertOffered(`apply policy ${nameOf(spec)}`, { policies: [policyOf(spec)] });
+    },
+    put: (spec) => policies.applyPolicies([spec]),
+    remove: ({ metadata: { namespace = "", name } }) => policies.removePolicy(namespace, name),
+  };
+}
+
+export function peerKind(host: DeclarationHost): Kind<Entry<"bgpPeers">, BgpPeer> {
+  const { bgp, registry } = host;
+  return {
+    title: "BGP peer",
+    secret: { field: "password", isAlways: true },
+    define({ passwordFile, nodes = [], ...entry }, read) {
+      const spec = definePeer({
+        ...entry,
+        nodes: nodes.map((node) => fabricNodeName(registry, node)),
+        ...(passwordFile && { password: secretOf(passwordFile, read) }),
+      });
+      return { name: spec.name, spec, ...(passwordFile && { source: { passwordFile } }) };
+    },
+    read: async () => byName(await bgp.list(), ({ name }) => name),
+    async check(spec, after) {
+      assertNoDuplicate(spec, await after<BgpPeer>("bgpPeers"));
+      host.assertOffered(`add BGP peer "${spec.name}"`, { hasBgpPeers: true });
+    },
+    replaces: () => true,
+    put: (spec) => bgp.add(spec),
+    remove: ({ name }) => bgp.remove(name),
+    declare: ({ password, ...rest }, source = { passwordFile: `${rest.name}.password` }) => ({
+      ...rest,
+      ...(password !== undefined && source),
+    }),
+  };
+}
+
+export function exportKind({ links }: DeclarationHost): Kind<Entry<"exports">, { readonly name: string }> {
+  return {
+    title: "export",
+    define(entry) {
+      const name = exportedName(entry);
+      return { name, spec: { name } };
+    },
+    read: async () => new Map((await links.currentExports()).map((name) => [name, { name }])),
+    put: ({ name }) => links.addExports([name]),
+    remove: ({ name }) => links.removeExports([name]),
+    declare: ({ name }) => name,
+  };
+}

@@ -1,0 +1,303 @@
+/**
+ * Compares the members of a set with the fabric, and writes the difference. It takes no lock and stores no set; the
+ * caller does both (docs/internals/decisions/060-sets.md).
+ *
+ * Invariants:
+ * - Nothing about a member is returned before the token's right on it was checked.
+ * - No secret is in a step, in an error or in the ID of a plan, which would let its reader test guesses.
+ *
+ * Cost: one read per kind that the set has, and linear in its members.
+ */
+import { hash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { checkBounded } from "../../base/files/index.ts";
+import type { Rights } from "../../registry/index.ts";
+import { type ImportedSet, type PlanStep, type SetPlan, type SetRequest, setLimits } from "../heddle/sets.ts";
+import type { DeclarationHost, Kind, Source } from "./kind.ts";
+import { exportKind, networkKind, peerKind, policyKind } from "./network-kinds.ts";
+import { keyKind, queryKind, serviceKind } from "./registry-kinds.ts";
+import { declarationShape, type Section } from "./schema.ts";
+
+/** Stored in the record of its set. */
+export interface Member {
+  readonly section: Section;
+  readonly name: string;
+  readonly spec: object;
+  readonly source?: Source;
+}
+
+export interface Change {
+  readonly member: Member;
+  readonly kind: Kind;
+  /** What the fabric has; absent if it has nothing of that name. */
+  readonly before: object | undefined;
+  action: PlanStep["action"] | "keep";
+  refusal?: FabricError;
+}
+
+/** Returns the set that has a member, with its stored form. */
+export type OwnerOf = (
+  member: Pick<Member, "section" | "name">,
+) => { readonly set: string; readonly member: Member } | undefined;
+
+export interface Declared {
+  readonly set: string;
+  readonly members: readonly Member[];
+  /** The place of each member in the declaration. */
+  readonly places: ReadonlyMap<Member, readonly (string | number)[]>;
+}
+
+export class Planner {
+  /** In the order of writing: a member comes after those that it refers to. */
+  readonly #kinds: Readonly<Record<Section, Kind>>;
+  readonly #host: DeclarationHost;
+
+  constructor(host: DeclarationHost) {
+    this.#host = host;
+    this.#kinds = {
+      networks: networkKind(host),
+      policies: policyKind(host),
+      bgpPeers: peerKind(host),
+      keys: keyKind(host),
+      services: serviceKind(host),
+      queries: queryKind(host),
+      exports: exportKind(host),
+    };
+  }
+
+  /** @throws SET_INVALID, and the errors of the single commands; `details.at` is the place of the entry */
+  define({ declaration, files = {} }: Pick<SetRequest, "declaration" | "files">): Declared {
+    const invalid = (why: string) => new FabricError("SET_INVALID", why);
+    const { data, issues } = checkBounded(declarationShape, declaration);
+    if (!data) throw invalid(`read the declaration: ${issues[0]?.path.join(".")}: ${issues[0]?.message}`);
+    const read = (path: string) => {
+      const content = Object.hasOwn(files, path) ? files[path] : undefined;
+      if (content === undefined) throw invalid(`read ${path}: the request lacks it; add it to "files"`);
+      return Buffer.from(content, "base64");
+    };
+    const places = new Map<Member, readonly (string | number)[]>();
+    for (const [section, kind] of this.#sections()) {
+      const names = new Set<string>();
+      const entries = data[section] ?? [];
+      for (const [key, value] of Object.entries(entries)) {
+        const at = [section, Array.isArray(entries) ? Number(key) : key];
+        try {
+          const member = {
+            section,
+            ...asJson(kind.define(Array.isArray(entries) ? value : [key, value], read)),
+          };
+          if (names.has(member.name))
+            throw invalid(`declare ${kind.title} ${member.name}: it is declared twice; remove or rename one`);
+          names.add(member.name);
+          places.set(member, at);
+        } catch (error) {
+          throw isFabricError(error) ? placed(error, at) : error;
+        }
+      }
+    }
+    return { set: data.set, members: [...places.keys()], places };
+  }
+
+  /** Returns one change per member, and per leaving member that still exists. */
+  async compare(members: readonly Member[], leaving: readonly Member[] = []): Promise<Change[]> {
+    const read = this.#reader();
+    const changes: Change[] = [];
+    for (const [index, member] of [...members, ...leaving].entries()) {
+      const kind = this.#kinds[member.section];
+      const before = asJson((await read(member.section)).get(member.name));
+      if (index < members.length)
+        changes.push({ member, kind, before, action: actionOf(kind, before, member.spec) });
+      else if (before) changes.push({ member, kind, before, action: "remove" });
+    }
+    return changes;
+  }
+
+  /** @throws REGISTRY_PERMISSION_DENIED */
+  authorize({ member, kind, before, action }: Change, rights: Rights, access: "read" | "write"): void {
+    // No route returns such a secret, and a plan shows whether it was guessed.
+    const needed = kind.secret?.isAlways && member.source && action !== "remove" ? "write" : access;
+    for (const spec of action === "remove" ? [before] : [member.spec, before])
+      for (const [resource, name] of spec ? subjectsOf(kind, spec) : [])
+        rights.assert(resource, name, needed);
+  }
+
+  /** Adds a refusal to each change that the fabric would not accept. */
+  async check(changes: readonly Change[]): Promise<void> {
+    const read = this.#reader();
+    const after = once(async (section: Section) => {
+      const now = await read(section);
+      const specs = new Map([...now.keys()].map((name) => [name, now.get(name)]));
+      for (const { member, action } of changes.filter((each) => each.member.section === section))
+        if (action === "remove") specs.delete(member.name);
+        else specs.set(member.name, member.spec);
+      return [...specs.values()];
+    });
+    // A member that stays may refer to a network that goes.
+    const losesNetwork = changes.some(
+      ({ member, action }) => member.section === "networks" && action === "remove",
+    );
+    for (const change of changes) {
+      const { kind, member, action } = change;
+      try {
+        if (isWritten(change) || (losesNetwork && action !== "remove"))
+          await kind.check?.(member.spec, after as never);
+        if (action === "remove" || action === "replace") await kind.checkRemoval?.(member.name);
+      } catch (error) {
+        if (!isFabricError(error) || error.code.startsWith("STORE_")) throw error;
+        change.refusal ??= error;
+      }
+    }
+  }
+
+  /** Returns the plan as the client sees it, and its changes. @throws REGISTRY_PERMISSION_DENIED */
+  async plan(
+    { set, members, places }: Declared,
+    context: {
+      leaving: readonly Member[];
+      ownerOf: OwnerOf;
+      adopts: boolean;
+      rights: Rights;
+      access: "read" | "write";
+    },
+  ): Promise<{ readonly plan: SetPlan; readonly changes: readonly Change[] }> {
+    const { leaving, ownerOf, adopts, rights, access } = context;
+    const changes = await this.compare(members, leaving);
+    const taken = new Map<Change, string>();
+    for (const change of changes) {
+      this.authorize(change, rights, access);
+      const owner = ownerOf(change.member)?.set ?? (change.before && "");
+      if (owner === undefined || owner === set) continue;
+      taken.set(change, owner);
+      if (change.action === "keep") change.action = "adopt";
+      if (!adopts) change.refusal = foreign(change, owner);
+    }
+    await this.check(changes);
+    const steps = changes.flatMap((change): PlanStep[] => {
+      const { member, kind, action, refusal } = change;
+      if (action === "keep" && !refusal) return [];
+      const from = taken.get(change);
+      const isSecret = member.source !== undefined || ownerOf(member)?.member.source !== undefined;
+      return [
+        {
+          action: action === "keep" ? "change" : action,
+          kind: kind.title,
+          name: member.name,
+          ...(from !== undefined && { from }),
+          ...(isWritten(change) && contentOf(change, isSecret)),
+          ...(refusal && { refusal: placed(refusal, places.get(member)).toJSON() }),
+        },
+      ];
+    });
+    // A step does not show the value of a secret or of a removed member, so the ID covers those in another way.
+    const unseen = changes.map(({ member, kind, before, action }) => {
+      if (action === "keep") return [];
+      if (member.section === "keys") return this.#host.registry.kv(member.name)?.modifyIndex;
+      return before && shownOf(kind, before, "(secret)");
+    });
+    const id = hash("sha256", JSON.stringify([set, steps, unseen.flat()])).slice(0, 12);
+    const unchanged = changes.filter(({ action, refusal }) => action === "keep" && !refusal).length;
+    return { plan: { set, id, steps, unchanged }, changes };
+  }
+
+  /** Returns what the token may read and no other set has, as a declaration. @throws SET_LIMIT */
+  async import(set: string, keyPrefix: string, ownerOf: OwnerOf, rights: Rights): Promise<ImportedSet> {
+    const declaration: Record<string, unknown> = { set };
+    let leftOut = 0;
+    let bytes = 0;
+    for (const [section, kind] of this.#sections()) {
+      const now = await kind.read();
+      const entries: unknown[] = [];
+      for (const name of now.keys()) {
+        const spec = section !== "keys" || name.startsWith(keyPrefix) ? now.get(name) : undefined;
+        if (!spec || !subjectsOf(kind, spec).every(([resource, of]) => rights.allows(resource, of, "read")))
+          continue;
+        const owner = ownerOf({ section, name });
+        const entry = kind.declare ? kind.declare(spec, owner?.member.source) : spec;
+        if (entry === undefined || (owner && owner.set !== set)) {
+          leftOut++;
+          continue;
+        }
+        entries.push(entry);
+        bytes += Buffer.byteLength(JSON.stringify(entry));
+        if (bytes > setLimits.setBytesMax)
+          throw new FabricError(
+            "SET_LIMIT",
+            `import set "${set}": it would have more than ${setLimits.setBytesMax} bytes; select keys with --prefix`,
+          );
+      }
+      if (entries.length > 0)
+        declaration[section] =
+          section === "keys" ? Object.fromEntries(entries as [string, unknown][]) : entries;
+    }
+    return { declaration, leftOut };
+  }
+
+  #sections() {
+    return Object.entries(this.#kinds) as [Section, Kind][];
+  }
+
+  #reader() {
+    return once((section: Section) => this.#kinds[section].read());
+  }
+}
+
+function isWritten({ action }: Change): boolean {
+  return action === "create" || action === "change" || action === "replace";
+}
+
+function actionOf(kind: Kind, before: object | undefined, after: object): Change["action"] {
+  if (!before) return "create";
+  if (isDeepStrictEqual(shownOf(kind, before), shownOf(kind, after))) return "keep";
+  return kind.replaces?.(before, after) ? "replace" : "change";
+}
+
+/** `mask` takes the place of the kind's secret. */
+function shownOf(kind: Kind, spec: object, mask?: string): Record<string, unknown> {
+  const shown: Record<string, unknown> = asJson({ ...(kind.show?.(spec) ?? { ...spec, name: undefined }) });
+  const field = kind.secret?.field;
+  return mask && field && field in shown ? { ...shown, [field]: mask } : shown;
+}
+
+function contentOf(
+  { kind, member, before }: Change,
+  isFromFile: boolean,
+): Pick<PlanStep, "before" | "after"> {
+  const { field = "", isAlways = false } = kind.secret ?? {};
+  const isHidden = isAlways || isFromFile;
+  const isNew = before && !isDeepStrictEqual(Reflect.get(before, field), Reflect.get(member.spec, field));
+  return {
+    ...(before && { before: shownOf(kind, before, isHidden ? "(secret)" : undefined) }),
+    after: shownOf(kind, member.spec, isHidden ? `(${isNew ? "new " : ""}secret)` : undefined),
+  };
+}
+
+function subjectsOf(kind: Kind, spec: object) {
+  return kind.subjects?.(spec) ?? ([["operator", ""]] as const);
+}
+
+function foreign({ kind, member }: Change, owner: string): FabricError {
+  const why = owner === "" ? "it exists and belongs to no set" : `it belongs to set "${owner}"`;
+  return new FabricError(
+    "SET_FOREIGN",
+    `declare ${kind.title} ${member.name}: ${why}; take it over with --adopt`,
+  );
+}
+
+function placed(error: FabricError, at: readonly (string | number)[] | undefined): FabricError {
+  return new FabricError(error.code, error.message, { details: { ...error.details, ...(at && { at }) } });
+}
+
+/** Drops undefined fields, so that a value equals its stored copy. */
+function asJson<T>(value: T): T {
+  return value === undefined ? value : JSON.parse(JSON.stringify(value));
+}
+
+function once<T>(compute: (section: Section) => T): (section: Section) => T {
+  const known = new Map<Section, T>();
+  return (section) => {
+    const value = known.get(section) ?? compute(section);
+    known.set(section, value);
+    return value;
+  };
+}

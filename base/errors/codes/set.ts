@@ -1,0 +1,33 @@
+/** Sets, which `heddle apply` declares. */
+export const setCodes = [
+  /**
+   * Another apply did not end within `setLockWaitMs`, or this server lost its turn during the apply.
+   * Fix: Repeat the command.
+   */
+  "SET_BUSY",
+  /**
+   * The file declares something that exists and belongs to another set, or to none. Nothing was changed.
+   * Fix: Remove it from the file, or take it over with `--adopt`.
+   */
+  "SET_FOREIGN",
+  /**
+   * The file is not a declaration. Nothing was changed.
+   * Fix: Correct the line and field that the message names. docs/reference/declaration.md lists the fields.
+   */
+  "SET_INVALID",
+  /**
+   * A set is too large (`setBytesMax`), or there are too many sets or requests.
+   * Fix: Split a large file into several sets, or combine small ones.
+   */
+  "SET_LIMIT",
+  /**
+   * The fabric has no set of this name.
+   * Fix: List the sets with `heddle set ls`.
+   */
+  "SET_NOT_FOUND",
+  /**
+   * The fabric or the file has changed since the plan that `--plan` names. Nothing was changed.
+   * Fix: Run `heddle plan` again, and review its difference.
+   */
+  "SET_PLAN_OUTDATED",
+] as const;

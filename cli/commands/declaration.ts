@@ -1,0 +1,196 @@
+/** `heddle plan`, `heddle apply` and `heddle set ls | rm`. */
+import { writeFileSync } from "node:fs";
+import { stringify } from "yaml";
+import {
+  type Declaration,
+  type ImportedSet,
+  loadDeclarations,
+  type SetPlan,
+  type SetRequest,
+  type SetSummary,
+} from "../../api/index.ts";
+import { FabricError, isErrorCode, isFabricError } from "../../base/errors/index.ts";
+import { printableJsonText } from "../../base/files/index.ts";
+import { ago, count } from "../../base/text/index.ts";
+import { poolWarnings } from "../../daemon/index.ts";
+import { defineNetwork } from "../../ipam/index.ts";
+import { policyWarnings } from "../../policy/index.ts";
+import { connect } from "../connection.ts";
+import { planText } from "../declaration/plan-text.ts";
+import { isModule, readDeclaration } from "../declaration/read-declaration.ts";
+import { invocation } from "../invocation.ts";
+import type { RemoteOptions } from "../options.ts";
+import { print } from "../print.ts";
+import { table } from "../table.ts";
+import { warn } from "./policy.ts";
+
+/** An apply may wait for another one, and then writes its members one by one. */
+const applyTimeoutMs = 600_000;
+
+interface ApplyOptions extends RemoteOptions {
+  readonly adopt?: boolean;
+  readonly plan?: string;
+}
+
+interface PlanOptions extends ApplyOptions {
+  readonly import?: boolean;
+  readonly set?: string;
+  readonly prefix?: string;
+  readonly schema?: boolean;
+  readonly types?: boolean;
+}
+
+export async function plan(path: string | undefined, options: PlanOptions): Promise<void> {
+  if (options.import) return importFabric(path, options);
+  if (options.schema || options.types) {
+    const { declarationJsonSchema, declarationTypes } = await loadDeclarations();
+    process.stdout.write(
+      options.types ? declarationTypes() : `${JSON.stringify(declarationJsonSchema(), null, 2)}\n`,
+    );
+    return;
+  }
+  if (path === undefined || options.set !== undefined || options.prefix !== undefined)
+    throw new FabricError("CLI_USAGE", "plan: give a file, or --import; --set and --prefix need --import");
+  const { found, locate } = await submit("plan", path, options);
+  const command = `${invocation()} apply ${path}${options.adopt ? " --adopt" : ""} --plan ${found.id}`;
+  showPlan(found, options, `\nTo apply exactly this plan: ${command}`, locate);
+}
+
+export async function apply(path: string, options: ApplyOptions): Promise<void> {
+  const { found } = await submit("apply", path, options);
+  print(options, found, () => planText(found, "done"));
+}
+
+export async function list(options: RemoteOptions): Promise<void> {
+  const sets = await ask<readonly SetSummary[]>(options, "GET", "sets");
+  const stateOf = ({ problem, restored }: SetSummary) =>
+    problem ??
+    `as declared${restored ? `; restored ${restored.members} ${ago(Date.now() - restored.atMs)}` : ""}`;
+  const membersOf = ({ members }: SetSummary) =>
+    Object.entries(members).map(([section, number]) => `${section}=${number}`);
+  print(options, sets, () =>
+    table(
+      ["NAME", "MEMBERS", "APPLIED", "STATE"],
+      sets.map((set) => [
+        set.name,
+        membersOf(set).join(","),
+        ago(Date.now() - set.appliedAtMs),
+        stateOf(set),
+      ]),
+    ),
+  );
+}
+
+export async function remove(
+  name: string,
+  options: RemoteOptions & { readonly keep?: boolean; readonly dryRun?: boolean },
+): Promise<void> {
+  if (!(await ask<readonly SetSummary[]>(options, "GET", "sets")).some((set) => set.name === name))
+    throw new FabricError("SET_NOT_FOUND", `remove set "${name}": no such set; see \`heddle set ls\``);
+  const request = { declaration: { set: name } };
+  if (options.dryRun) return showPlan(await ask(options, "POST", "plan", request), options);
+  if (options.keep) {
+    await connect({ ...options, timeoutMs: applyTimeoutMs }).send("DELETE", `/v1/heddle/sets/${name}`);
+    return print(options, { removed: name }, () => `deleted set ${name}; its members stay`);
+  }
+  const done = await ask<SetPlan>(options, "POST", "apply", request);
+  print(options, done, () => `${planText(done, "done")}\ndeleted set ${name}`);
+}
+
+async function submit(route: "plan" | "apply", path: string, options: ApplyOptions) {
+  const { declaration, files, locate } = await readDeclaration(path);
+  const { adopt = false, plan: id } = options;
+  const request = { declaration, files, adopt, ...(id !== undefined && { plan: id }) };
+  const existing = await connect(options).networks();
+  const found = await ask<SetPlan>(options, "POST", route, request).catch((error: unknown) => {
+    throw locate(error);
+  });
+  warn(warningsOf(declaration, existing, options.http === undefined));
+  return { found, locate };
+}
+
+/** Those of `heddle network create` and `heddle policy apply`. */
+function warningsOf(
+  { networks = [], policies = [] }: Declaration,
+  existing: readonly ReturnType<typeof defineNetwork>[],
+  isLocal: boolean,
+): readonly string[] {
+  const declared = networks.map((network) => defineNetwork(network, 0));
+  const all = [...declared, ...existing.filter(({ name }) => !declared.some((each) => each.name === name))];
+  const poolsOf = (of: typeof existing) => of.flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
+  const known = new Set(poolsOf(existing));
+  const added = poolsOf(declared).filter((cidr) => !known.has(cidr));
+  return [
+    ...(isLocal ? poolWarnings(added) : []),
+    ...policies.flatMap((policy) => policyWarnings(policy, all)),
+  ];
+}
+
+/** Prints the whole plan. @throws its first refusal */
+function showPlan(
+  found: SetPlan,
+  options: RemoteOptions,
+  advice = "",
+  locate = (error: unknown) => error,
+): void {
+  const refusal = found.steps.find((step) => step.refusal)?.refusal;
+  print(
+    options,
+    found,
+    () => planText(found, "planned") + (refusal || found.steps.length === 0 ? "" : advice),
+  );
+  if (refusal)
+    throw locate(
+      new FabricError(isErrorCode(refusal.code) ? refusal.code : "API_RESPONSE", refusal.message, refusal),
+    );
+}
+
+async function importFabric(path: string | undefined, options: PlanOptions): Promise<void> {
+  const { set = "fabric", prefix = "" } = options;
+  const route = `declaration/${encodeURIComponent(set)}?prefix=${encodeURIComponent(prefix)}`;
+  const { declaration, leftOut } = await ask<ImportedSet>(options, "GET", route);
+  const text = fileText(declaration, path ?? (options.json ? ".json" : ""));
+  if (path === undefined || path === "-") process.stdout.write(text);
+  else {
+    // Keys may hold secrets that no set has marked.
+    writeFileSync(path, text, { flag: "wx", mode: 0o600 });
+    print(
+      options,
+      { written: path },
+      () => `wrote ${path}; review it, then run: ${invocation()} apply ${path} --adopt`,
+    );
+  }
+  const { namedFiles } = await loadDeclarations();
+  warn([
+    ...(leftOut > 0
+      ? [`left out ${count(leftOut, "entry")}: temporary, of another set, or with other fields`]
+      : []),
+    ...namedFiles(declaration as Declaration).map(
+      (file) => `secrets are not imported; provide the file ${file.path}`,
+    ),
+  ]);
+}
+
+/** JSON's escapes are also those of YAML's double quotes, so a value with control characters is safe on a terminal. */
+function fileText(declaration: object, path: string): string {
+  const json = printableJsonText(JSON.stringify(declaration, null, 2));
+  if (isModule(path)) return `export default ${json};\n`;
+  if (path.endsWith(".json")) return `${json}\n`;
+  const text = stringify(declaration, { lineWidth: 0 });
+  if (printableJsonText(text) === text) return text;
+  return printableJsonText(stringify(declaration, { lineWidth: 0, defaultStringType: "QUOTE_DOUBLE" }));
+}
+
+async function ask<T>(options: RemoteOptions, method: string, route: string, body?: SetRequest): Promise<T> {
+  try {
+    const client = connect({ ...options, ...(route === "apply" && { timeoutMs: applyTimeoutMs }) });
+    return await client.json<T>(method, `/v1/heddle/${route}`, body);
+  } catch (cause) {
+    if (!isFabricError(cause, "API_RESPONSE") || cause.details["status"] !== 404) throw cause;
+    throw new FabricError(
+      "CONTROL_CAPABILITY_MISSING",
+      "use sets: the server runs a release before 0.5.0; upgrade the servers. Nothing was changed",
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Reads a declaration and the files that it names. A module runs here, on the operator's machine; servers get only data.
+ * Every error names the file and the line.
+ */
+import { dirname, resolve } from "node:path";
+import * as yaml from "yaml";
+import { type Declaration, loadDeclarations, type SetRequest, setLimits } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { checkBounded, parseYaml, readBytes } from "../../base/files/index.ts";
+import { loadMistakeFinder, withoutNulls } from "../../policy/index.ts";
+import { fileOrInput } from "../standard-input.ts";
+
+type Place = readonly (string | number)[];
+
+export interface DeclarationFile {
+  readonly declaration: Declaration;
+  readonly files: NonNullable<SetRequest["files"]>;
+  /** Adds the file and the line to an error about an entry; returns any other error unchanged. */
+  locate(error: unknown): unknown;
+}
+
+interface Parsed {
+  readonly value: unknown;
+  lineOf(place: Place): number | undefined;
+}
+
+export function isModule(path: string): boolean {
+  return /\.m?[jt]s$/.test(path);
+}
+
+/** @throws SET_INVALID, SET_LIMIT, FILES_READ_FAILED */
+export async function readDeclaration(path: string): Promise<DeclarationFile> {
+  const { name, text } = await fileOrInput("the declaration", path);
+  const { declarationShape, namedFiles } = await loadDeclarations();
+  const { explainIssue } = await loadMistakeFinder();
+  const { value, lineOf } = isModule(path) ? await runModule(path, text) : await parseText(name, text);
+  const { data: declaration, issues } = checkBounded(declarationShape, withoutAbsent(value));
+  if (!declaration) {
+    // A misspelt field also makes the right one missing.
+    const issue = issues.find(({ code }) => code === "unrecognized_keys") ?? issues[0];
+    const [place, why] = issue ? explainIssue(issue, "a declaration") : [[], ""];
+    const advice =
+      place[0] === "bgpPeers" && place[2] === "password" ? ", and name a file as passwordFile" : "";
+    throw invalid(name, lineOf(place), why + advice);
+  }
+  const at = (error: FabricError, place: Place) => {
+    const line = lineOf(place);
+    const details = { ...error.details, path: name, line };
+    return new FabricError(error.code, `${where(name, line)}: ${error.message}`, { details });
+  };
+  const files: Record<string, string> = {};
+  let bytes = Buffer.byteLength(JSON.stringify(declaration));
+  for (const file of namedFiles(declaration)) {
+    try {
+      const content = readBytes("", resolve(dirname(path), file.path));
+      files[file.path] = content.toString("base64");
+      bytes += content.length;
+    } catch (error) {
+      throw isFabricError(error) ? at(error, file.at) : error;
+    }
+    if (bytes > setLimits.setBytesMax) break;
+  }
+  if (bytes > setLimits.setBytesMax)
+    throw new FabricError(
+      "SET_LIMIT",
+      `read ${name}: with its files it has more than ${setLimits.setBytesMax} bytes; split it into several sets`,
+    );
+  const locate = (error: unknown) =>
+    isFabricError(error) && Array.isArray(error.details["at"]) ? at(error, error.details["at"]) : error;
+  return { declaration, files, locate };
+}
+
+/** A field without a value counts as absent. A key without one is refused, because absent would remove it. */
+function withoutAbsent(value: unknown): unknown {
+  const { keys } = (value ?? {}) as { readonly keys?: unknown };
+  if (Array.isArray(value) || keys === undefined || keys === null) return withoutNulls(value ?? {});
+  return { ...(withoutNulls(value) as object), keys };
+}
+
+/** YAML includes JSON. */
+async function parseText(name: string, text: string): Promise<Parsed> {
+  const { hiddenCause, offsetOf } = await loadMistakeFinder();
+  const fail = (line: number, why: string) => invalid(name, ...(hiddenCause(text, line) ?? [line, why]));
+  const [document, second] = parseYaml(yaml, text, { fail })
+    .filter(
+      ({ tree: { contents } }) => contents !== null && !(yaml.isScalar(contents) && contents.value === null),
+    )
+    .take(2);
+  if (second)
+    throw fail(second.lineAt(second.tree.range[0]), "a second document starts; give each set its own file");
+  if (!document) return { value: {}, lineOf: () => 1 };
+  // Keys and their values are text: 1.10 must not become 1.1, nor 007 become 7.
+  const keys = document.tree.get("keys");
+  for (const { key, value } of yaml.isMap(keys) ? keys.items : [])
+    for (const node of [key, yaml.isAlias(value) ? value.resolve(document.tree) : value])
+      if (yaml.isScalar(node) && ["number", "boolean"].includes(typeof node.value)) node.value = node.source;
+  return { value: document.value(), lineOf: (place) => document.lineAt(offsetOf(document.tree, place)) };
+}
+
+async function runModule(path: string, text: string): Promise<Parsed> {
+  const { importModule } = await import("../../render/index.ts");
+  const outcome = await importModule(resolve(path), new Map());
+  if (!("exported" in outcome)) {
+    const [, file = path, line] = /^(.*):(\d+)$/.exec(outcome.at ?? "") ?? [];
+    throw invalid(file, line === undefined ? undefined : Number(line), outcome.message);
+  }
+  if (typeof outcome.exported !== "object")
+    throw invalid(path, undefined, "its default export is no object; add `export default { set: … }`");
+  const value = outcome.exported;
+  return { value, lineOf: (place) => lineInModule(text, value, place) };
+}
+
+/**
+ * A computed value has no line. Follows the place through the text instead: to each field, and to the name of each entry of
+ * a list. Stops at the first that the text does not contain.
+ */
+function lineInModule(text: string, root: unknown, place: Place): number | undefined {
+  let offset = -1;
+  let value = root;
+  for (const part of place) {
+    value = Object(value)[part];
+    const { name, metadata } = Object(value);
+    const word = typeof part === "string" ? part : (name ?? metadata?.name ?? value);
+    if (typeof word !== "string") continue;
+    const escaped = word.replace(/\W/g, "\\$&");
+    const pattern = new RegExp(`["'\`]${escaped}["'\`]|\\b${escaped}:`, "g");
+    pattern.lastIndex = offset + 1;
+    const found = pattern.exec(text);
+    if (!found) break;
+    offset = found.index;
+  }
+  return offset < 0 ? undefined : text.slice(0, offset).split("\n").length;
+}
+
+function where(name: string, line: number | undefined): string {
+  return line === undefined ? name : `${name}, line ${line}`;
+}
+
+function invalid(path: string, line: number | undefined, why: string): FabricError {
+  return new FabricError("SET_INVALID", `read ${where(path, line)}: ${why}`, { details: { path, line } });
+}

@@ -1,0 +1,60 @@
+/** `heddle plan`, `heddle apply` and `heddle set`. */
+import { type Command, Option } from "commander";
+import { define, remote } from "./options.ts";
+
+const commands = () => import("../commands/declaration.ts");
+const file = "declaration in YAML or JSON, a .ts module, or - for standard input";
+const adopt = "take over what exists and belongs to another set, or to none";
+
+export function defineDeclaration(program: Command): void {
+  remote(
+    define(
+      program,
+      "plan",
+      "show what `heddle apply` would change",
+      "heddle plan fabric.yaml",
+      "heddle plan --import fabric.yaml",
+      "heddle plan --schema > declaration.schema.json",
+    ),
+  )
+    .argument("[file]", file)
+    .option("--adopt", adopt)
+    .addOption(
+      new Option("--import", "write the running fabric to a new file, or print it").conflicts([
+        "adopt",
+        "schema",
+        "types",
+      ]),
+    )
+    .option("--set <name>", "with --import: name of the set (default: fabric)")
+    .option("--prefix <prefix>", "with --import: only the keys with this prefix")
+    .addOption(
+      new Option("--schema", "print the JSON Schema of a declaration, for editors").conflicts("types"),
+    )
+    .option("--types", "print the TypeScript types of a declaration")
+    .action(async (path, options) => (await commands()).plan(path, options));
+  remote(
+    define(
+      program,
+      "apply",
+      "make the fabric match a declaration, and keep it so",
+      "heddle apply fabric.yaml",
+      "heddle apply fabric.yaml --plan 3f9a1c07be52",
+    ),
+  )
+    .argument("<file>", file)
+    .option("--adopt", adopt)
+    .option("--plan <id>", "ID that `heddle plan` printed; stop if anything has changed since")
+    .action(async (path, options) => (await commands()).apply(path, options));
+  const set = define(program, "set", "list and remove the sets that `heddle apply` created", "heddle set ls");
+  remote(define(set, "ls", "list sets", "heddle set ls")).action(async (options) =>
+    (await commands()).list(options),
+  );
+  remote(
+    define(set, "rm", "delete a set and its members", "heddle set rm shop --dry-run", "heddle set rm shop"),
+  )
+    .argument("<name>", "name of the set")
+    .addOption(new Option("--keep", "leave the members in the fabric, without a set").conflicts("dryRun"))
+    .option("--dry-run", "show what would be removed")
+    .action(async (name, options) => (await commands()).remove(name, options));
+}

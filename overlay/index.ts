@@ -90,6 +90,7 @@ export {
   type PortMember,
   policyTableName,
   refusingTables,
+  unsampledAuditMark,
 } from "./policy/index.ts";
 export type { Problem } from "./problem.ts";
 export {

@@ -17,12 +17,23 @@ import { clusterLabel, parseScope } from "./pod.ts";
 
 export interface PolicyWords {
   readonly selects: string;
+  /** Set for a policy in audit mode. */
+  readonly mode?: string;
   /** One sentence per rule, or one for a direction without rules. */
   readonly ingress: readonly string[];
   readonly egress: readonly string[];
+  /** Set if it limits queries. */
+  readonly dns?: string;
 }
 
-export function policyWords({ network, endpoints, ingress, egress }: NetworkPolicy): PolicyWords {
+export function policyWords({
+  network,
+  endpoints,
+  ingress,
+  egress,
+  isAudit,
+  limitsQueries,
+}: NetworkPolicy): PolicyWords {
   const sentences = (rules: readonly PolicyRule[] | undefined, preposition: string) => {
     if (!rules) return ["not restricted by this policy"];
     if (rules.length === 0) return ["allows nothing"];
@@ -38,6 +49,8 @@ export function policyWords({ network, endpoints, ingress, egress }: NetworkPoli
       : peerWords(network, { kind: "endpoints", endpoints }),
     ingress: sentences(ingress, "from"),
     egress: sentences(egress, "to"),
+    ...(isAudit && { mode: "audit: it refuses and allows nothing, and reports what it would refuse" }),
+    ...(limitsQueries && { dns: "allows queries only for names of the fabric and of egress rules" }),
   };
 }
 

@@ -4,7 +4,49 @@
  *
  * Source: Kubernetes' NPEP-133, https://network-policy-api.sigs.k8s.io/npeps/npep-133-fqdn-egress-selector/
  */
+import { isIP } from "node:net";
+import { domainToASCII } from "node:url";
 import type { NetworkPolicy, PolicyRule } from "./network-policy.ts";
+
+/** The default domains of the fabric's DNS (dns/options.ts, dns/known-naming-schemes.ts). */
+const fabricDomains = ["heddle", "consul", "mesos", "skydns.local"];
+const nameCharsMax = 253;
+const labelSyntax = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/;
+
+/** Returns the pattern as DNS carries names: in lower case and ASCII (IDNA), without a final dot. */
+export function domainPattern(written: string): string {
+  const text = written.trim();
+  const wildcard = text.startsWith("*.") ? "*." : "";
+  return wildcard + domainToASCII(text.slice(wildcard.length)).replace(/\.$/, "");
+}
+
+export function isDomainPattern(written: string): boolean {
+  return domainPatternMistake(written) === undefined;
+}
+
+/** Returns why the text is no pattern, and what to write instead. */
+export function domainPatternMistake(written: string): string | undefined {
+  const text = written.trim();
+  if (isIP(text.replace(/^\[|\]$|\/\d+$|\.$/g, "")) !== 0)
+    return "expected a name; allow an address with ipBlock";
+  if (text.includes("/")) return "expected a name, not a URL; write only its host, as in api.example.org";
+  if (/:\d+$/.test(text)) return "expected a name without a port; write the port under ports";
+  if (/[\s,]/.test(text)) return "expected one name; write an entry for each";
+  if (text === "*") return "a wildcard needs a domain; allow all addresses with ipBlock";
+  if (/^\.|\*/.test(text.replace(/^\*\./, "")))
+    return "a wildcard is the whole first label, as in *.example.org";
+  const name = domainPattern(text).replace(/^\*\./, "");
+  if (fabricDomains.some((domain) => `.${name}`.endsWith(`.${domain}`)))
+    return "this is a name of the fabric; select its containers with podSelector";
+  const labels = name.split(".");
+  // The parser of URLs decodes escapes, stops at a query, and reads `10.1` as an address.
+  const isName = !/[%?#\\]/.test(text) && isIP(name) === 0 && name.length <= nameCharsMax;
+  if (!isName || !labels.every((label) => labelSyntax.test(label)))
+    return "expected a DNS name, as in api.example.org or *.example.org";
+  return labels.length < 2
+    ? "expected a full name with its domain, as in example.org or *.example.org"
+    : undefined;
+}
 
 /** Both are in lower case and ASCII, without a final dot. */
 export function matchesDomainName(pattern: string, name: string): boolean {

@@ -3,10 +3,19 @@
  * `decide(policies, connection, direction)` returns the rule that allows a connection, or the policies that refuse it.
  */
 export { allows, decide, decideAudit, decideQuery, type PolicyEnd, selects } from "./allows.ts";
-export { domainPatternsOf, matchesDomainName, patternsOfRule, usesDomainNames } from "./domain-names.ts";
+export { isOwnAnnotation } from "./annotations.ts";
+export {
+  domainPattern,
+  domainPatternsOf,
+  isDomainPattern,
+  matchesDomainName,
+  patternsOfRule,
+  usesDomainNames,
+} from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
 export {
   defaultPolicyNetwork,
+  inAuditMode,
   type KubernetesPolicy,
   plainPolicy,
   policyBytesMax,
@@ -59,9 +68,10 @@ export {
   scopeOf,
 } from "./pod.ts";
 export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
-export { policyWarnings } from "./policy-warnings.ts";
+export { auditWarnings, policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
 export {
+  closedRead,
   closingSpec,
   type ListedPolicy,
   listedPolicy,

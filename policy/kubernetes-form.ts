@@ -14,6 +14,16 @@ import {
   parseIpWithPrefix,
 } from "../base/addr/index.ts";
 import { isFabricError } from "../base/errors/index.ts";
+import { checkBounded } from "../base/files/index.ts";
+import {
+  annotationsShape,
+  dnsAnnotation,
+  effectiveAnnotations,
+  egressAnnotation,
+  misplacedAnnotation,
+  modeAnnotation,
+} from "./annotations.ts";
+import { domainPattern, domainPatternMistake } from "./domain-names.ts";
 import { type LabelSelector, labelSelector, requiresLabel } from "./label-selector.ts";
 import {
   allPorts,
@@ -70,17 +80,31 @@ const ipBlock = z
       context.addIssue({ code: "custom", message: `must be a part of ${whole}`, path: ["except", stray] });
   });
 
+const domainName = z.string("expected a name in quotes").superRefine((value, context) => {
+  const message = domainPatternMistake(value);
+  if (message !== undefined) context.addIssue({ code: "custom", message });
+});
+
 const peer = z
   .strictObject({
     podSelector: selector.optional(),
     namespaceSelector: selector.optional(),
     ipBlock: ipBlock.optional(),
+    domainNames: z
+      .array(domainName, "expected a list, as in [example.org]")
+      .min(1, "expected at least one name")
+      .optional(),
   })
-  .superRefine(({ podSelector, namespaceSelector, ipBlock: block }, context) => {
-    const selects = podSelector !== undefined || namespaceSelector !== undefined;
-    if (selects !== (block !== undefined)) return;
-    const message = selects
-      ? "ipBlock cannot be combined with a selector; write two entries"
+  .superRefine(({ podSelector, namespaceSelector, ipBlock: block, domainNames }, context) => {
+    const selects = podSelector ?? namespaceSelector;
+    const [first, second] = [
+      domainNames && "domainNames",
+      block && "ipBlock",
+      selects && "a selector",
+    ].filter(Boolean);
+    if (first && !second) return;
+    const message = first
+      ? `${first} cannot be combined with ${second}; write two entries`
       : "expected podSelector, namespaceSelector or ipBlock; write {} for a selector that matches all";
     context.addIssue({ code: "custom", message });
   });
@@ -120,8 +144,19 @@ function isQuotedNumber(value: unknown): boolean {
   return typeof value === "string" && /^\s*\d+\s*$/.test(value);
 }
 
-const ingressRule = z.strictObject({ from: z.array(peer).optional(), ports: z.array(port).optional() });
-const egressRule = z.strictObject({ to: z.array(peer).optional(), ports: z.array(port).optional() });
+const source = peer.refine(({ domainNames }) => !domainNames, {
+  message: "only egress rules have names; allow a client by its address, with ipBlock",
+  path: ["domainNames"],
+});
+const ingressRule = z.strictObject({ from: z.array(source).optional(), ports: z.array(port).optional() });
+const egressRules = z.array(
+  z.strictObject({ to: z.array(peer).optional(), ports: z.array(port).optional() }),
+);
+
+const annotations = annotationsShape((rules) => {
+  const { issues: [issue] = [] } = checkBounded(egressRules, withoutNulls(rules));
+  return issue && `rule ${Number(issue.path[0]) + 1}: ${issue.message.slice(0, 200)}`;
+});
 
 /** Store keys and tables show these names. */
 const objectName = z
@@ -137,7 +172,7 @@ export const policyKind = "NetworkPolicy";
 export const policyBytesMax = 64 * 1024;
 
 /** `CLUSTER:NAMESPACE`, each a DNS label. */
-const scopeCharsMax = 127;
+export const scopeCharsMax = 127;
 
 /** The status, and the other fields of Kubernetes' ObjectMeta; they have no effect here. */
 const ignored = z.unknown().optional();
@@ -148,7 +183,7 @@ export const policyShape = z.strictObject({
   metadata: z.strictObject({
     name: objectName,
     namespace: z.string().max(scopeCharsMax).optional(),
-    annotations: ignored,
+    annotations: annotations.optional(),
     clusterName: ignored,
     creationTimestamp: ignored,
     deletionGracePeriodSeconds: ignored,
@@ -156,7 +191,9 @@ export const policyShape = z.strictObject({
     finalizers: ignored,
     generateName: ignored,
     generation: ignored,
-    labels: ignored,
+    labels: ignored.refine((labels) => !misplacedAnnotation(labels), {
+      error: ({ input }) => `${misplacedAnnotation(input)} is an annotation; move it to metadata.annotations`,
+    }),
     managedFields: ignored,
     ownerReferences: ignored,
     resourceVersion: ignored,
@@ -167,7 +204,7 @@ export const policyShape = z.strictObject({
     podSelector: selector.optional(),
     policyTypes: z.array(z.enum(["Ingress", "Egress"])).optional(),
     ingress: z.array(ingressRule).optional(),
-    egress: z.array(egressRule).optional(),
+    egress: egressRules.optional(),
   }),
   status: ignored,
 });
@@ -179,33 +216,59 @@ export const defaultPolicyNetwork = "default";
 
 /**
  * Omits members without a value, which Kubernetes reads as absent. Empty items of lists and labels without a value stay,
- * and are refused: without its label a selector would match more.
+ * and are refused: without its label a selector would match more. So do annotations.
  */
 export function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNulls);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(
     Object.entries(value).flatMap(([name, member]) =>
-      member === null ? [] : [[name, name === "matchLabels" ? member : withoutNulls(member)]],
+      member === null
+        ? []
+        : [[name, name === "matchLabels" || name === "annotations" ? member : withoutNulls(member)]],
     ),
   );
 }
 
-/** Returns the stored form: name, network and specification, without the fields that Kubernetes' server adds. */
+/** Returns the stored form: name, network, Heddle's annotations and specification, without the other metadata. */
 export function plainPolicy(
   { apiVersion, kind, metadata, spec }: KubernetesPolicy,
   network = defaultPolicyNetwork,
 ): KubernetesPolicy {
+  const effective = effectiveAnnotations(metadata.annotations);
   return {
     apiVersion,
     kind,
-    metadata: { name: metadata.name, namespace: metadata.namespace || network },
+    metadata: {
+      name: metadata.name,
+      namespace: metadata.namespace || network,
+      ...(effective && { annotations: effective }),
+    },
     spec,
   };
 }
 
-export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {
-  const { podSelector, policyTypes = [], ingress = [], egress = [] } = spec;
+export function inAuditMode(policy: KubernetesPolicy): KubernetesPolicy {
+  const { metadata } = policy;
+  return {
+    ...policy,
+    metadata: { ...metadata, annotations: { ...metadata.annotations, [modeAnnotation]: "audit" } },
+  };
+}
+
+/** Returns the rules of the specification, then those of the annotation. */
+export function egressRulesOf({
+  metadata,
+  spec: { egress = [] },
+}: KubernetesPolicy): z.output<typeof egressRules> {
+  const json = metadata.annotations?.[egressAnnotation];
+  return json === undefined ? egress : [...egress, ...egressRules.parse(withoutNulls(JSON.parse(json)))];
+}
+
+export function policyOf(policy: KubernetesPolicy): NetworkPolicy {
+  const { metadata, spec } = policy;
+  const { podSelector, policyTypes = [], ingress = [] } = spec;
+  const egress = egressRulesOf(policy);
   // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
   const types = policyTypes.length > 0 ? policyTypes : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
   const network = metadata.namespace || defaultPolicyNetwork;
@@ -220,6 +283,8 @@ export function policyOf({ metadata, spec }: KubernetesPolicy): NetworkPolicy {
     endpoints: selectorOf(podSelector),
     ...(types.includes("Ingress") && { ingress: ingress.map(({ from, ports }) => ruleOf(from, ports)) }),
     ...(types.includes("Egress") && { egress: egress.map(({ to, ports }) => ruleOf(to, ports)) }),
+    ...(metadata.annotations?.[modeAnnotation] === "audit" && { isAudit: true }),
+    ...(types.includes("Egress") && metadata.annotations?.[dnsAnnotation] && { limitsQueries: true }),
   };
 }
 
@@ -237,9 +302,10 @@ function portOf({ protocol: written = "TCP", port: first, endPort }: WrittenPort
  * of Heddle's labels. `home` is the namespace of a policy of Kubernetes.
  */
 function peerOf(
-  { podSelector, namespaceSelector, ipBlock: block }: WrittenPeer,
+  { podSelector, namespaceSelector, ipBlock: block, domainNames }: WrittenPeer,
   home: ClusterNamespace | undefined,
 ): PolicyPeer {
+  if (domainNames) return { kind: "names", patterns: [...new Set(domainNames.map(domainPattern))] };
   const whole = block && blockOf(block.cidr);
   if (whole)
     return {

@@ -2,7 +2,8 @@
  * Finds the parts of a valid policy that cannot mean what they say. They are warnings and no errors: a network may get its
  * label later, and Docker's labels may contain any text.
  */
-import { policyOf } from "./kubernetes-form.ts";
+import { dnsAnnotation } from "./annotations.ts";
+import { egressRulesOf, policyOf } from "./kubernetes-form.ts";
 import { type LabelRequirement, type LabelSelector, matchesLabels } from "./label-selector.ts";
 import { isLabelKey, isLabelValue } from "./label-syntax.ts";
 import {
@@ -15,7 +16,7 @@ import {
   type PolicyPeer,
   type PolicyRule,
 } from "./network-policy.ts";
-import { isSelectorPeer, selectsNetwork, selectsNodes } from "./peer-group.ts";
+import { selectsNetwork, selectsNodes } from "./peer-group.ts";
 import { defaultPodNetwork, isOfCluster, networkLabel } from "./pod.ts";
 import type { ListedPolicy } from "./stored-policy.ts";
 
@@ -35,22 +36,73 @@ export function policyWarnings(written: ListedPolicy, networks: readonly KnownNe
       `policy ${policy.network}/${policy.name} is unreadable (${problem}), so it allows nothing; correct it with kubectl`,
     ];
   const found = at("spec.podSelector", containerWarnings(policy.endpoints));
+  found.push(...at("annotations", annotationWarnings(written, policy)));
+  const rules = { ingress: written.spec.ingress, egress: egressRulesOf(written) };
   for (const [direction, type] of [
     ["ingress", "Ingress"],
     ["egress", "Egress"],
   ] as const) {
-    if (!policy[direction] && written.spec[direction]?.length)
+    if (!policy[direction] && rules[direction]?.length)
       found.push(...at(`spec.${direction}`, [`the rules have no effect; add ${type} to policyTypes`]));
     for (const [i, rule] of (policy[direction] ?? []).entries()) {
       const ofPeers = rule.peers.flatMap((peer) => peerWarnings(policy, peer, networks));
-      found.push(...at(`${direction} rule ${i + 1}`, [...ofPeers, ...portWarnings(policy, direction, rule)]));
+      found.push(
+        ...at(`${direction} rule ${i + 1}`, [
+          ...ofPeers,
+          ...portWarnings(policy, direction, rule),
+          ...(direction === "egress" ? resolverWarnings(policy, rule) : []),
+        ]),
+      );
     }
   }
   return [...new Set(found)];
 }
 
+/**
+ * Warns if an enforced policy selects all containers of one in audit mode. That one could then only allow more, so it reports
+ * nothing, and an operator would take the silence for a passed test.
+ */
+export function auditWarnings(policy: NetworkPolicy, all: readonly NetworkPolicy[]): readonly string[] {
+  if (!policy.isAudit) return [];
+  const required = new Set(policy.endpoints.map((each) => JSON.stringify(each)));
+  const covering = all.filter(
+    ({ network, isAudit, endpoints }) =>
+      network === policy.network && !isAudit && endpoints.every((each) => required.has(JSON.stringify(each))),
+  );
+  return (["ingress", "egress"] as const).flatMap((direction) => {
+    const enforced = policy[direction] && covering.find((each) => each[direction]);
+    return enforced
+      ? `policy ${policy.network}/${policy.name} reports no ${direction}, because ${enforced.name} already restricts it; enforcing it can only allow more connections`
+      : [];
+  });
+}
+
+function annotationWarnings({ metadata, origin }: ListedPolicy, { egress }: NetworkPolicy): string[] {
+  return [
+    ...(origin?.ignored === undefined ? [] : [`no effect of ${origin.ignored}`]),
+    ...(metadata.annotations?.[dnsAnnotation] && !egress
+      ? [`${dnsAnnotation} has no effect; add Egress to policyTypes`]
+      : []),
+  ];
+}
+
+/** Only the agent limits queries, and a container reaches it without a rule. */
+function resolverWarnings({ limitsQueries }: NetworkPolicy, { peers, ports }: PolicyRule): string[] {
+  const isDns = (port: PolicyRule["ports"][number]) => "first" in port && port.first <= 53 && 53 <= port.last;
+  const isOpen = ports.some(isDns) || (ports.length === 0 && peers.length === 0);
+  return limitsQueries && isOpen
+    ? ["it allows port 53, where another resolver answers any name; remove that port"]
+    : [];
+}
+
 function peerWarnings(policy: NetworkPolicy, peer: PolicyPeer, networks: readonly KnownNetwork[]): string[] {
-  if (!isSelectorPeer(peer)) return [];
+  if (peer.kind === "names")
+    return peer.patterns
+      .filter((pattern) => pattern.endsWith(".cluster.local"))
+      .map(
+        (pattern) => `${quote(pattern)} is a name inside Kubernetes, so it allows nothing; select its pods`,
+      );
+  if (peer.kind === "block") return [];
   if (peer.kind === "pods")
     return [
       ...(isOfCluster(policy) ? [] : isolationWarnings(policy.network, networks)),
@@ -74,7 +126,7 @@ function portWarnings(
 ): string[] {
   const kinds = new Set(direction === "egress" ? peers.map(({ kind }) => kind) : []);
   const hasPods = isOfCluster(policy) || policy.network === defaultPodNetwork;
-  if (kinds.has("pods") || (hasPods && !kinds.has("endpoints"))) return [];
+  if (kinds.has("pods") || (hasPods && !kinds.has("endpoints") && !kinds.has("names"))) return [];
   return ports.flatMap((port) =>
     "name" in port
       ? [

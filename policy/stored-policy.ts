@@ -4,12 +4,16 @@
  */
 import * as z from "zod";
 import { checkBounded } from "../base/files/index.ts";
+import { type Annotations, effectiveAnnotations, isOwnAnnotation, modeAnnotation } from "./annotations.ts";
 import {
+  defaultPolicyNetwork,
+  egressRulesOf,
   type KubernetesPolicy,
   policyApiVersion,
   policyKind,
   policyOf,
   policyShape,
+  scopeCharsMax,
   withoutNulls,
 } from "./kubernetes-form.ts";
 import { parseScope } from "./pod.ts";
@@ -25,6 +29,7 @@ export const listedPolicyShape = policyShape.extend({
         .string()
         .optional()
         .describe("Why the policy cannot be read. Then `spec` closes every pod that it may select."),
+      ignored: z.string().optional().describe("An annotation of Heddle that has no effect, and why."),
     })
     .optional()
     .describe("Set if Kubernetes owns the policy. Then `metadata.namespace` is CLUSTER:NAMESPACE."),
@@ -36,59 +41,131 @@ export interface ReadSpec {
   readonly spec: Spec;
   /** Why `spec` is a closing substitute. */
   readonly problem?: string;
+  readonly annotations?: Annotations;
+  /** An annotation that is left out, and why. */
+  readonly ignored?: string;
 }
 
-/** Holds the real specification of a stored policy that has named ports. */
+/** Holds the specification for release 0.4.0. */
 const specAnnotation = "heddle.io/spec";
+/** Holds the real metadata and specification of a policy that release 0.4.0 would misread. */
+const policyAnnotation = "heddle.io/policy";
 const problemCharsMax = 200;
 const specShape = policyShape.shape.spec;
 
-/** Release 0.3.0 would skip a policy with a named port. It gets one without them, which means the same for containers. */
-export function storedPolicy(policy: KubernetesPolicy): KubernetesPolicy {
-  const { metadata, spec } = policy;
-  const { ingress = [], egress = [] } = spec;
-  if ([...ingress, ...egress].every(({ ports = [] }) => ports.every(isNumbered))) return policy;
-  const model = policyOf(policy);
-  const numbered = <Rule extends Pick<(typeof ingress)[number], "ports">>(rules: readonly Rule[]) =>
-    rules.flatMap((rule) => {
-      if (!rule.ports?.length) return [rule];
-      const ports = rule.ports.filter(isNumbered);
-      return ports.length > 0 ? [{ ...rule, ports }] : [];
-    });
+interface StoredRecord {
+  readonly metadata?: { readonly annotations?: Readonly<Record<string, unknown>> | null } | null;
+}
+
+/**
+ * Returns the record to store. Earlier releases read its `spec`, which never allows more than the policy does, and ignore
+ * the annotations that hold the rest:
+ *
+ * - Release 0.3.0 would skip a policy with a named port. It gets one without them, which means the same for containers.
+ * - Release 0.4.0 would close everything for a peer by name. It gets the other peers.
+ * - Both would enforce a policy in audit mode. They get one for a network that cannot exist.
+ */
+export function storedPolicy(policy: ListedPolicy): object {
+  const { metadata, spec, origin } = policy;
+  const { name, namespace = defaultPolicyNetwork } = metadata;
+  const isNew = metadata.annotations !== undefined || spec.egress?.some(({ to = [] }) => to.some(isByName));
+  const real = isNew && { [policyAnnotation]: { metadata, spec } };
+  if (metadata.annotations?.[modeAnnotation] === "audit") {
+    // With its own annotation, release 0.4.0 drops ours, so its snapshot has no record under the key of another.
+    const annotations = { ...real, [specAnnotation]: {} };
+    const nowhere = `audit~${namespace}`.slice(0, scopeCharsMax);
+    return { ...policy, metadata: { name, namespace: nowhere, annotations }, spec: {} };
+  }
+  const unnamed = isNew ? withoutNames(policy) : spec;
+  const { ingress = [], egress = [] } = unnamed;
+  // Release 0.3.0 never reads a policy with an origin.
+  if (origin || [...ingress, ...egress].every(({ ports = [] }) => ports.every(isNumbered)))
+    return real ? { ...policy, metadata: { ...metadata, annotations: real }, spec: unnamed } : policy;
   return {
     ...policy,
-    metadata: { ...metadata, annotations: { [specAnnotation]: spec } },
+    metadata: { ...metadata, annotations: { ...real, [specAnnotation]: unnamed } },
     spec: {
-      ...spec,
-      policyTypes: [
-        ...(model.ingress ? ["Ingress" as const] : []),
-        ...(model.egress ? ["Egress" as const] : []),
-      ],
-      ingress: numbered(ingress),
-      egress: numbered(egress),
+      ...unnamed,
+      policyTypes: policyTypesOf(policy),
+      ingress: keeping(ingress, "ports", isNumbered),
+      egress: keeping(egress, "ports", isNumbered),
     },
   };
 }
 
-function isNumbered({ port }: { readonly port?: number | string | undefined }): boolean {
+function withoutNames(policy: KubernetesPolicy): Spec {
+  const egress = keeping(egressRulesOf(policy), "to", (peer) => !isByName(peer));
+  return { ...policy.spec, policyTypes: policyTypesOf(policy), egress };
+}
+
+/** Drops a rule that loses all its items, because an empty list would allow everything. */
+function keeping<
+  Field extends string,
+  Rule extends { readonly [key in Field]?: readonly object[] | undefined },
+>(rules: readonly Rule[], field: Field, isKept: (item: object) => boolean): Rule[] {
+  return rules.flatMap((rule) => {
+    if (!rule[field]?.length) return [rule];
+    const kept = rule[field].filter(isKept);
+    return kept.length > 0 ? [{ ...rule, [field]: kept }] : [];
+  });
+}
+
+/** The default depends on the rules, so a specification with fewer rules must state them. */
+function policyTypesOf(policy: KubernetesPolicy): NonNullable<Spec["policyTypes"]> {
+  const { ingress, egress } = policyOf(policy);
+  return [...(ingress ? ["Ingress" as const] : []), ...(egress ? ["Egress" as const] : [])];
+}
+
+function isNumbered({ port }: { readonly port?: unknown }): boolean {
   return typeof port !== "string";
+}
+
+function isByName({ domainNames }: { readonly domainNames?: unknown }): boolean {
+  return domainNames !== undefined;
 }
 
 /** Undefined for a damaged record, and for one of a later release with fields that this one does not know. */
 export function readStoredPolicy(record: unknown): ListedPolicy | undefined {
-  const policy = listedPolicyShape.safeParse(record).data;
-  if (!policy?.metadata.annotations) return policy;
-  const { annotations, ...metadata } = policy.metadata;
-  const spec = specShape.safeParse((annotations as Record<string, unknown>)[specAnnotation]).data;
-  return spec ? { ...policy, metadata, spec } : policy;
+  const stored: StoredRecord = Object(record);
+  if (!stored.metadata?.annotations) return listedPolicyShape.safeParse(record).data;
+  const { annotations, ...metadata } = stored.metadata;
+  const read = (fields: object) => listedPolicyShape.safeParse({ ...stored, metadata, ...fields }).data;
+  const { [policyAnnotation]: real, [specAnnotation]: spec } = annotations;
+  return (real ? read(real) : undefined) ?? (spec ? read({ spec }) : undefined) ?? read({});
 }
 
-/** Reads the `spec` of an object. */
+/** Reads the `spec` of an object of Kubernetes, and Heddle's annotations. */
 export function readSpec(object: unknown): ReadSpec {
+  const annotated = readAnnotations(object);
   const { data, issues: [issue] = [] } = checkBounded(specShape, rawSpec(object));
-  if (data) return { spec: data };
+  if (data) return { spec: data, ...annotated };
   const problem = `${["spec", ...(issue?.path ?? [])].join(".")}: ${issue?.message}`;
-  return { spec: closingSpec(object), problem: problem.slice(0, problemCharsMax) };
+  return closedRead(object, problem.slice(0, problemCharsMax));
+}
+
+/** Returns a substitute that allows nothing. It stays in audit mode if the object is. */
+export function closedRead(object: unknown, problem: string): ReadSpec {
+  const isAudit = readAnnotations(object).annotations?.[modeAnnotation] === "audit";
+  return {
+    spec: closingSpec(object),
+    problem,
+    ...(isAudit && { annotations: { [modeAnnotation]: "audit" } }),
+  };
+}
+
+/** The API server has accepted the object, so a wrong annotation cannot be refused. It is left out and reported. */
+function readAnnotations(object: unknown): Pick<ReadSpec, "annotations" | "ignored"> {
+  const written = (Object(object) as StoredRecord).metadata?.annotations ?? {};
+  const valid: Record<string, unknown> = {};
+  let ignored: string | undefined;
+  for (const [key, value] of Object.entries(written).filter(([each]) => isOwnAnnotation(each))) {
+    const [issue] =
+      policyShape.shape.metadata.shape.annotations.safeParse({ [key]: value }).error?.issues ?? [];
+    if (issue) ignored ??= `${key}: ${issue.message}`.slice(0, problemCharsMax);
+    else valid[key] = value;
+  }
+  const annotations = effectiveAnnotations(valid);
+  return { ...(annotations && { annotations }), ...(ignored !== undefined && { ignored }) };
 }
 
 /** Returns a specification that allows nothing. It keeps the object's selector and directions if they are readable. */
@@ -106,13 +183,17 @@ function rawSpec(object: unknown): unknown {
 }
 
 /** Returns a policy of a network or a namespace, with its origin in the second case. */
-export function listedPolicy(scope: string, name: string, { spec, problem }: ReadSpec): ListedPolicy {
+export function listedPolicy(
+  scope: string,
+  name: string,
+  { spec, annotations, ...remarks }: ReadSpec,
+): ListedPolicy {
   const origin = parseScope(scope);
   return {
     apiVersion: policyApiVersion,
     kind: policyKind,
-    metadata: { name, namespace: scope },
+    metadata: { name, namespace: scope, ...(annotations && { annotations }) },
     spec,
-    ...(origin && { origin: { ...origin, ...(problem !== undefined && { problem }) } }),
+    ...(origin && { origin: { ...origin, ...remarks } }),
   };
 }

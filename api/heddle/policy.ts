@@ -40,6 +40,14 @@ export function policyOperations(backend: PolicyBackend): readonly Operation[] {
       method: "POST",
       path: "/v1/heddle/policies",
       summary: "Creates network policies, or replaces those of the same network and name.",
+      query: z.strictObject({
+        needs: z
+          .literal("annotations")
+          .optional()
+          .describe(
+            "Makes a server before 0.5.0 refuse the request. It would enforce a policy in audit mode.",
+          ),
+      }),
       body: z.array(policy).min(1),
       answers: { 204: { description: "The policies are stored; nodes apply them immediately." } },
       handle: async (_, { body }) => {

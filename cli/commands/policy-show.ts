@@ -6,7 +6,13 @@ import type { ApiClient, ContainerList, Flows } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
-import { type ListedPolicy, loadPolicyWriter, policyOf, policyWarnings } from "../../policy/index.ts";
+import {
+  auditWarnings,
+  type ListedPolicy,
+  loadPolicyWriter,
+  policyOf,
+  policyWarnings,
+} from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
@@ -27,7 +33,8 @@ const namedMax = 10;
 
 export async function show(given: string, options: RemoteOptions): Promise<void> {
   const client = connect(options);
-  const policy = await find(client, given);
+  const policies = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
+  const policy = find(policies, given);
   const model = policyOf(policy);
   const { origin, ...written } = policy;
   const query = new URLSearchParams(
@@ -36,12 +43,12 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
   const [networks, selected, refused, { policyWords, policyYaml }] = await Promise.all([
     client.networks(),
     observed(client.json<ContainerList>("GET", `/v1/heddle/containers?${query}`)),
-    observed(refusedBy(client, nameOf(policy))),
+    observed(refusedBy(client, nameOf(policy), model.isAudit)),
     loadPolicyWriter(),
   ]);
-  warn(policyWarnings(policy, networks));
+  warn([...policyWarnings(policy, networks), ...auditWarnings(model, policies.map(policyOf))]);
   const words = policyWords(model);
-  print(options, { policy, ...words, selected, refused }, () =>
+  print(options, { policy, ...words, selected, [model.isAudit ? "audited" : "refused"]: refused }, () =>
     [
       ...comment("policy", [nameOf(policy)]),
       ...comment(
@@ -52,18 +59,22 @@ export async function show(given: string, options: RemoteOptions): Promise<void>
             ]
           : [],
       ),
+      ...comment("mode", words.mode ? [words.mode] : []),
       ...comment("selects", [words.selects, ...selectedLines(selected, origin ? "pod" : "container")]),
       ...comment("ingress", words.ingress),
       ...comment("egress", words.egress),
-      ...comment("refused", refusedLines(refused)),
+      ...comment("dns", words.dns ? [words.dns] : []),
+      ...comment(
+        model.isAudit ? "audited" : "refused",
+        refusedLines(refused, model.isAudit ? "--audit" : "--dropped"),
+      ),
       policyYaml(written).trimEnd(),
     ].join("\n"),
   );
 }
 
 /** @throws POLICY_NOT_FOUND */
-async function find(client: ApiClient, given: string): Promise<ListedPolicy> {
-  const policies = await client.json<readonly ListedPolicy[]>("GET", policiesPath);
+function find(policies: readonly ListedPolicy[], given: string): ListedPolicy {
   const name = qualified(given);
   const policy = policies.find((each) => nameOf(each) === name);
   if (policy) return policy;
@@ -75,10 +86,16 @@ async function find(client: ApiClient, given: string): Promise<ListedPolicy> {
   throw new FabricError("POLICY_NOT_FOUND", `show policy ${JSON.stringify(name)}: no such policy; ${advice}`);
 }
 
-async function refusedBy(client: ApiClient, name: string): Promise<Refused> {
-  const { refusals, unobserved, unaskedNodes } = await client.json<Flows>("GET", "/v1/heddle/flows?limit=0");
+/** For a policy in audit mode, counts the packets that it would refuse. */
+async function refusedBy(client: ApiClient, name: string, isAudit = false): Promise<Refused> {
+  const {
+    refusals,
+    audits = [],
+    unobserved,
+    unaskedNodes,
+  } = await client.json<Flows>("GET", "/v1/heddle/flows?limit=0");
   const packets = (direction: string) =>
-    refusals
+    (isAudit ? audits : refusals)
       .filter(({ policy, rule }) => policy === name && rule === direction)
       .reduce((sum, each) => sum + each.packets, 0);
   return { ingress: packets("ingress"), egress: packets("egress"), unobserved, unaskedNodes };
@@ -102,11 +119,11 @@ function selectedLines(selected: Observed<ContainerList>, noun: string): readonl
   return [`now ${count(containers.length, noun)}`, ...first(names), ...unobservedLines(unobserved)];
 }
 
-function refusedLines(refused: Observed<Refused>): readonly string[] {
+function refusedLines(refused: Observed<Refused>, flag: string): readonly string[] {
   if ("unknown" in refused) return [`not observed: ${refused.unknown}`];
   const { ingress, egress, unobserved, unaskedNodes } = refused;
   return [
-    `${count(ingress, "packet")} in, ${count(egress, "packet")} out${ingress + egress > 0 ? "; `heddle flows --dropped` lists them" : ""}`,
+    `${count(ingress, "packet")} in, ${count(egress, "packet")} out${ingress + egress > 0 ? `; \`heddle flows ${flag}\` lists them` : ""}`,
     ...unobservedLines(unobserved),
     ...(unaskedNodes > 0 ? [`${count(unaskedNodes, "node")} not asked`] : []),
   ];

@@ -1,16 +1,21 @@
 /** `heddle policy apply | ls | rm`. */
 
+import type { ApiClient } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { printable } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
 import {
   assertNetworksExist,
+  auditWarnings,
   defaultPolicyNetwork,
+  inAuditMode,
   type KubernetesPolicy,
   type ListedPolicy,
   loadPolicyReader,
   namesakeScope,
   policyOf,
   policyWarnings,
+  usesDomainNames,
 } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -24,28 +29,55 @@ const partBytesMax = 512 * 1024;
 
 interface ApplyOptions extends RemoteOptions {
   readonly network?: string;
+  readonly audit?: boolean;
 }
 
 export async function apply(paths: readonly string[], options: ApplyOptions): Promise<void> {
   const files = await Promise.all([...new Set(paths)].map((file) => fileOrInput("the policies from", file)));
   const { readPolicies } = await loadPolicyReader();
-  const { policies, skipped } = readPolicies(files, options.network);
+  const { policies: written, skipped } = readPolicies(files, options.network);
+  const policies = options.audit ? written.map(inAuditMode) : written;
   const agent = connect(options);
   const networks = await agent.networks();
   const listed = await agent.json<readonly ListedPolicy[]>("GET", policiesPath);
   const ofClusters = listed.filter(({ origin }) => origin);
   // The server checks this too, but only for one part at a time.
   assertNetworksExist(policies, networks, ofClusters);
-  for (const part of parts(policies)) await agent.send("POST", policiesPath, `[${part.join()}]`);
+  await send(agent, policies);
   warn(skipped);
+  warn(modeWarnings(policies, listed));
   warn(
     policies.flatMap((policy) => [
       ...namesakeWarnings(policy, ofClusters),
       ...policyWarnings(policy, networks),
     ]),
   );
-  const names = policies.map(nameOf);
-  print(options, { applied: names }, () => names.map((name) => `applied policy ${name}`).join("\n"));
+  const audited = policies.filter(isAudit).map(nameOf);
+  print(options, { applied: policies.map(nameOf), ...(audited.length > 0 && { audited }) }, () =>
+    policies
+      .map((policy) => `applied policy ${nameOf(policy)}${isAudit(policy) ? " in audit mode" : ""}`)
+      .join("\n"),
+  );
+}
+
+/** @throws CONTROL_CAPABILITY_MISSING, and the errors of the route */
+async function send(agent: ApiClient, policies: readonly KubernetesPolicy[]): Promise<void> {
+  const isNew = policies.some((policy) => policy.metadata.annotations || usesDomainNames(policyOf(policy)));
+  const path = isNew ? `${policiesPath}?needs=annotations` : policiesPath;
+  try {
+    for (const part of parts(policies)) await agent.send("POST", path, `[${part.join()}]`);
+  } catch (cause) {
+    if (!isFabricError(cause) || !cause.message.includes('Unrecognized key: "needs"')) throw cause;
+    throw new FabricError(
+      "CONTROL_CAPABILITY_MISSING",
+      "apply policies: the server lacks audit mode and policies with DNS names; upgrade it to 0.5.0 first",
+      { cause },
+    );
+  }
+}
+
+function isAudit(policy: KubernetesPolicy): boolean {
+  return policyOf(policy).isAudit === true;
 }
 
 export async function list(options: RemoteOptions): Promise<void> {
@@ -54,6 +86,7 @@ export async function list(options: RemoteOptions): Promise<void> {
   const networks = await agent.networks();
   warn(policies.flatMap((policy) => policyWarnings(policy, networks)));
   const hasClusters = policies.some(({ origin }) => origin);
+  const hasAudit = policies.some(isAudit);
   print(options, policies, () =>
     table(
       [
@@ -62,15 +95,18 @@ export async function list(options: RemoteOptions): Promise<void> {
         "SELECTS",
         "INGRESS",
         "EGRESS",
+        ...(hasAudit ? ["MODE"] : []),
         ...(hasClusters ? ["ORIGIN"] : []),
       ],
       policies.map((policy) => {
-        const { network, name, endpoints, ingress, egress } = policyOf(policy);
+        const { network, name, endpoints, ingress, egress, limitsQueries } = policyOf(policy);
         const selector = endpoints.map(({ key, operator, values }) =>
           `${key} ${operator} ${values.join("|")}`.trim(),
         );
         const origin = hasClusters ? [policy.origin ? "kubernetes" : "heddle"] : [];
-        return [network, name, selector.join(", ") || "all", rules(ingress), rules(egress), ...origin];
+        const mode = hasAudit ? [isAudit(policy) ? "audit" : "enforce"] : [];
+        const out = `${rules(egress)}${limitsQueries ? ", limited DNS" : ""}`;
+        return [network, name, selector.join(", ") || "all", rules(ingress), out, ...mode, ...origin];
       }),
     ),
   );
@@ -94,6 +130,24 @@ export function qualified(name: string): string {
 
 export function warn(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
+}
+
+function modeWarnings(
+  applied: readonly KubernetesPolicy[],
+  before: readonly ListedPolicy[],
+): readonly string[] {
+  const audited = applied.filter(isAudit);
+  if (audited.length === 0) return [];
+  const enforced = new Set(before.filter((policy) => !isAudit(policy)).map(nameOf));
+  const all = [
+    ...new Map([...before, ...applied].map((policy) => [nameOf(policy), policyOf(policy)])).values(),
+  ];
+  return audited.flatMap((policy) => [
+    ...(enforced.has(nameOf(policy))
+      ? [`policy ${nameOf(policy)} is no longer enforced; apply it without audit mode to enforce it again`]
+      : []),
+    ...auditWarnings(policyOf(policy), all),
+  ]);
 }
 
 function namesakeWarnings(policy: KubernetesPolicy, listed: readonly ListedPolicy[]): readonly string[] {

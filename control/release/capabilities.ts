@@ -4,7 +4,13 @@
  * `heddle status` names those that lack it later.
  */
 import type { NetworkSpec } from "../../ipam/index.ts";
-import { hasNodePeer, isOfCluster, type NetworkPolicy, spansKinds } from "../../policy/index.ts";
+import {
+  hasNodePeer,
+  isOfCluster,
+  type NetworkPolicy,
+  spansKinds,
+  usesDomainNames,
+} from "../../policy/index.ts";
 import { isPublic, type NodeRecord } from "../../registry/index.ts";
 
 /** The contents of a fabric, or the additions of a request. */
@@ -62,6 +68,16 @@ const features = {
     title: "policies between pods and containers",
     since: "0.4.0",
     isUsed: (use) => use.policies?.some(spansKinds),
+  },
+  "domain-names": {
+    title: "policies with DNS names",
+    since: "0.5.0",
+    isUsed: (use) => use.policies?.some(usesDomainNames),
+  },
+  "audit-mode": {
+    title: "policies in audit mode",
+    since: "0.5.0",
+    isUsed: (use) => use.policies?.some(({ isAudit }) => isAudit),
   },
   reports: { title: "reports for the status of the fabric", since: "0.4.0" },
   flows: { title: "flows", since: "0.4.0" },

@@ -8,12 +8,15 @@
  *
  * The chains are empty in the table's own transaction. So a kernel that lacks nft_log or nft_limit still filters.
  */
-import { refusalCountsSet, refusalLogGroup, samplingLimits } from "../nft/index.ts";
+import { refusalCountsSet, refusalLogGroup, refusalMark, samplingLimits } from "../nft/index.ts";
 import { families, type Script, packetTable as table } from "./script.ts";
 
 /** Returns to its caller for a packet that is a sample, and accepts the others. */
 const samplingChain = "record_audit";
 const burstSeconds = 10;
+
+/** Counts the packets of a kind of connection that has no sample, because there were too many kinds. */
+export const unsampledAuditMark = refusalMark("audit unsampled");
 
 const chainOf = (mark: number) => `${samplingChain}_${mark}`;
 
@@ -32,14 +35,16 @@ export function auditRecording(marks: readonly number[]): Script {
   return [
     ...sampling(),
     ...marks.flatMap((mark) =>
-      // nft cannot read its own listing of a plain constant as a key.
-      [
-        `add @${refusalCountsSet} { meta mark & 0 | ${mark} counter }`,
-        `jump ${samplingChain}`,
-        `log prefix "mark ${mark}" group ${refusalLogGroup}`,
-      ].map((rule) => `add rule ${table} ${chainOf(mark)} ${rule}`),
+      [counting(mark), `jump ${samplingChain}`, `log prefix "mark ${mark}" group ${refusalLogGroup}`].map(
+        (rule) => `add rule ${table} ${chainOf(mark)} ${rule}`,
+      ),
     ),
   ];
+}
+
+/** nft cannot read its own listing of a plain constant as a key. */
+function counting(mark: number): string {
+  return `add @${refusalCountsSet} { meta mark & 0 | ${mark} counter }`;
 }
 
 function sampling(): Script {
@@ -60,6 +65,7 @@ function sampling(): Script {
         `add set ${table} ${kinds} { type ${type} . ${type} . inet_proto . inet_service; ${expiring} }`,
         `${rule} ${kind} @${kinds} ${ofKind} limit rate ${repeatedSamplesPerSecond}/second burst ${repeatedSamplesPerSecond} packets return`,
         `${rule} ${kind} != @${kinds} update @${links} { iifname ${rate(linkSourcesPerSecond)} } ${ofKind} return`,
+        `${rule} ${kind} != @${kinds} ${counting(unsampledAuditMark)}`,
       ];
     }),
     `${rule} accept`,

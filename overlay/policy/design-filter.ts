@@ -54,12 +54,16 @@ export class FilterDesigner {
   #policies: readonly NetworkPolicy[] | undefined;
   #enforced: Prepared = new Map();
   #audited: Prepared = new Map();
-  /** A policy has a rule by name, or limits queries. */
   #usesDns = false;
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
   readonly #selections = new Selections();
   #portNumbers: ReadonlyMap<string, number> = new Map();
+
+  /** Whether a policy of the last design has a rule by name, or limits queries. */
+  get usesDns(): boolean {
+    return this.#usesDns;
+  }
 
   /** Undefined when no network has a policy, and no pod of this node is restricted. */
   design(input: FilterInput): FilterTable | undefined {

@@ -107,7 +107,9 @@ export class PolicyFilter {
    * already have them. It never rejects: the status reports a failure, and the next pass loads them.
    */
   learn(addresses: readonly LearnedAddress[]): Promise<void> {
-    if (!addresses.some(({ source }) => this.#learned.has(source))) return Promise.resolve();
+    // A waiting pass may open a container whose labels have just arrived.
+    const mayGetRules = this.#next !== undefined && this.#designer.usesDns;
+    if (!mayGetRules && !addresses.some(({ source }) => this.#learned.has(source))) return Promise.resolve();
     return this.#writeLearned(() => this.#learned.add(addresses));
   }
 

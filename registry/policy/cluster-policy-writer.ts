@@ -5,7 +5,14 @@
  * A large change takes several transactions. Policies are added before others are removed, so no pod is open in between.
  * The cluster's own key comes last: agents keep its pods closed until it exists.
  */
-import { closingSpec, type ListedPolicy, listedPolicy, readSpec, scopeOf } from "../../policy/index.ts";
+import {
+  closedRead,
+  closingSpec,
+  type ListedPolicy,
+  listedPolicy,
+  readSpec,
+  scopeOf,
+} from "../../policy/index.ts";
 import type { Store, Write } from "../../store/index.ts";
 import { inTransactions } from "../catalog/catalog-writer.ts";
 import { clusterPoliciesOf, clusterPolicyKey, policyClusterKey } from "../keys.ts";
@@ -29,6 +36,8 @@ export interface CopiedPolicies {
   readonly policies: number;
   /** Policies that allow nothing because they cannot be read. `name` is `NAMESPACE/NAME`. */
   readonly unreadable: readonly { readonly name: string; readonly problem: string }[];
+  /** Annotations without an effect, as `NAMESPACE/NAME, KEY: CAUSE`. */
+  readonly ignored: readonly string[];
 }
 
 interface Entry {
@@ -83,7 +92,10 @@ export class ClusterPolicyWriter {
         ? []
         : [{ name: `${namespace}/${metadata.name}`, problem: origin.problem }],
     );
-    return { policies: objects.length, unreadable };
+    const ignored = entries.flatMap(({ namespace, policy: { metadata, origin } }) =>
+      origin?.ignored === undefined ? [] : [`${namespace}/${metadata.name}, ${origin.ignored}`],
+    );
+    return { policies: objects.length, unreadable, ignored };
   }
 
   async #stored(): Promise<Map<string, Uint8Array>> {
@@ -106,8 +118,8 @@ export class ClusterPolicyWriter {
     const fits = (entry: Entry) => (entry.value.length <= clusterPolicyBytesMax ? entry : undefined);
     const entry =
       fits(this.#entry(namespace, name, readSpec(object))) ??
-      fits(this.#entry(namespace, name, { spec: closingSpec(object), problem })) ??
-      this.#entry(namespace, name, { spec: closingSpec({}), problem });
+      fits(this.#entry(namespace, name, closedRead(object, problem))) ??
+      this.#entry(namespace, name, { ...closedRead(object, problem), spec: closingSpec({}) });
     this.#entries.set(object, entry);
     return entry;
   }

@@ -6,9 +6,8 @@ export interface NetworkPolicyEntry {
   readonly modifyIndex: number;
 }
 
-/** Earlier releases never read a policy with an origin. */
 export function encodeNetworkPolicy(policy: ListedPolicy): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(policy.origin ? policy : storedPolicy(policy)));
+  return new TextEncoder().encode(JSON.stringify(storedPolicy(policy)));
 }
 
 /** Undefined for a damaged record, and for one of a later release with fields that this one does not know. */

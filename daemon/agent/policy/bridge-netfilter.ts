@@ -8,7 +8,8 @@ import type { Kernel } from "../../../kernel/index.ts";
 const settings = ["bridge-nf-call-iptables", "bridge-nf-call-ip6tables"];
 
 export const bridgeNetfilterOff = {
-  cause: "br_netfilter is off, so policies close the containers of layer-2 networks that they select",
+  cause:
+    "br_netfilter is off, so policies close the containers of layer-2 networks that they select, and audit mode sees nothing there",
   fix: `run \`modprobe br_netfilter\` and \`sysctl -w ${settings.map((name) => `net.bridge.${name}=1`).join(" ")}\``,
 } as const;
 

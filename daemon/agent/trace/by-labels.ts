@@ -3,19 +3,28 @@
  * policies on the sender's node, the ingress policies on the receiver's.
  */
 import type { Kernel } from "../../../kernel/index.ts";
-import { type FilterInput, hasSegment } from "../../../overlay/index.ts";
-import { type NetworkPolicy, nodesLabel, type PolicyEnd, parseScope } from "../../../policy/index.ts";
+import { gateway4, hasSegment } from "../../../overlay/index.ts";
+import {
+  decide,
+  decideAudit,
+  domainPattern,
+  type NetworkPolicy,
+  nodesLabel,
+  type PolicyEnd,
+  parseScope,
+} from "../../../policy/index.ts";
 import { bridgeNetfilterOff, hasBridgeNetfilter } from "../policy/bridge-netfilter.ts";
 import { LocalDecisions } from "../policy/local-decisions.ts";
-import type { AsyncPolicyJudge, PolicyJudge, PolicyParty } from "./policy.ts";
+import type { DecisionFacts } from "../policy/node-policies.ts";
+import type { AsyncPolicyJudge, PolicyDecision, PolicyJudge, PolicyParty } from "./policy.ts";
 
-export interface LabelPolicies extends Omit<FilterInput, "networks"> {
+export interface LabelPolicies extends Omit<DecisionFacts, "problem"> {
   /** Why the packet filter is not up to date. */
   readonly problem?: string | undefined;
 }
 
 export function byLabels(read: () => LabelPolicies): PolicyJudge {
-  return ({ side, from, to, port }) => {
+  return ({ side, from, to, port, name }) => {
     const facts = read();
     const { policies, problem } = facts;
     const decisions = new LocalDecisions(facts);
@@ -31,7 +40,7 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
       };
     const direction = side === "sender" ? "egress" : "ingress";
     const selectsByLabels = (policy: NetworkPolicy) =>
-      policy.network === network && policy[direction] && policy.endpoints.length > 0;
+      !policy.isAudit && policy.network === network && policy[direction] && policy.endpoints.length > 0;
     if (!endpoint.labels && policies.some(selectsByLabels))
       return {
         rule: `${own.ip} is closed until its labels are known`,
@@ -39,26 +48,35 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
       };
     const protocol = port === undefined ? "other" : "tcp";
     const connection = { from: endOf(from), to: endOf(to), protocol, port: port ?? 0 } as const;
-    const decision = decisions.decide(connection, direction);
-    switch (decision.kind) {
-      case "open":
-        return problem === undefined
-          ? undefined
-          : { rule: `no policy restricts ${direction} of ${own.ip}`, problem };
-      case "allowed":
-        return {
-          rule: `${direction} rule ${decision.rule + 1} of policy ${nameOf(decision.policy)} allows it`,
-          ...(problem !== undefined && { problem }),
-        };
-      case "refused":
-        return {
-          rule: `no ${direction} rule allows ${other.ip}; ${pod ? `pod ${pod.namespace}/${pod.name}` : own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
-          fix: howToAdmit(other, decision.policies),
-        };
-      default:
-        return decision satisfies never;
-    }
+    const enforced = decisions.decide(connection, direction);
+    const by = enforced.kind === "open" && endpoint.labels ? decideAudit : decide;
+    const decision = decisions.decide(connection, direction, by);
+    const doubt = problem !== undefined && { problem };
+    if (decision.kind === "open")
+      return doubt ? { rule: `no policy restricts ${direction} of ${own.ip}`, ...doubt } : undefined;
+    const named = name && { ...connection, to: { ...connection.to, names: [domainPattern(name)] } };
+    const afterLookup = named && decisions.decide(named, direction, by);
+    let found: PolicyDecision;
+    if (decision.kind === "allowed") found = { rule: `${ruleOf(direction, decision)} allows it`, ...doubt };
+    else if (afterLookup && afterLookup.kind === "allowed")
+      found = {
+        rule: `${ruleOf(direction, afterLookup)} allows ${name}, but ${own.ip} has not got ${other.ip} from this node's DNS`,
+        fix: `look the name up in the container, with ${gateway4} as its resolver`,
+      };
+    else
+      found = {
+        rule: `no ${direction} rule allows ${other.ip}; ${pod ? `pod ${pod.namespace}/${pod.name}` : own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
+        fix: howToAdmit(other, decision.policies, direction),
+      };
+    return by === decide ? found : { ...found, rule: `in audit mode, ${found.rule}`, isAudit: true };
   };
+}
+
+function ruleOf(
+  direction: string,
+  { rule, policy }: { readonly rule: number; readonly policy: NetworkPolicy },
+): string {
+  return `${direction} rule ${rule + 1} of policy ${nameOf(policy)}`;
 }
 
 /** Within a layer-2 network, a rule can allow a connection only if the node has br_netfilter. */
@@ -67,18 +85,25 @@ export function withinSegments(judge: PolicyJudge, kernel: Pick<Kernel, "sysctl"
     const decision = judge(question);
     const { name, backend = "" } = question.from.network ?? {};
     const isBridged = name === question.to.network?.name && hasSegment({ backend });
-    if (!decision || decision.fix !== undefined || !isBridged || (await hasBridgeNetfilter(kernel)))
+    if (
+      !decision ||
+      decision.isAudit ||
+      decision.fix !== undefined ||
+      !isBridged ||
+      (await hasBridgeNetfilter(kernel))
+    )
       return decision;
     return { rule: bridgeNetfilterOff.cause, fix: bridgeNetfilterOff.fix };
   };
 }
 
-function howToAdmit(peer: PolicyParty, [first]: readonly NetworkPolicy[]): string {
+function howToAdmit(peer: PolicyParty, [first]: readonly NetworkPolicy[], direction: string): string {
   const scope = first && parseScope(first.network);
   const edit = first && scope && `kubectl -n ${scope.namespace} edit networkpolicy ${first.name}`;
   if (peer.kind === "node")
     return `admit nodes with a namespaceSelector for the label ${nodesLabel}: "true"${edit ? `, with \`${edit}\`` : ""}`;
-  return `add a rule that selects ${peer.ip} by its labels or address, with \`${edit ?? "heddle policy apply"}\``;
+  const how = peer.kind === "outside" && direction === "egress" ? "DNS name" : "labels";
+  return `add a rule that selects ${peer.ip} by its ${how} or address, with \`${edit ?? "heddle policy apply"}\``;
 }
 
 function endOf({ ip, network }: PolicyParty): PolicyEnd {

@@ -22,6 +22,8 @@ export interface PolicyQuestion {
   readonly to: PolicyParty;
   /** Absent: ICMP. */
   readonly port?: number;
+  /** The DNS name that led to `to`. */
+  readonly name?: string;
 }
 
 /** The rule that decides, as a sentence. */
@@ -31,6 +33,8 @@ export interface PolicyDecision {
   readonly fix?: string;
   /** Why the kernel may not have this rule. */
   readonly problem?: string;
+  /** The policy is in audit mode, so the connection passes even with a `fix`. */
+  readonly isAudit?: true;
 }
 
 /** Returns undefined if no policy of its kind applies to this end. */

@@ -109,7 +109,7 @@ export async function readSender(
     other,
     ...(port !== undefined && { port }),
     instances,
-    policies: await decide(sources, "sender", own, other, port),
+    policies: await decide(sources, "sender", own, other, port, name?.name),
     path,
     ...(isMasqueraded && { masqueradedAs: path.source }),
     ...(isSilent
@@ -238,12 +238,19 @@ async function decide(
   from: TraceEnd,
   to: TraceEnd,
   port: number | undefined,
+  name?: string,
 ): Promise<SideFacts["policies"]> {
   const party = ({ kind, address: ip, node, network = "" }: TraceEnd): PolicyParty => {
     const known = view().networks.get(network);
     return { kind, ip, ...(node !== undefined && { node }), ...(known && { network: known }) };
   };
-  const question = { side, from: party(from), to: party(to), ...(port !== undefined && { port }) };
+  const question = {
+    side,
+    from: party(from),
+    to: party(to),
+    ...(port !== undefined && { port }),
+    ...(name !== undefined && { name }),
+  };
   const decisions = await Promise.all(judges.map(async (judge) => judge(question)));
   return decisions.filter((decision) => decision !== undefined);
 }

@@ -6,7 +6,9 @@
  *
  * Cost: one read of the cluster's stored policies per pass. Changes during a pass share the next one.
  */
+import { count } from "../../../base/text/index.ts";
 import type { KubernetesObject, Watch } from "../../../kubernetes/index.ts";
+import { isOwnAnnotation } from "../../../policy/index.ts";
 import { ClusterPolicyWriter } from "../../../registry/index.ts";
 import { Passes } from "../../process/passes.ts";
 import type { Duty, DutyContext } from "./duty.ts";
@@ -17,8 +19,9 @@ export function copyPolicies(context: DutyContext): Duty {
 }
 
 /** Never throws, because a policy that is left out would open its pods. The writer handles an unreadable `spec`. */
-function withoutBookkeeping({ metadata: { namespace, name }, spec }: KubernetesObject): object {
-  return { metadata: { namespace, name }, spec };
+function withoutBookkeeping({ metadata: { namespace, name, annotations }, spec }: KubernetesObject): object {
+  const own = Object.entries(annotations ?? {}).filter(([key]) => isOwnAnnotation(key));
+  return { metadata: { namespace, name, annotations: Object.fromEntries(own) }, spec };
 }
 
 export function copyWatchedPolicies(
@@ -28,8 +31,10 @@ export function copyWatchedPolicies(
   const { cluster, log } = context;
   const writer = new ClusterPolicyWriter(context);
   let logged = new Set<string>();
+  let ignored: readonly string[] = [];
   const passes = new Passes("copy NetworkPolicies", context, async () => {
-    const { unreadable } = await writer.replace([...policies.items.values()]);
+    const { unreadable, ...copied } = await writer.replace([...policies.items.values()]);
+    ignored = copied.ignored;
     for (const { name: policy, problem } of unreadable.filter(({ name }) => !logged.has(name)))
       log.warn({ cluster, policy, problem }, "a NetworkPolicy cannot be read, so it allows nothing");
     logged = new Set(unreadable.map(({ name }) => name));
@@ -38,7 +43,12 @@ export function copyWatchedPolicies(
   // The first call follows a whole list.
   policies.onChange(() => passes.request());
   return {
-    problems: () => passes.problems(),
+    problems: () => [
+      ...passes.problems(),
+      ...ignored
+        .slice(0, 1)
+        .map((first) => `${count(ignored.length, "annotation")} of NetworkPolicies without effect: ${first}`),
+    ],
     close() {
       policies.stop();
       return passes.close();

@@ -99,13 +99,15 @@ export const policy: HopKind = {
   hop: "policy",
   judge: ({ policies }) => {
     if (policies.length === 0) return undefined;
-    for (const { rule, fix } of policies) if (fix !== undefined) return failed(rule, fix);
+    for (const { rule, fix, isAudit } of policies)
+      if (fix !== undefined && !isAudit) return failed(rule, fix);
     const doubt = policies.find(({ problem }) => problem !== undefined);
     if (doubt)
       return warning(
         `${doubt.rule}, but the packet filter is not up to date: ${doubt.problem}`,
         "see `heddle status`",
       );
+    for (const { rule, fix } of policies) if (fix !== undefined) return warning(rule, fix);
     return passed(policies.map(({ rule }) => rule).join("; "));
   },
 };

@@ -89,6 +89,12 @@ const benches: Readonly<Record<string, Bench>> = {
     title: "1,000 network policies over 1,000 endpoints, whole and one change",
     measure: async () => (await import("./policy.ts")).measurePolicy(),
   },
+  "egress-names": {
+    title: "an uncached DNS answer for a container with a policy by name, beside one without",
+    options: { rounds: "10" },
+    measure: async ({ rounds = "10" }) =>
+      (await import("./egress-names.ts")).measureEgressNames(Number(rounds)),
+  },
   "pod-labels": {
     title:
       "a label's change in Kubernetes until packets on another node follow it, with 1,000 pods and 200 policies",

@@ -18,6 +18,7 @@ import { eventually, settleMaxMs } from "../lab/kubernetes/eventually.ts";
 import type { KubernetesNode } from "../lab/kubernetes/node.ts";
 import { isReady, Pod, type PodObject } from "../lab/kubernetes/pod.ts";
 import { Lab } from "../lab/lab.ts";
+import { OutsideNames, outsideGreeting, outsideServer } from "../lab/outside-names.ts";
 import { PingStream } from "../lab/ping-stream.ts";
 import { programs } from "../lab/programs.ts";
 import { projectRoot } from "../rules/source-files.ts";
@@ -244,7 +245,12 @@ describe("the manifest on an empty cluster", () => {
 describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBalancers", () => {
   test("replaces the server and each agent, and loses no packet and no request", async () => {
     const ranges = Object.values(publicAddresses).map((address) => `${address}/32`);
-    const values = ["image.tag=next", `pods.pools={${podRanges}}`, `loadBalancer.ranges={${ranges}}`];
+    const values = [
+      "image.tag=next",
+      `pods.pools={${podRanges}}`,
+      `loadBalancer.ranges={${ranges}}`,
+      `config.forward={cluster.local=${dnsAddress}}`,
+    ];
     const chart = ["heddle", join(examples, "chart"), "--namespace=kube-system", "--no-hooks"];
     const manifest = run([
       programs("helm").helm,
@@ -354,6 +360,33 @@ describe("policies and names", () => {
   test("a pod reaches a Docker container by its name in Heddle's DNS", async () => {
     const request = () => client.exec("curl", "-fsS", "-m5", "http://billing.service.consul/");
     expect(await eventually("an answer from the container", request)).toBe("billing\n");
+  });
+
+  test("a pod that asks Heddle's DNS reaches an outside name of its policy and a Service, and looks up nothing else", async () => {
+    const outside = await OutsideNames.start(lab);
+    const annotations = {
+      "heddle.io/dns": "allowed-names",
+      "heddle.io/egress": JSON.stringify([{ to: [{ domainNames: ["api.example.org"] }] }]),
+    };
+    const egress = [{ to: [{ podSelector: { matchLabels: { app: "web" } } }] }];
+    cluster.api.request("POST", "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies", {
+      metadata: { name: "job", annotations },
+      spec: { podSelector: { matchLabels: { app: "job" } }, policyTypes: ["Egress"], egress },
+    });
+    const dnsConfig = {
+      nameservers: ["169.254.1.1"],
+      searches: ["default.svc.cluster.local", "svc.cluster.local", "cluster.local"],
+      options: [{ name: "ndots", value: "5" }],
+    };
+    const job = new Pod(cluster, "job", { node: "node2", labels: { app: "job" }, dnsConfig });
+    pods.push(job);
+    await job.ready();
+    await isShutOut(job, `http://${outsideServer(2)[0]}/`);
+    const get = (name: string) => job.exec("curl", "-fsS", "-m5", `http://${name}/`);
+    expect(await eventually("the outside name", () => get("api.example.org"))).toBe(outsideGreeting);
+    for (const name of ["web", "web.default"]) expect(await eventually(name, () => get(name))).toBe("ok\n");
+    expect(() => get("other.example.org")).toThrow(/Could not resolve/);
+    expect(outside.asked).not.toContain("other.example.org");
   });
 
   test("the fabric is healthy with all of them", fabricIsWell);

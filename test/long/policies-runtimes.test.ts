@@ -4,6 +4,7 @@ import { greeting } from "../lab/busybox-root.ts";
 import { type Finished, waitFor } from "../lab/command.ts";
 import { Engine, image } from "../lab/engine.ts";
 import type { Host } from "../lab/host.ts";
+import { OutsideNames, outsideDns, outsideGreeting, outsideServer } from "../lab/outside-names.ts";
 import { Podman } from "../lab/podman.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 
@@ -17,9 +18,10 @@ beforeAll(async () => {
   cluster = await TestCluster.open({
     hosts: { h1: 1, h2: 2 },
     agent: (host) => {
-      if (host.name !== "h1") return ["--no-docker"];
+      const upstream = ["--upstream", outsideDns];
+      if (host.name !== "h1") return [...upstream, "--no-docker"];
       engine ??= new Engine(host);
-      return ["--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
+      return [...upstream, "--docker", engine.socketPath, "--docker-plugin-dir", engine.pluginDir];
     },
   });
   h1 = cluster.host("h1");
@@ -105,4 +107,32 @@ test("a restricted container reaches itself by its published port, and others do
   expect(fromDocker("published", h1.address, 8080)).toBe(true);
   const fromOutside = h2.tryRun(["curl", "-s", "--max-time", "2", `http://${h1.address}:8080/`]);
   expect(fromOutside.stdout).toBe("");
+});
+
+test("a policy by name holds from the first lookup of a Docker or podman container", async () => {
+  const outside = await OutsideNames.start(cluster.lab);
+  const egress = [{ to: [{ domainNames: ["api.example.org"] }] }];
+  const items = Object.entries({ docker: { app: "job" }, podman: { K8S_POD_NAME: "job" } }).map(
+    ([name, labels]) => ({
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: `${name}-job`, namespace: "demo", annotations: { "heddle.io/dns": "allowed-names" } },
+      spec: { ...selects(labels), policyTypes: ["Egress"], egress },
+    }),
+  );
+  h1.run(h1.heddle("policy", "apply", "-"), {
+    input: items.map((item) => JSON.stringify(item)).join("\n---\n"),
+  });
+  serve("unaware", "--label", "app=job");
+  podman.serve("job");
+  for (const host of [h1, h2])
+    await waitFor("the policies", () => cluster.fabric.component(host, "egress names"));
+  const script = `wget -qO- http://other.example.org/; wget -qO- http://api.example.org/
+    /bin/busybox nc -w 1 ${outsideServer(2)[0]} 80 </dev/null || echo ", and no other"`;
+  const job = ["--rm", "--network", "demo", "--dns", "169.254.1.1", "--label", "app=job", image];
+  const expected = `${outsideGreeting}, and no other`;
+  expect(engine.docker("run", ...job, "/bin/sh", "-c", script)).toBe(expected);
+  expect(podman.exec("job", "/bin/sh", "-c", script)).toBe(expected);
+  expect(new Set(outside.asked)).toEqual(new Set(["api.example.org"]));
+  expect(cluster.fabric.component(h1, "egress names")?.summary).toContain("no lookup yet by unaware;");
 });

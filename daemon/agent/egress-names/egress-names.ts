@@ -138,8 +138,7 @@ export class EgressNames implements LookupGuard {
     const selected = this.#clients
       .list()
       .filter(({ endpoints }) => endpoints.some(({ policies }) => policies.length > 0));
-    const isSilent = ({ endpoints, addresses }: DnsClient) =>
-      endpoints.some(({ patterns }) => patterns.length > 0) && !addresses.some((ip) => this.#askers.has(ip));
+    const isSilent = ({ addresses }: DnsClient) => !addresses.some((ip) => this.#askers.has(ip));
     return this.#report.components({
       containers: selected.length,
       admitted: this.admitted.size,

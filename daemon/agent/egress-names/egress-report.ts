@@ -11,7 +11,7 @@ export interface EgressFacts {
   /** Number of containers with a rule by name or a limit of queries. */
   readonly containers: number;
   readonly admitted: number;
-  /** Names of the containers with a rule by name that have not asked for an outside name. */
+  /** Names of those that have not asked for an outside name. */
   readonly silent: readonly string[];
   readonly fileProblem: string | undefined;
 }
@@ -92,7 +92,7 @@ export class EgressReport {
       ...recent.map(([, { text }]) => text),
       fileProblem !== undefined && `a restart would lose them: ${fileProblem}; check the run directory`,
       silent.length > 0 &&
-        `no lookup yet by ${someOf(silent)}; names work only with ${gateway4} as the container's DNS server`,
+        `no lookup yet by ${someOf(silent)}; these policies work only with ${gateway4} as the container's DNS server`,
       refused > 0 && `${count(refused, "query", "queries")} refused, last ${this.#lastQuery.refused}`,
       audited > 0 &&
         `${count(audited, "query", "queries")} would be refused, last ${this.#lastQuery.audited}`,

@@ -13,10 +13,19 @@ import {
 import type { NodeDesired } from "../../../overlay/index.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
 
-/** Unspecified, loopback, link-local, multicast and reserved (RFC 6890); then AWS's metadata service over IPv6. */
+/** RFC 6890, unless noted. */
 const specialRanges = [
-  ...["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"],
-  ...["::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8"],
+  "0.0.0.0/8",
+  "127.0.0.0/8",
+  "169.254.0.0/16",
+  // Multicast, reserved and broadcast.
+  "224.0.0.0/3",
+  // Unspecified, loopback and IPv4-compatible.
+  "::/96",
+  "::ffff:0:0/96",
+  "fe80::/10",
+  "ff00::/8",
+  // The metadata service of AWS.
   "fd00:ec2::/32",
 ].map((text) => parseCidr(text));
 

@@ -77,7 +77,8 @@ export class LookupFile {
   #parse(line: string): Lookup | undefined {
     try {
       const [from, leasedAtMs, to, name, expiresAtMs] = JSON.parse(line) as unknown[];
-      const [source, destination] = [parseIp(String(from)), parseIp(String(to))];
+      const source = parseIp(String(from));
+      const destination = parseIp(String(to));
       if (typeof name !== "string" || typeof expiresAtMs !== "number") return undefined;
       return leasedAtMs === this.#leasedAtMs(source) ? { source, destination, name, expiresAtMs } : undefined;
     } catch {

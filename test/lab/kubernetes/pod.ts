@@ -12,6 +12,8 @@ export interface PodSpec {
   readonly node: string;
   readonly labels?: Readonly<Record<string, string>>;
   readonly hostPort?: number;
+  /** Replaces the cluster's DNS. */
+  readonly dnsConfig?: object;
 }
 
 export interface PodObject {
@@ -40,7 +42,7 @@ export class Pod {
   #namespace = "";
 
   /** Creates the pod. Call `ready` before using it. */
-  constructor(cluster: Cluster, name: string, { node, labels, hostPort }: PodSpec) {
+  constructor(cluster: Cluster, name: string, { node, labels, hostPort, dnsConfig }: PodSpec) {
     this.name = name;
     this.node = cluster.node(node);
     this.#cluster = cluster;
@@ -51,7 +53,12 @@ export class Pod {
       ports: [{ name: "http", containerPort: 80, hostPort }],
       readinessProbe: { httpGet: { path: "/", port: "http" }, periodSeconds: 2, timeoutSeconds: 30 },
     };
-    const spec = { nodeName: node, terminationGracePeriodSeconds: 0, containers: [container] };
+    const spec = {
+      nodeName: node,
+      terminationGracePeriodSeconds: 0,
+      containers: [container],
+      ...(dnsConfig && { dnsPolicy: "None", dnsConfig }),
+    };
     cluster.api.request("POST", podsPath, { metadata: { name, labels }, spec });
   }
 

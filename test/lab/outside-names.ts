@@ -30,6 +30,12 @@ export class OutsideNames {
     });
     router.start(["busybox", "httpd", "-f", "-p", "80", "-h", root]);
     const lines = [
+      // With no-daemon, an open TCP connection would stop all other answers.
+      "keep-in-foreground",
+      "log-facility=-",
+      "pid-file=",
+      "user=root",
+      "group=root",
       "no-resolv",
       "no-hosts",
       "local=/#/",
@@ -42,7 +48,7 @@ export class OutsideNames {
       ...records,
     ];
     writeFileSync(join(root, "dnsmasq.conf"), `${lines.join("\n")}\n`);
-    const dnsmasq = router.start(["dnsmasq", "--no-daemon", `--conf-file=${join(root, "dnsmasq.conf")}`]);
+    const dnsmasq = router.start(["dnsmasq", `--conf-file=${join(root, "dnsmasq.conf")}`]);
     await waitFor("dnsmasq", () => dnsmasq.stderr.includes("started") || undefined);
     await waitFor("the web server", () =>
       router.run(["curl", "-fsS", "--noproxy", "*", "http://127.0.0.1/"]),

@@ -111,6 +111,7 @@ export {
   isByteStream,
   isStreamed,
 } from "./http/request.ts";
+export { lazyApi } from "./lazy-api.ts";
 export {
   counter,
   durations,

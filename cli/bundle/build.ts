@@ -18,6 +18,7 @@ import {
 } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { build, type Plugin } from "esbuild";
+import { narrowIndex, withNarrowImports } from "./barrels.ts";
 import { builtinOf, plainBuiltins } from "./builtins.ts";
 import { type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
 import { buildPage, pageSourcesFile } from "./page.ts";
@@ -33,6 +34,7 @@ const entries = {
 };
 /** Other inputs of a bundle: the builders, and the lock file that npm writes when it changes the installed packages. */
 const besides = [
+  "cli/bundle/barrels.ts",
   "cli/bundle/build.ts",
   "cli/bundle/builtins.ts",
   "cli/bundle/page.ts",
@@ -116,7 +118,7 @@ async function write(root: string, directory: string): Promise<void> {
     writeFileSync(join(directory, name), inAscii(withChunkLoader(text)));
     const { sources, mappings }: Mappings = JSON.parse(map);
     origins.set(name, {
-      sources: sources.map((path) => builtinOf(path) ?? join(relative(root, directory), path)),
+      sources: sources.map((path) => sourceOf(path, relative(root, directory))),
       mappings,
     });
   }
@@ -136,27 +138,38 @@ function inAscii(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
+/** Returns the path in the project for a source of a source map, without the query that a plugin added. */
+function sourceOf(source: string, directory: string): string {
+  const [path = ""] = source.split("?");
+  return builtinOf(path) ?? join(directory, path);
+}
+
 /** See chunks.ts. */
 function withChunkLoader(code: string): string {
   return code.replace(/\bimport(?=\(\s*"\.\/[\w.-]+\.js")/g, () => "$chunk");
 }
 
 /** Every thread has its own globals. The imports share a line with the code that follows, so that line numbers stay correct. */
-const prelude = Buffer.from('import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";');
+const prelude = 'import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";';
 const isEntry = (path: string) => Object.values(entries).includes(path);
 
 function ownSources(root: string, read: (path: string) => Buffer): Plugin {
+  const texts = new Map<string, string>();
+  const textOf = (path: string) => {
+    const text = texts.get(path) ?? read(relative(root, path)).toString();
+    texts.set(path, text);
+    return text;
+  };
   return {
     name: "own sources",
     setup({ onLoad, onResolve }) {
       onResolve({ filter: /^\/cli\// }, ({ path }) => ({ path: join(root, path) }));
-      onLoad({ filter: /\.(ts|json)$/ }, ({ path }) => {
+      onLoad({ filter: /\.(ts|json)$/ }, ({ path, suffix }) => {
         const own = relative(root, path);
         if (own.startsWith("..") || own.includes("node_modules/")) return undefined;
-        const content = read(own);
-        if (own.endsWith(".json")) return { contents: content, loader: "json" };
-        const contents = isEntry(own) ? Buffer.concat([prelude, content]) : content;
-        return { contents, loader: "ts" };
+        if (own.endsWith(".json")) return { contents: textOf(path), loader: "json" };
+        const text = basename(path) === "index.ts" ? narrowIndex(textOf(path), suffix) : textOf(path);
+        return { contents: (isEntry(own) ? prelude : "") + withNarrowImports(text), loader: "ts" };
       });
     },
   };

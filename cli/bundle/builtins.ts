@@ -30,7 +30,7 @@ export const plainBuiltins: Plugin = {
 
 /** Returns the name of the module if a source of a source map is one of this plugin's. */
 export function builtinOf(source: string): string | undefined {
-  return /^(?:imported|required):([^?]+)/.exec(source)?.[1];
+  return /^(?:imported|required):(.+)/.exec(source)?.[1];
 }
 
 const moduleOf = (path: string) => `process.getBuiltinModule(${JSON.stringify(path)})`;

@@ -4,6 +4,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   symlinkSync,
   utimesSync,
@@ -11,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { Background, ready, tryRun } from "../../test/lab/command.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
@@ -101,17 +102,19 @@ describe("the bundle", () => {
   });
 
   test("runs a server, whose disk thread and regular expressions are bundled too", async () => {
-    const places = ["--run-dir", join(root, "run"), "--data-dir", join(root, "data")];
-    const listen = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--insecure"];
-    const server = new Background([join(root, "cli/heddle"), "server", ...places, ...listen, "--json"]);
-    try {
-      await ready(server, 60_000);
-      const api = new ApiClient({ kind: "unix", path: join(root, "run/server.sock") });
-      const filter = encodeURIComponent('Node matches "^n"');
-      expect(await api.exchange("GET", `/v1/catalog/nodes?filter=${filter}`)).toMatchObject({ status: 200 });
-    } finally {
-      expect(await server.stop(20_000)).toBe(0);
-    }
+    const api = await startServer();
+    const filter = encodeURIComponent('Node matches "^n"');
+    expect(await api.exchange("GET", `/v1/catalog/nodes?filter=${filter}`)).toMatchObject({ status: 200 });
+  });
+
+  test("tells the operator to restart when an upgrade has removed a chunk before its first use", async () => {
+    const api = await startServer();
+    const chunk = join(current, readdirSync(current).find((name) => /^create-api-.*\.js$/.test(name)) ?? "");
+    renameSync(chunk, `${chunk}.old`);
+    onTestFinished(() => renameSync(`${chunk}.old`, chunk));
+    const { status, body } = await api.exchange("GET", "/v1/catalog/nodes");
+    expect(status).toBe(500);
+    expect(String(body)).toContain("files were replaced after this process started; restart it");
   });
 
   longTest(
@@ -132,6 +135,16 @@ describe("the bundle", () => {
     },
   );
 });
+
+/** The server stops with the test. */
+async function startServer(): Promise<ApiClient> {
+  const places = ["--run-dir", join(root, "run"), "--data-dir", join(root, "data")];
+  const listen = ["--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--insecure"];
+  const server = new Background([join(root, "cli/heddle"), "server", ...places, ...listen, "--json"]);
+  onTestFinished(async () => expect(await server.stop(20_000)).toBe(0));
+  await ready(server, 60_000);
+  return new ApiClient({ kind: "unix", path: join(root, "run/server.sock") });
+}
 
 function replaceIn(file: string, from: string | RegExp, to: string): void {
   const text = readFileSync(file, "utf8");

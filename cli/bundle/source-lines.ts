@@ -49,17 +49,30 @@ export function sourceLine(
   column: number,
 ): SourceLine | undefined {
   try {
-    const table = readFileSync(tableOf(bundle, name));
-    const cell = (row: number, at: number) => table.readUInt32LE(row * rowBytes + at * 4);
-    let row = table.length / rowBytes - 1;
+    const { rows, cell, sources } = readTable(bundle, name);
+    let row = rows - 1;
     while (row >= 0 && (cell(row, 0) + 1 - line || cell(row, 1) + 1 - column) > 0) row--;
     if (row < 0) return undefined;
-    const sources: readonly string[] = JSON.parse(readFileSync(join(bundle, sourcesFile), "utf8"));
     const source = sources[cell(row, 2)];
     return source === undefined ? undefined : { source, line: cell(row, 3) + 1 };
   } catch {
     return undefined;
   }
+}
+
+/** Returns the sources of which a file of the bundle contains code. */
+export function sourcesOf(bundle: string, name: string): readonly string[] {
+  const { rows, cell, sources } = readTable(bundle, name);
+  return [...new Set(Array.from({ length: rows }, (_, row) => sources[cell(row, 2)] ?? ""))];
+}
+
+function readTable(bundle: string, name: string) {
+  const table = readFileSync(tableOf(bundle, name));
+  return {
+    rows: table.length / rowBytes,
+    cell: (row: number, at: number) => table.readUInt32LE(row * rowBytes + at * 4),
+    sources: JSON.parse(readFileSync(join(bundle, sourcesFile), "utf8")) as readonly string[],
+  };
 }
 
 /** Yields the segments at which the source line changes. Each number of a segment is relative to the previous segment. */

@@ -22,9 +22,12 @@ interface Bench {
 const benches: Readonly<Record<string, Bench>> = {
   start: {
     title: "a bare process until ready, and idle",
-    options: { rounds: "10" },
-    measure: async ({ rounds }) =>
-      (await import("./start.ts")).measureStart(rounds === undefined ? {} : { rounds: Number(rounds) }),
+    options: { rounds: "5", "idle-seconds": "15" },
+    measure: async ({ rounds, "idle-seconds": idle }) =>
+      (await import("./start.ts")).measureStart({
+        ...(rounds !== undefined && { rounds: Number(rounds) }),
+        ...(idle !== undefined && { idleSeconds: Number(idle) }),
+      }),
   },
   cni: {
     title: "CNI ADD and DEL, whole processes",

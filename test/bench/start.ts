@@ -1,20 +1,19 @@
 /**
- * Measures startup on an empty directory: time until ready, CPU time and idle memory. Heddle starts through
- * `cli/heddle`, as it does for users. It alternates with etcd, which also creates a store, syncs it and
+ * Measures startup on an empty directory: time and CPU time until ready, and then memory (idle-memory.ts). Heddle starts
+ * through `cli/heddle`, as it does for users. It alternates with etcd, which also creates a store, syncs it and
  * listens. The first start of each is not counted: it fills the compile cache.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Background, waitFor } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
-import { cpuSecondsOf, memoryOf } from "./fanout/processes.ts";
+import { cpuSecondsOf } from "./fanout/processes.ts";
+import { measureIdleMemory } from "./idle-memory.ts";
 import { type BenchResult, benchRow, machine, type RowSpec } from "./result.ts";
 
 const heddle = join(projectRoot, "cli/heddle");
-const idleMs = 2000;
 const timeoutMs = 60_000;
 const grpc = "127.0.0.1:8502";
 const serverGrpc = "127.0.0.1:8512";
@@ -29,7 +28,6 @@ interface Subject {
 interface Start {
   readonly readyMs: number;
   readonly cpuMs: number;
-  readonly rssMiB: number;
 }
 
 const etcd: Subject = {
@@ -38,15 +36,11 @@ const etcd: Subject = {
   isReady: async () => (await fetch("http://127.0.0.1:2379/health")).ok,
 };
 
-/** Time: the budget of every start. Memory: a little more than decision 016 measured, so that growth is seen. */
 const subjects: readonly (Subject & { readonly budgets: Partial<Start> })[] = [
   { ...ours("up", ["up", "--no-docker"]), budgets: { readyMs: 700 } },
   { ...ours("up_grpc", ["up", "--no-docker", "--grpc", grpc]), budgets: { readyMs: 700 } },
-  { ...ours("server", ["server"]), budgets: { rssMiB: 120 } },
-  {
-    ...ours("agent", ["agent", "--no-docker", "--insecure", "--server", serverGrpc]),
-    budgets: { rssMiB: 150 },
-  },
+  { ...ours("server", ["server"]), budgets: {} },
+  { ...ours("agent", ["agent", "--no-docker", "--insecure", "--server", serverGrpc]), budgets: {} },
 ];
 
 function ours(name: string, args: readonly string[]): Subject {
@@ -66,7 +60,7 @@ const places = (directory: string) => [
   "error",
 ];
 
-export async function measureStart({ rounds = 10 } = {}): Promise<BenchResult> {
+export async function measureStart({ rounds = 5, idleSeconds = 15 } = {}): Promise<BenchResult> {
   requireSandbox();
   const started = new Map<Subject, Start[]>([...subjects, etcd].map((subject) => [subject, []]));
   const directory = mkdtempSync(join(tmpdir(), "heddle-bench-start-"));
@@ -86,7 +80,11 @@ export async function measureStart({ rounds = 10 } = {}): Promise<BenchResult> {
   const rows = subjects.flatMap((subject) =>
     rowsOf(subject, started.get(subject) ?? [], started.get(etcd) ?? []),
   );
-  return { bench: "start", machine: machine(), rows: rows.map(benchRow) };
+  return {
+    bench: "start",
+    machine: machine(),
+    rows: [...rows, ...(await measureIdleMemory(idleSeconds))].map(benchRow),
+  };
 }
 
 /** Figures with a budget have no peer. A server's other figures are compared with etcd's. */
@@ -106,7 +104,7 @@ function rowsOf(
       ...(budget !== undefined && { budget }),
     };
   };
-  return [row("ready_ms", "readyMs"), row("ready_cpu_ms", "cpuMs"), row("idle_rss_mib", "rssMiB")];
+  return [row("ready_ms", "readyMs"), row("ready_cpu_ms", "cpuMs")];
 }
 
 async function start(subject: Subject): Promise<Start> {
@@ -124,8 +122,7 @@ async function start(subject: Subject): Promise<Start> {
     );
     const readyMs = performance.now() - fromMs;
     const cpuMs = cpuSecondsOf(process.pid) * 1000;
-    await sleep(idleMs);
-    return { readyMs, cpuMs, rssMiB: memoryOf(process.pid).rssMiB };
+    return { readyMs, cpuMs };
   } finally {
     await process.stop();
     rmSync(directory, { recursive: true, force: true });

@@ -2,15 +2,15 @@ import { expect, test } from "vitest";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { shrinkLimits, shrinkWhenIdle } from "./idle-shrinker.ts";
 
-const { quietMs, shrinkGapMs, growthBytesMin, heapBytesMax } = shrinkLimits;
+const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, heapBytesMax } = shrinkLimits;
 const shrunkBytes = 40 * 2 ** 20;
 
 function started() {
   const clock = new ManualClock();
-  const state = { rss: 60 * 2 ** 20, heapUsed: 20 * 2 ** 20, cpuShare: 0, shrinks: 0 };
+  const state = { rss: 60 * 2 ** 20, heapUsed: 20 * 2 ** 20, cpuMs: 0, shrinks: 0 };
   const timer = shrinkWhenIdle(
     {
-      cpuMs: () => clock.monotonicMs() * state.cpuShare,
+      cpuMs: () => state.cpuMs,
       memory: () => state,
       shrink() {
         state.shrinks++;
@@ -22,7 +22,7 @@ function started() {
   return { clock, state, timer };
 }
 
-test("shrinkWhenIdle() shrinks in the first quiet second, and not again without growth", async () => {
+test("shrinkWhenIdle() shrinks in the first quiet moment, and not again without growth", async () => {
   const { clock, state } = started();
   await clock.advance(quietMs);
   expect(state.shrinks).toBe(1);
@@ -33,10 +33,11 @@ test("shrinkWhenIdle() shrinks in the first quiet second, and not again without 
 
 test("shrinkWhenIdle() waits while the process is busy", async () => {
   const { clock, state } = started();
-  state.cpuShare = 0.1;
-  await clock.advance(60 * quietMs);
+  for (let round = 0; round < 60; round++) {
+    state.cpuMs += quietCpuMsMax + 1;
+    await clock.advance(quietMs);
+  }
   expect(state.shrinks).toBe(0);
-  state.cpuShare = 0;
   await clock.advance(quietMs);
   expect(state.shrinks).toBe(1);
 });
@@ -45,7 +46,7 @@ test("shrinkWhenIdle() shrinks a process that has grown, but only after the gap"
   const { clock, state } = started();
   await clock.advance(quietMs);
   state.rss += growthBytesMin;
-  await clock.advance(shrinkGapMs);
+  await clock.advance(shrinkGapMs - quietMs);
   expect(state.shrinks).toBe(1);
   await clock.advance(quietMs);
   expect(state.shrinks).toBe(2);

@@ -1,20 +1,21 @@
 /**
- * Decides when a process returns unused memory: in the first quiet second after its start, and later when it has grown.
+ * Decides when a process returns unused memory: in the first quiet moment after its start, and later when it has grown. Even an
+ * idle agent grows by 10 MB within minutes, because its periodic work makes V8 enlarge the young generation.
  *
- * Shrinking pauses the main thread, for about 50 ms in an idle agent. So it never happens under load or with a large heap, and
- * at most once in `shrinkGapMs`.
+ * Shrinking the heap pauses the main thread, for about 50 ms in an idle agent. So it never happens under load or with a large
+ * heap, and at most once in `shrinkGapMs`.
  */
-import type { Clock, Timer } from "../../../base/clock/index.ts";
+import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 
 export const shrinkLimits = {
   /** A process is quiet if it used at most `quietCpuMsMax` of CPU in this time. */
-  quietMs: 1000,
-  quietCpuMsMax: 20,
-  shrinkGapMs: 10 * 60_000,
-  /** Growth since the previous shrinking that is worth a pause. */
-  growthBytesMin: 2 * 2 ** 20,
+  quietMs: 2000,
+  quietCpuMsMax: 40,
+  shrinkGapMs: 60_000,
+  /** Growth since the previous shrinking that is worth a pause. The smallest young generation alone takes 2 MB again. */
+  growthBytesMin: 3 * 2 ** 20,
   /** The pause grows with the heap, and V8 collects a larger heap in small steps by itself. */
-  heapBytesMax: 64 * 2 ** 20,
+  heapBytesMax: 40 * 2 ** 20,
 } as const;
 
 export interface ShrinkableProcess {
@@ -26,26 +27,15 @@ export interface ShrinkableProcess {
 
 export function shrinkWhenIdle(process: ShrinkableProcess, clock: Clock): Timer {
   const { quietMs, quietCpuMsMax, shrinkGapMs, growthBytesMin, heapBytesMax } = shrinkLimits;
-  let shrunkToBytes = 0;
-  let timer = awaitQuiet();
-
-  function awaitQuiet(): Timer {
-    const fromMs = process.cpuMs();
-    return clock.setTimer(quietMs, () => {
-      timer = process.cpuMs() - fromMs > quietCpuMsMax ? awaitQuiet() : shrinkAndPause();
-    });
-  }
-
-  function shrinkAndPause(): Timer {
+  let shrunk = { atMs: Number.NEGATIVE_INFINITY, toBytes: 0 };
+  let cpuMs = process.cpuMs();
+  return every(quietMs, clock, () => {
+    const beforeMs = cpuMs;
+    cpuMs = process.cpuMs();
+    if (cpuMs - beforeMs > quietCpuMsMax || clock.monotonicMs() < shrunk.atMs + shrinkGapMs) return;
     const { rss, heapUsed } = process.memory();
-    if (rss >= shrunkToBytes + growthBytesMin && heapUsed <= heapBytesMax) {
-      process.shrink();
-      shrunkToBytes = process.memory().rss;
-    }
-    return clock.setTimer(shrinkGapMs, () => {
-      timer = awaitQuiet();
-    });
-  }
-
-  return { cancel: () => timer.cancel() };
+    if (rss < shrunk.toBytes + growthBytesMin || heapUsed > heapBytesMax) return;
+    process.shrink();
+    shrunk = { atMs: clock.monotonicMs(), toBytes: process.memory().rss };
+  });
 }

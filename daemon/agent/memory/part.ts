@@ -18,7 +18,8 @@ export const memoryPart = agentPart({
           const fromMs = clock.monotonicMs();
           shrinkHeap();
           trimMalloc();
-          log.debug({ pauseMs: Math.round(clock.monotonicMs() - fromMs) }, "returned unused memory");
+          const pauseMs = Math.round(clock.monotonicMs() - fromMs);
+          log.debug({ pauseMs, heapBytes: process.memoryUsage().heapTotal }, "returned unused memory");
         },
       };
       const timer = shrinkWhenIdle(own, clock);

@@ -1,7 +1,6 @@
 /** The part for `heddle trace` on this node: its own traces, and the questions of other nodes. */
 import type { ControlState } from "../../../control/index.ts";
 import { systemHost } from "../../../host/index.ts";
-import { echo, tryConnect } from "../../../kernel/index.ts";
 import { agentPart } from "../agent-part.ts";
 import { bgpPart } from "../bgp/part.ts";
 import { connectionPart } from "../connection/part.ts";
@@ -13,10 +12,8 @@ import { rangesPart } from "../host/part.ts";
 import { kubernetesPart } from "../kubernetes/part.ts";
 import { policyPart } from "../policy/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
-import { byLabels, withinSegments } from "./by-labels.ts";
-import { refuseClusterAddress } from "./cluster-address.ts";
-import { byNetworks } from "./policy.ts";
-import { Tracer } from "./tracer.ts";
+import type { NodeSources } from "./open-tracer.ts";
+import type { Tracer } from "./tracer.ts";
 
 export const tracePart = agentPart({
   name: "trace",
@@ -36,7 +33,7 @@ export const tracePart = agentPart({
     { options, kernel, clock, log },
     { engine, cluster, connection, dataplane, names, ranges, policies, bgp, services, dns },
   ) {
-    const tracer = new Tracer({
+    const sources: NodeSources = {
       node: connection.client.node.name,
       clock,
       log,
@@ -53,21 +50,18 @@ export const tracePart = agentPart({
       paths: () => dataplane.paths,
       keptRanges: () => ranges.kept,
       explain: (question) => dns.explain(question),
-      judges: [
-        byNetworks,
-        withinSegments(
-          byLabels(() => policies.facts()),
-          kernel,
-        ),
-      ],
-      probes: { echo, tryConnect },
+      policyFacts: () => policies.facts(),
       whyOutdated: () => whyOutdated(connection.client.state),
       ask: connection.ask,
-      checkOutside: cluster && ((address) => refuseClusterAddress(cluster, address)),
-    });
-    const answer = (json: string) => tracer.answer(json);
+      cluster,
+    };
+    let opened: Promise<Tracer> | undefined;
+    const tracer = () =>
+      (opened ??= import("./open-tracer.ts").then(({ openTracer }) => openTracer(sources)));
+    const trace: Tracer["trace"] = async (request, caller) => (await tracer()).trace(request, caller);
+    const answer = async (json: string) => (await tracer()).answer(json);
     return {
-      value: tracer,
+      value: { trace },
       answers: { send: answer, receive: answer, "send-again": answer, "source-drops": answer },
     };
   },

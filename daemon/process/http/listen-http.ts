@@ -4,12 +4,12 @@ import { join } from "node:path";
 import {
   type ApiHandler,
   type ApiOptions,
-  createApi,
   everybody,
   guardHost,
   guardPosts,
   HttpServer,
   type Leave,
+  lazyApi,
   ResponseTimes,
   type TrustBackend,
   withPage,
@@ -45,8 +45,8 @@ export function apiHandlers(
   const owned = { ...measured, rightsOf: everybody, ...(local && leave && { local: { ...local, leave } }) };
   return {
     times,
-    tcp: withPage(createApi(measured), options.clock),
-    socket: createApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
+    tcp: withPage(lazyApi(measured), options.clock),
+    socket: lazyApi(server && trust ? { ...owned, server: { ...server, trust } } : owned),
   };
 }
 

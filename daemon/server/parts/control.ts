@@ -1,7 +1,7 @@
 /** The parts for the sessions of agents: the control protocol, and the recovery of the address plan, which ends them. */
 
 import { join } from "node:path";
-import { createApi } from "../../../api/index.ts";
+import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { ControlServer } from "../../../control/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
@@ -37,7 +37,7 @@ export const controlPart = serverPart({
     const { registry, writer } = api;
     const self = selfOf(options, serverIdentity(options));
     const onError = requestFailureLog(log, clock, "forwarded request failed");
-    const forwarded = createApi({ self, clock, server: api, onError });
+    const forwarded = lazyApi({ self, clock, server: api, onError });
     const control = new ControlServer({
       name: self.node,
       version,

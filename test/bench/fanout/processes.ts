@@ -153,10 +153,10 @@ interface Answer {
 }
 
 /** Returns the current and peak memory of a process, in MiB. */
-export function memoryOf(pid: number): { readonly rssMiB: number; readonly peakMiB: number } {
+export function memoryOf(pid: number): Readonly<Record<"rssMiB" | "peakMiB" | "privateMiB", number>> {
   const status = readFileSync(`/proc/${pid}/status`, "utf8");
   const of = (name: string) => Number(new RegExp(`^${name}:\\s+(\\d+)`, "m").exec(status)?.[1]) / 1024;
-  return { rssMiB: of("VmRSS"), peakMiB: of("VmHWM") };
+  return { rssMiB: of("VmRSS"), peakMiB: of("VmHWM"), privateMiB: of("RssAnon") };
 }
 
 /** User and system time of all threads, in seconds. @see proc_pid_stat(5) */

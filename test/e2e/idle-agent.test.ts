@@ -1,0 +1,109 @@
+/**
+ * Keeps an idle agent light (decision 059): it loads no feature that is not in use, and its code and heap have budgets. Both
+ * depend on the program alone; `npm run bench -- start` measures the memory of the whole process.
+ *
+ * If a new feature fails here, load it by `await import(…)` at its first use, and create no schema when a module is loaded.
+ */
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { sourcesOf } from "../../cli/bundle/source-lines.ts";
+import { type Background, ready, waitFor } from "../lab/command.ts";
+import { Fabric } from "../lab/fabric.ts";
+import type { Host } from "../lab/host.ts";
+import { Lab } from "../lab/lab.ts";
+
+/** Code that only its first use may load, by the start of its path. */
+const lazy = [
+  "api/consul/routes/",
+  "api/create-api.ts",
+  "control/federation/importer/",
+  "daemon/agent/flow-log/flow-log.ts",
+  "daemon/agent/trace/hops/",
+  "kubernetes/client/",
+  "node_modules/@grpc/",
+  "node_modules/@peculiar/",
+  "node_modules/find-my-way/",
+  "node_modules/jose/",
+  "node_modules/prom-client/",
+  "node_modules/re2js/",
+  "node_modules/yaml/",
+  "overlay/wireguard/mesh.ts",
+  "render/",
+  "store/etcd/",
+];
+const serverOnly = [
+  "control/server/session/",
+  "daemon/server/parts/",
+  "ipam/authority/",
+  "registry/kv/kv-writer.ts",
+];
+
+const budgets = {
+  agent: { codeKiB: 2050, heapMiB: 24, absent: [...lazy, ...serverOnly] },
+  up: { codeKiB: 2500, heapMiB: 27, absent: lazy },
+} as const;
+
+let lab: Lab;
+const started = new Map<string, { readonly process: Background; readonly loadedFile: string }>();
+
+/** Starts a process that appends the URL of each module that it loads to a file. */
+async function start(host: Host, role: string, ...options: readonly string[]): Promise<void> {
+  const loadedFile = join(host.dataDir, "loaded");
+  const recorder = join(host.dataDir, "recorder.cjs");
+  writeFileSync(
+    recorder,
+    `const { appendFileSync } = require("node:fs");
+     require("node:module").registerHooks({ load(url, context, next) {
+       appendFileSync(${JSON.stringify(loadedFile)}, url + "\\n");
+       return next(url, context);
+     } });`,
+  );
+  const command = host.heddle(role, "--data-dir", host.dataDir, "--json", "--log-level", "debug", ...options);
+  const process = host.start(command, { NODE_OPTIONS: `--require ${recorder}` });
+  await ready(process);
+  started.set(role, { process, loadedFile });
+}
+
+/** Waits until the process is idle, which it reports after it has collected the garbage of its start. */
+async function idle(role: string) {
+  const { process, loadedFile } = started.get(role) ?? expect.unreachable();
+  const isReport = (line: string) => line.includes("returned unused memory");
+  const report = await waitFor(`${role} to be idle`, () => process.stderr.split("\n").find(isReport));
+  const urls = new Set(readFileSync(loadedFile, "utf8").match(/^file:.*\/dist\/.*\.js$/gm));
+  const chunks = [...urls].map((url) => fileURLToPath(url));
+  return {
+    heapMiB: (JSON.parse(report) as { heapBytes: number }).heapBytes / 2 ** 20,
+    codeKiB: chunks.reduce((sum, path) => sum + statSync(path).size, 0) / 2 ** 10,
+    sources: chunks.flatMap((path) => sourcesOf(dirname(path), basename(path))),
+  };
+}
+
+beforeAll(async () => {
+  lab = new Lab();
+  const server = lab.addHost("s", 1);
+  const fabric = new Fabric(server);
+  await fabric.startServer();
+  const { token } = fabric.ask(server, "token", "create") as { token: string };
+  await Promise.all([
+    start(lab.addHost("a", 1), "agent", "--server", `${server.address}:8502`, "--join-token", token),
+    start(lab.addHost("u", 1), "up"),
+  ]);
+});
+afterAll(() => lab?.dispose());
+
+describe.each(["agent", "up"] as const)("an idle `heddle %s`", (role) => {
+  test("loads no feature that it does not use", async () => {
+    const { sources } = await idle(role);
+    expect(sources).toContain("daemon/agent/parts.ts");
+    const isLoaded = (start: string) => sources.some((path) => path.startsWith(start));
+    expect(budgets[role].absent.filter(isLoaded)).toEqual([]);
+  });
+
+  test("stays within its budgets for code and heap", async () => {
+    const { codeKiB, heapMiB } = await idle(role);
+    expect(codeKiB).toBeLessThanOrEqual(budgets[role].codeKiB);
+    expect(heapMiB).toBeLessThanOrEqual(budgets[role].heapMiB);
+  });
+});

@@ -53,7 +53,7 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
     throw new FabricError("CLI_USAGE", "plan: give a file, or --import; --set and --prefix need --import");
   const { found, locate } = await submit("plan", path, options);
   const command = `${invocation()} apply ${path}${options.adopt ? " --adopt" : ""} --plan ${found.id}`;
-  showPlan(found, options, `\nTo apply exactly this plan: ${command}`, locate);
+  showPlan(found, options, `\n\nTo apply exactly this plan: ${command}`, locate);
 }
 
 export async function apply(path: string, options: ApplyOptions): Promise<void> {
@@ -161,14 +161,10 @@ async function importFabric(path: string | undefined, options: PlanOptions): Pro
     );
   }
   const { namedFiles } = await loadDeclarations();
-  warn([
-    ...(leftOut > 0
-      ? [`left out ${count(leftOut, "entry")}: temporary, of another set, or with other fields`]
-      : []),
-    ...namedFiles(declaration as Declaration).map(
-      (file) => `secrets are not imported; provide the file ${file.path}`,
-    ),
-  ]);
+  const files = new Set(namedFiles(declaration as Declaration).map((file) => file.path));
+  if (files.size > 0) warn([`secrets are not imported; provide these files: ${[...files].join(", ")}`]);
+  if (leftOut > 0)
+    warn([`left out ${count(leftOut, "entry")}: temporary, of another set, or not declarable`]);
 }
 
 /** JSON's escapes are also those of YAML's double quotes, so a value with control characters is safe on a terminal. */

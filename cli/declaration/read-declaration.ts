@@ -32,16 +32,17 @@ export function isModule(path: string): boolean {
 export async function readDeclaration(path: string): Promise<DeclarationFile> {
   const { name, text } = await fileOrInput("the declaration", path);
   const { declarationShape, namedFiles } = await loadDeclarations();
-  const { explainIssue } = await loadMistakeFinder();
+  const { explainIssue, hiddenCause } = await loadMistakeFinder();
   const { value, lineOf } = isModule(path) ? await runModule(path, text) : await parseText(name, text);
   const { data: declaration, issues } = checkBounded(declarationShape, withoutAbsent(value));
   if (!declaration) {
     // A misspelt field also makes the right one missing.
     const issue = issues.find(({ code }) => code === "unrecognized_keys") ?? issues[0];
     const [place, why] = issue ? explainIssue(issue, "a declaration") : [[], ""];
-    const advice =
-      place[0] === "bgpPeers" && place[2] === "password" ? ", and name a file as passwordFile" : "";
-    throw invalid(name, lineOf(place), why + advice);
+    const isPassword = place[0] === "bgpPeers" && place[2] === "password";
+    const line = lineOf(place);
+    const cause = isPassword ? why.replace(/;.*/, "; name a file as passwordFile") : why;
+    throw invalid(name, ...((line !== undefined && hiddenCause(text, line)) || ([line, cause] as const)));
   }
   const at = (error: FabricError, place: Place) => {
     const line = lineOf(place);

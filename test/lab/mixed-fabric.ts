@@ -85,6 +85,11 @@ export class MixedFabric {
     await process?.ended;
   }
 
+  /** Ends the host's process with SIGKILL. */
+  async kill(name: HostName): Promise<void> {
+    await this.#machine(name).process?.killHard();
+  }
+
   /** Stops the host's process with these options of `down`, installs the release and starts it. */
   async install(name: HostName, release: Release, ...options: readonly string[]): Promise<void> {
     await this.down(name, ...options);

@@ -1,5 +1,6 @@
 /** `npm run docs [-- NAME…]`: writes the generated pages of docs/reference. */
 import { writeFileSync } from "node:fs";
+import { declarationJsonSchema } from "../../api/declaration/index.ts";
 import { generatePage, pageNames, pagePath } from "./generate.ts";
 
 const selected = process.argv.slice(2);
@@ -11,4 +12,9 @@ if (unknown.length > 0) {
 for (const name of selected.length > 0 ? selected : pageNames) {
   writeFileSync(pagePath(name), await generatePage(name));
   process.stdout.write(`wrote docs/reference/${name}.md\n`);
+}
+if (selected.length === 0) {
+  const path = pagePath("declaration").replace(/md$/, "schema.json");
+  writeFileSync(path, `${JSON.stringify(declarationJsonSchema(), null, 2)}\n`);
+  process.stdout.write("wrote docs/reference/declaration.schema.json\n");
 }

@@ -1,0 +1,161 @@
+/** A fabric of three nodes is declared, changed and taken away again, with the commands of an operator. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { SetPlan } from "../../api/index.ts";
+import { tryRun, waitFor } from "../lab/command.ts";
+import type { Host } from "../lab/host.ts";
+import { ipv4Of, TestCluster } from "../lab/test-cluster.ts";
+import { projectRoot } from "../rules/source-files.ts";
+import { longTest } from "../suite.ts";
+
+const declaration = `set: shop
+networks:
+  - { name: front, pools: [{ cidr: 10.41.0.0/16 }, { cidr: "fd41::/64" }] }
+  - { name: back, pools: [{ cidr: 10.42.0.0/16 }], labels: { stage: dev } }
+policies:
+  - apiVersion: networking.k8s.io/v1
+    kind: NetworkPolicy
+    metadata: { name: closed, namespace: back }
+    spec: { podSelector: { matchLabels: { app: db } } }
+  - apiVersion: networking.k8s.io/v1
+    kind: NetworkPolicy
+    metadata: { name: web, namespace: front }
+    spec: { podSelector: {}, ingress: [{ ports: [{ port: 80 }] }] }
+services:
+  - { name: mail, address: 192.0.2.25, port: 25 }
+keys:
+  shop/password: { secretFile: password.txt }
+${[1, 2, 3, 4, 5, 6, 7, 8, 9].map((n) => `  shop/k${n}: v${n}\n`).join("")}`;
+const changed = declaration.replace("v1\n  shop/k2: v2", "new").replace("stage: dev", "stage: prod");
+
+let cluster: TestCluster;
+let h1: Host;
+let h2: Host;
+let before: string;
+
+beforeAll(async () => {
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 2 }, agent: () => ["--no-docker"] });
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  save("password.txt", "hunter2\n");
+  before = heddle("plan", "--import").stdout;
+});
+afterAll(() => cluster?.dispose());
+
+function save(name: string, text: string | Buffer): string {
+  const path = join(h2.dataDir, name);
+  writeFileSync(path, text);
+  return path;
+}
+
+/** Runs at an agent without a server on its host. */
+function heddle(...args: readonly string[]) {
+  return h2.tryRun(h2.heddle(...args));
+}
+
+async function value(key: string): Promise<string> {
+  return (await cluster.http(cluster.host("h3"), "GET", `/v1/kv/${key}?raw`)).body;
+}
+
+test("a plan changes nothing, an apply declares everything, and a second one does nothing", async () => {
+  const file = save("shop.yaml", declaration);
+  const { stdout } = heddle("plan", file);
+  expect(stdout).toContain("set shop: 15 to create, 0 unchanged");
+  expect(stdout).not.toContain("hunter2");
+  expect(await value("shop/k1")).toBe("");
+  expect(heddle("apply", file).stdout).toContain("set shop: 15 created");
+  expect(await value("shop/password")).toBe("hunter2");
+  await cluster.resolves("mail.service.consul", ["192.0.2.25"]);
+  expect(heddle("apply", file).stdout).toBe("set shop: nothing to do, 15 unchanged\n");
+});
+
+test("a key that is changed by hand stops a planned apply, and is restored and reported", async () => {
+  const file = save("shop.yaml", changed);
+  const { id } = JSON.parse(heddle("plan", file, "--json").stdout) as SetPlan;
+  await cluster.http(h1, "PUT", "/v1/kv/shop/k1", "by hand");
+  expect(heddle("apply", file, "--plan", id).stderr).toContain("SET_PLAN_OUTDATED");
+  await waitFor("the report", () => heddle("set", "ls").stdout.includes("restored key shop/k1"));
+  expect(await value("shop/k1")).toBe("v1");
+  expect(cluster.fabric.server.stderr).toContain("restored a member of a set");
+  expect(heddle("status", "--http", `unix:${join(h1.runDir, "server.sock")}`).stdout).toContain(
+    "restored key shop/k1",
+  );
+  expect(heddle("apply", file).stdout).toContain("set shop: 2 changed, 1 removed, 12 unchanged");
+  expect([await value("shop/k1"), await value("shop/k2")]).toEqual(["new", ""]);
+});
+
+const module = `import type { Declaration } from "./heddle.d.ts";
+export default {
+  set: "typed",
+  networks: [
+    { name: "one", pools: [{ cidr: "10.51.0.0/16" }] },
+    { name: "two", pools: [{ cidr: "10.52.0.0/16" }], mtu: 1400 },
+  ],
+} satisfies Declaration;
+`;
+
+test("a module is planned like a file, and its mistakes have lines", () => {
+  const utf16 = Buffer.from(`\uFEFF${module}`, "utf16le");
+  expect(heddle("plan", save("good.ts", utf16)).stdout).toContain("set typed: 2 to create");
+  const overlapping = heddle("plan", save("bad.ts", module.replace("10.52", "10.41")));
+  expect(overlapping).toMatchObject({ status: 2, stderr: expect.stringContaining("bad.ts, line 6: ") });
+  expect(heddle("plan", save("bad.ts", module.replace("1400", "unknown"))).stderr).toContain(
+    "bad.ts, line 6: ",
+  );
+});
+
+test("the types accept a module, and find its mistakes", () => {
+  save("heddle.d.ts", heddle("plan", "--types").stdout);
+  const files = [save("good.ts", module), save("bad.ts", module.replace("1400", '"1400"'))];
+  const { stdout } = tryRun([
+    join(projectRoot, "node_modules/.bin/tsc"),
+    "--noEmit",
+    "--strict",
+    "--ignoreConfig",
+    ...files,
+  ]);
+  expect(stdout.match(/\w+\.ts\(\d+/g)).toEqual(["bad.ts(6"]);
+});
+
+longTest(
+  "a declared policy filters, and a network in use is refused in the plan",
+  async () => {
+    const attach = async (host: Host, args: string) => {
+      const conf = { ...cluster.cni(host).list.plugins[0], type: "heddle", network: "back" };
+      const runtime = cluster.cniWith(host, conf);
+      const container = cluster.container(host);
+      const ip = ipv4Of(await runtime.add({ ...container.attachment, args }));
+      return { container, ip, detach: () => runtime.del(container.attachment) };
+    };
+    const web = await attach(h2, "app=web");
+    const db = await attach(cluster.host("h3"), "app=db");
+    const reaches = (from: typeof web, to: typeof web) =>
+      from.container.tryRun(["ping", "-c1", "-W1", to.ip]).status === 0;
+    await waitFor("db to reach web", () => reaches(db, web));
+    expect(reaches(web, db)).toBe(false);
+    const planned = heddle("set", "rm", "shop", "--dry-run");
+    expect(planned).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining("in use by 2 containers on h2, h3"),
+    });
+    expect(heddle("set", "rm", "shop").stderr).toContain("IPAM_NETWORK_IN_USE");
+    expect(await value("shop/k1")).toBe("new");
+    await web.detach();
+    await db.detach();
+  },
+  120_000,
+);
+
+test("removing the set leaves nothing", { timeout: 120_000 }, async () => {
+  await waitFor("the end of the quarantine", () => heddle("set", "rm", "shop").status === 0, 90_000);
+  expect(heddle("set", "ls", "--json").stdout).toBe("[]\n");
+  expect(heddle("plan", "--import").stdout).toBe(before);
+  expect((await cluster.http(h1, "GET", "/v1/catalog/nodes")).body).not.toContain("external");
+  await cluster.resolves("mail.service.consul", []);
+  for (const host of cluster.hosts)
+    await waitFor(
+      `${host.name} to forget the networks`,
+      () => !/10\.4[12]\.|fd41:/.test(host.snapshot().join("\n")),
+    );
+});

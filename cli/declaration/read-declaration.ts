@@ -39,10 +39,12 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
     // A misspelt field also makes the right one missing.
     const issue = issues.find(({ code }) => code === "unrecognized_keys") ?? issues[0];
     const [place, why] = issue ? explainIssue(issue, "a declaration") : [[], ""];
-    const isPassword = place[0] === "bgpPeers" && place[2] === "password";
     const line = lineOf(place);
-    const cause = isPassword ? why.replace(/;.*/, "; name a file as passwordFile") : why;
-    throw invalid(name, ...((line !== undefined && hiddenCause(text, line)) || ([line, cause] as const)));
+    // An indentation of special spaces becomes part of a field's name.
+    const hidden = /^[^\S ]/.test(String(place.at(-1))) ? hiddenCause(text, line ?? 1) : undefined;
+    if (hidden) throw invalid(name, ...hidden);
+    const isPassword = place[0] === "bgpPeers" && place[2] === "password";
+    throw invalid(name, line, isPassword ? why.replace(/;.*/, "; name a file as passwordFile") : why);
   }
   const at = (error: FabricError, place: Place) => {
     const line = lineOf(place);

@@ -118,34 +118,30 @@ test("the types accept a module, and find its mistakes", () => {
   expect(stdout.match(/\w+\.ts\(\d+/g)).toEqual(["bad.ts(6"]);
 });
 
-longTest(
-  "a declared policy filters, and a network in use is refused in the plan",
-  async () => {
-    const attach = async (host: Host, args: string) => {
-      const conf = { ...cluster.cni(host).list.plugins[0], type: "heddle", network: "back" };
-      const runtime = cluster.cniWith(host, conf);
-      const container = cluster.container(host);
-      const ip = ipv4Of(await runtime.add({ ...container.attachment, args }));
-      return { container, ip, detach: () => runtime.del(container.attachment) };
-    };
-    const web = await attach(h2, "app=web");
-    const db = await attach(cluster.host("h3"), "app=db");
-    const reaches = (from: typeof web, to: typeof web) =>
-      from.container.tryRun(["ping", "-c1", "-W1", to.ip]).status === 0;
-    await waitFor("db to reach web", () => reaches(db, web));
-    expect(reaches(web, db)).toBe(false);
-    const planned = heddle("set", "rm", "shop", "--dry-run");
-    expect(planned).toMatchObject({
-      status: 1,
-      stdout: expect.stringContaining("in use by 2 containers on h2, h3"),
-    });
-    expect(heddle("set", "rm", "shop").stderr).toContain("IPAM_NETWORK_IN_USE");
-    expect(await value("shop/k1")).toBe("new");
-    await web.detach();
-    await db.detach();
-  },
-  120_000,
-);
+longTest("a declared policy filters, and a network in use is refused in the plan", async () => {
+  const attach = async (host: Host, args: string) => {
+    const conf = { ...cluster.cni(host).list.plugins[0], type: "heddle", network: "back" };
+    const runtime = cluster.cniWith(host, conf);
+    const container = cluster.container(host);
+    const ip = ipv4Of(await runtime.add({ ...container.attachment, args }));
+    return { container, ip, detach: () => runtime.del(container.attachment) };
+  };
+  const web = await attach(h2, "app=web");
+  const db = await attach(cluster.host("h3"), "app=db");
+  const reaches = (from: typeof web, to: typeof web) =>
+    from.container.tryRun(["ping", "-c1", "-W1", to.ip]).status === 0;
+  await waitFor("db to reach web", () => reaches(db, web));
+  expect(reaches(web, db)).toBe(false);
+  const planned = heddle("set", "rm", "shop", "--dry-run");
+  expect(planned).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining("in use by 2 containers on h2, h3"),
+  });
+  expect(heddle("set", "rm", "shop").stderr).toContain("IPAM_NETWORK_IN_USE");
+  expect(await value("shop/k1")).toBe("new");
+  await web.detach();
+  await db.detach();
+});
 
 test("removing the set leaves nothing", { timeout: 120_000 }, async () => {
   await waitFor("the end of the quarantine", () => heddle("set", "rm", "shop").status === 0, 90_000);

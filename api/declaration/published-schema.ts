@@ -28,7 +28,8 @@ function typeOf(schema: unknown, indent: string): string {
   const fields = Object.entries(properties).map(([name, field]) => {
     const { description } = field as Schema;
     const comment = description ? `${inner}/** ${description} */\n` : "";
-    return `${comment}${inner}readonly ${name}${required.includes(name) ? "" : "?"}: ${typeOf(field, inner)};\n`;
+    const key = /^[\w$]+$/.test(name) ? name : JSON.stringify(name);
+    return `${comment}${inner}readonly ${key}${required.includes(name) ? "" : "?"}: ${typeOf(field, inner)};\n`;
   });
   return `{\n${fields.join("")}${indent}}`;
 }

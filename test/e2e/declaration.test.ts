@@ -143,8 +143,8 @@ longTest("a declared policy filters, and a network in use is refused in the plan
   await db.detach();
 });
 
-test("removing the set leaves nothing", { timeout: 120_000 }, async () => {
-  await waitFor("the end of the quarantine", () => heddle("set", "rm", "shop").status === 0, 90_000);
+test("removing the set leaves nothing", async () => {
+  await waitFor("the end of the quarantine", () => heddle("set", "rm", "shop").status === 0);
   expect(heddle("set", "ls", "--json").stdout).toBe("[]\n");
   expect(heddle("plan", "--import").stdout).toBe(before);
   expect((await cluster.http(h1, "GET", "/v1/catalog/nodes")).body).not.toContain("external");

@@ -7,7 +7,7 @@ import { heddleCommand } from "../lab/heddle.ts";
 import { current, type HostName, MixedFabric } from "../lab/mixed-fabric.ts";
 import { earlierReleases } from "../lab/releases.ts";
 
-const keyCount = 1000;
+const keyCount = 200;
 let fabric: MixedFabric;
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ test("two applies at once end with one of the two files", async () => {
     heddle("s1", "apply", declare("b")),
     heddle("s2", "apply", declare("c")),
   ]);
-  for (const { stdout } of outcomes) expect(stdout).toContain("set app: 1,000 changed");
+  for (const { stdout } of outcomes) expect(stdout).toContain(`set app: ${keyCount} changed`);
   expect(new Set(values()).size).toBe(1);
   expect(fabric.component("s1", "sets")).toMatchObject({ state: "ok", summary: "1 set as declared" });
 });

@@ -68,6 +68,18 @@ describe("apply()", () => {
     expect((await fabric.store.range("sets/")).revision).toBe(revision);
   });
 
+  test("keeps the mode and the names of a policy, and sees a change of its mode", async () => {
+    const fabric = await declaredFabric();
+    const spec = { egress: [{ to: [{ domainNames: ["API.example.org."] }], ports: [{ port: "https" }] }] };
+    const annotations = { "heddle.io/mode": "audit", "heddle.io/dns": "allowed-names", other: "ignored" };
+    const audited = { ...shop, policies: [policy("out", spec, { annotations })] };
+    await fabric.apply(audited);
+    expect((await fabric.plan(audited)).steps).toEqual([]);
+    expect((await fabric.plan({ ...shop, policies: [policy("out", spec)] })).steps).toMatchObject([
+      { action: "change", before: { annotations: { "heddle.io/mode": "audit" } } },
+    ]);
+  });
+
   test("replaces a network whose settings cannot change, and renames one that keeps its pools", async () => {
     const fabric = await declaredFabric();
     await fabric.apply({ set: "a", networks: [network] });

@@ -37,6 +37,19 @@ export type KernelTopic = "link" | "address" | "route" | "rule" | "neighbour" | 
 
 export type NftTopic = `nft ${string} ${string}`;
 
+export interface NftSetName {
+  readonly family: string;
+  readonly table: string;
+  readonly set: string;
+}
+
+export interface TimedElement {
+  /** As the kernel stores it: each field is padded to four bytes, and a mark is in the host's byte order. */
+  readonly key: Uint8Array;
+  /** A whole number. */
+  readonly timeoutMs: number;
+}
+
 /** An entry as it is after a change, or as it was before it disappeared (`gone`). */
 export type EntryChange = { readonly gone: boolean } & (
   | { readonly kind: "address"; readonly address: Address }
@@ -167,6 +180,12 @@ export interface Kernel {
    * follow, so an nft process stays for them; text must then have one whole command per line.
    */
   nftApply(commands: readonly unknown[] | string, options?: { readonly isFrequent: boolean }): Promise<void>;
+  /**
+   * Adds distinct elements to a set with timeouts, or renews them. Starts no process, and does not count for `onWritten`.
+   * Absent in a kernel that carries no packets.
+   * @throws KERNEL_REFUSED
+   */
+  nftRenewElements?(set: NftSetName, elements: readonly TimedElement[]): Promise<void>;
   /**
    * Returns the objects of a table as libnftables-json(5) lists them, elements included; undefined when the
    * table does not exist.

@@ -15,10 +15,12 @@ import type {
   KernelEvent,
   KernelTopic,
   LanPortOptions,
+  NftSetName,
   PacketPort,
   PacketPortOptions,
   RoutePath,
   RouteQuery,
+  TimedElement,
 } from "../kernel.ts";
 import { type NetnsHandle, openNetns, withinNetns } from "../libc/index.ts";
 import { applyRuleset, listTable, type NftOptions, NftSession, RecentRuns } from "../nft/index.ts";
@@ -34,6 +36,7 @@ import { seekLink } from "./link-changes.ts";
 import { readLink, writeLinkQuery } from "./link-codec.ts";
 import { readFdbEntry, readNeighbour, writeFdbQuery, writeNeighbourQuery } from "./neighbour-codec.ts";
 import { NetlinkSocket, openChannel } from "./netlink-socket.ts";
+import { NftElements } from "./nft-elements.ts";
 import { nftSource } from "./nft-notifications.ts";
 import { isTableAbsent, readGeneration } from "./nft-queries.ts";
 import { readRoute, readRoutePath, writeRouteLookup, writeRouteQuery } from "./route-codec.ts";
@@ -61,6 +64,7 @@ export class NetlinkKernel implements Kernel {
   readonly #nftRuns = new RecentRuns(systemClock);
   readonly #written = new Listeners();
   #nftSession: NftSession | undefined;
+  #nftElements: NftElements | undefined;
   #nftTransactions = 0;
 
   /** @throws KERNEL_NO_NETNS, KERNEL_REFUSED */
@@ -206,6 +210,14 @@ export class NetlinkKernel implements Kernel {
     this.#written.notify();
   }
 
+  async nftRenewElements(set: NftSetName, elements: readonly TimedElement[]): Promise<void> {
+    if (!this.#nftElements) {
+      this.#nftElements = new NftElements(this.#openNetfilter());
+      this.#nftRuns.started(this.#nftElements.port);
+    }
+    this.#nftElements.renew(set, elements, () => this.#nftTransactions++);
+  }
+
   async nftTable(family: string, name: string): Promise<readonly unknown[] | undefined> {
     // A program that the caller has chosen is always asked.
     const isDefault = this.#options.nftProgram === undefined;
@@ -288,6 +300,7 @@ export class NetlinkKernel implements Kernel {
     this.#socket.close();
     this.#netfilter?.close();
     this.#nftSession?.close();
+    this.#nftElements?.close();
     closeSync(this.#netns.fd);
   }
 }

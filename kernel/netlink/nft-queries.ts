@@ -30,8 +30,9 @@ const nfta = {
   packets: 2,
 } as const;
 
-const familyNumber = (family: string) => nftFamilies.entries().find(([, each]) => each === family)?.[0] ?? 0;
-const typeOf = (message: number) => (nftables.subsystem << 8) | message;
+export const familyNumber = (family: string) =>
+  nftFamilies.entries().find(([, each]) => each === family)?.[0] ?? 0;
+export const typeOf = (message: number) => (nftables.subsystem << 8) | message;
 
 /** Returns the number of transactions so far in the namespace; NaN if Linux does not tell. */
 export function readGeneration(socket: () => NetlinkSocket): number {

@@ -5,8 +5,9 @@
  *
  * Cost: one match per address and rule by name of its source. A pass reads only the sources whose rules have changed.
  */
-import { familyOf, type Ip } from "../../base/addr/index.ts";
+import { type Family, familyOf, type Ip, ipToBytes } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
+import type { TimedElement } from "../../kernel/index.ts";
 import { matchesDomainName } from "../../policy/index.ts";
 import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import type { FilterTable, NameSelection } from "./filter-table.ts";
@@ -14,6 +15,8 @@ import { elementChanges, families, type Script, packetTable as table } from "./s
 
 /** An element outlasts its address by this share, so that a frequent name does not cost a transaction per answer. */
 const spareShare = 0.1;
+
+const key4Bytes = 12;
 
 interface Source {
   selections: readonly NameSelection[];
@@ -74,8 +77,8 @@ export class LearnedSets {
     return { additions: renewal(additions), removals: removal(removals) };
   }
 
-  /** Returns the commands that add or renew the elements of these addresses; none if they last long enough. */
-  add(addresses: readonly LearnedAddress[]): Script {
+  /** Returns the elements to add or renew for these addresses, by family; none if they last long enough. */
+  add(addresses: readonly LearnedAddress[]): ReadonlyMap<Family, readonly TimedElement[]> {
     const additions: Lifetimes = new Map();
     for (const [ip, own] of Map.groupBy(addresses, ({ source }) => source)) {
       const source = this.#sources.get(ip);
@@ -84,7 +87,8 @@ export class LearnedSets {
       this.#extend(source, this.#wanted(source, ip, own), additions);
       if (source.elements.size > known) this.#dropExpired(source);
     }
-    return renewal(additions);
+    const elements = [...additions].map(([element, timeoutMs]) => ({ key: keyOf(element), timeoutMs }));
+    return Map.groupBy(elements, ({ key }) => (key.length === key4Bytes ? 4 : 6));
   }
 
   #source(ip: Ip): Source {
@@ -121,6 +125,13 @@ export class LearnedSets {
     const nowMs = this.#clock.monotonicMs();
     for (const [element, untilMs] of elements) if (untilMs < nowMs) elements.delete(element);
   }
+}
+
+/** Encodes `SOURCE . DESTINATION . NUMBER`. */
+function keyOf(element: string): Uint8Array {
+  const [source, destination, number] = element.split(" . ") as [Ip, Ip, string];
+  const mark = new Uint8Array(Uint32Array.of(Number(number)).buffer);
+  return Buffer.concat([ipToBytes(source), ipToBytes(destination), mark]);
 }
 
 /** Adding an element again with the same timeout does not renew it. */

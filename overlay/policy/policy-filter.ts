@@ -38,7 +38,7 @@ export const filterRetryMs = 2000;
 const repairPauseMs = 200;
 
 export interface PolicyFilterOptions {
-  readonly kernel: Pick<Kernel, "nftApply" | "nftTable" | "events">;
+  readonly kernel: Pick<Kernel, "nftApply" | "nftRenewElements" | "nftTable" | "events">;
   readonly clock: Clock;
   /** The current state, read at the start of each pass. */
   readonly input: () => FilterInput;
@@ -67,8 +67,6 @@ export class PolicyFilter {
   #isStale = false;
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
-  /** Changes of learned addresses that wait for their shared transaction. */
-  #unwritten: { readonly changes: (() => Script)[]; readonly done: Promise<void> } | undefined;
   #retry: Timer | undefined;
   #problem: Problem | undefined;
   #recordingProblem: Problem | undefined;
@@ -110,7 +108,12 @@ export class PolicyFilter {
     // A waiting pass may open a container whose labels have just arrived.
     const mayGetRules = this.#next !== undefined && this.#designer.usesDns;
     if (!mayGetRules && !addresses.some(({ source }) => this.#learned.has(source))) return Promise.resolve();
-    return this.#writeLearned(() => this.#learned.add(addresses));
+    return this.#writeLearned(async () => {
+      for (const [family, elements] of this.#learned.add(addresses)) {
+        const set = { family: nftFamily, table: policyTableName, set: `names${family}` };
+        await this.#options.kernel.nftRenewElements?.(set, elements);
+      }
+    });
   }
 
   /** Like `learn`, but removes the addresses that `learned` no longer has for these sources. */
@@ -118,7 +121,7 @@ export class PolicyFilter {
     if (!sources.some((source) => this.#learned.has(source))) return Promise.resolve();
     return this.#writeLearned(() => {
       const { additions, removals } = this.#learned.reread(sources);
-      return [...additions, ...removals];
+      return this.#applyEach([[...additions, ...removals]]);
     });
   }
 
@@ -163,26 +166,19 @@ export class PolicyFilter {
     return this.#applied?.table?.[direction].verdicts.get(ip) ?? open;
   }
 
-  /** `change` runs when no pass does, so its numbers are those of the kernel's table. */
-  #writeLearned(change: () => Script): Promise<void> {
-    if (!this.#unwritten) {
-      const changes: (() => Script)[] = [];
-      const done = this.#running.then(async () => {
-        this.#unwritten = undefined;
-        // Queries must not repeat a pass that keeps failing.
-        if (this.#problem || this.#stopped.signal.aborted) return;
-        try {
-          await this.#applyEach([changes.flatMap((each) => each())]);
-        } catch {
-          this.#isStale = true;
-          await this.#pass().catch(() => undefined);
-        }
-      });
-      this.#unwritten = { changes, done };
-      this.#running = done;
-    }
-    this.#unwritten.changes.push(change);
-    return this.#unwritten.done;
+  /** `write` runs when no pass does, so its numbers are those of the kernel's table. */
+  #writeLearned(write: () => Promise<void>): Promise<void> {
+    this.#running = this.#running.then(async () => {
+      // Queries must not repeat a pass that keeps failing.
+      if (this.#problem || this.#stopped.signal.aborted) return;
+      try {
+        await write();
+      } catch {
+        this.#isStale = true;
+        await this.#pass().catch(() => undefined);
+      }
+    });
+    return this.#running;
   }
 
   async #follow(events: AsyncIterable<unknown>): Promise<void> {

@@ -152,11 +152,12 @@ export class EgressNames implements LookupGuard {
   }
 
   #awaitsLabels(ip: Ip): boolean {
+    if (this.#clients.policies.length === 0 || this.#unlabelled.has(ip)) return false;
     const endpoints = this.#clients.at(ip)?.endpoints ?? [];
-    return !this.#unlabelled.has(ip) && endpoints.some(({ undecided }) => undecided.length > 0);
+    return endpoints.some(({ endpoint, undecided }) => !endpoint.labels || undecided.length > 0);
   }
 
-  /** Docker reports the labels of a container a moment after its start, and many programs do not ask twice. */
+  /** Docker reports the labels and the other networks of a container just after its start, and many programs do not ask twice. */
   async #waitForLabels(ip: Ip): Promise<void> {
     await this.#options.policies.whenKnown(() => !this.#awaitsLabels(ip), egressNameLimits.labelsWaitMs);
     if (this.#awaitsLabels(ip)) this.#unlabelled.add(ip);

@@ -36,6 +36,12 @@ const cniPlugins = need(
   "are chained with Heddle's CNI plugin",
 );
 
+const conntrack = need("conntrack", "conntrack", "lists tracked connections");
+const compiler = [
+  need("gcc", "gcc", "builds small programs that tests start"),
+  need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
+];
+
 const wireguard = [
   need("wireguard-go", "wireguard-go", "runs WireGuard where the kernel has none"),
   need("wireguard-tools", "wg", "reads and configures WireGuard devices"),
@@ -95,11 +101,12 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     need("fish", "fish", "completes commands"),
   ],
   vm: [
-    busybox,
-    nftables,
-    iproute,
+    ...demo,
     ...wireguard,
-    need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel with WireGuard"),
+    ...compiler,
+    conntrack,
+    need("xz-utils", "xz", "unpacks the kernel's modules"),
+    need("qemu-system-x86", "qemu-system-x86_64", "boots a kernel of Debian"),
   ],
   bench: [
     nftables,

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ComponentStatus, ProcessStatus } from "../../api/index.ts";
 import { type Background, ready } from "./command.ts";
+import { fastPathAttached, isFastPathForced } from "./fast-path.ts";
 import type { Host } from "./host.ts";
 
 const grpcPort = 8502;
@@ -47,11 +48,13 @@ export class Fabric {
         "--data-dir",
         host.dataDir,
         "--json",
+        ...(isFastPathForced ? ["--fast-path"] : []),
         ...options,
       ),
     );
     this.#agents.set(host, agent);
     await ready(agent);
+    if (isFastPathForced) await fastPathAttached(host);
     return agent;
   }
 

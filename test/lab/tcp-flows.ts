@@ -27,7 +27,7 @@ function serve(socket: Socket): void {
 
 async function work(socket: Socket): Promise<void> {
   for (let count = 0; count < exchanges; count++) {
-    socket.write(".");
+    socket.write("ping");
     await once(socket, "data");
   }
 }

@@ -62,7 +62,7 @@ static long must(long result, const char *operation) {
 
 static double cpu_seconds(void) {
   struct timespec now;
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  clock_gettime(CLOCK, &now);
   return now.tv_sec + now.tv_nsec / 1e9;
 }
 

@@ -18,9 +18,10 @@ export type Driver = (work: Work, rounds: number, paths: readonly PacketPath[]) 
 export const serverPort = 8080;
 const runMaxMs = 30 * 60_000;
 
-export function compileDriver(directory: string): Driver {
+/** `clock` names the clock of clock_gettime(2) that counts as CPU time. */
+export function compileDriver(directory: string, clock = "CLOCK_THREAD_CPUTIME_ID"): Driver {
   const program = join(directory, "driver");
-  run(["gcc", "-O2", "-Wall", "-o", program, join(import.meta.dirname, "driver.c")]);
+  run(["gcc", "-O2", "-Wall", `-DCLOCK=${clock}`, "-o", program, join(import.meta.dirname, "driver.c")]);
   return (work, rounds, paths) => {
     const ends = paths.map(({ client, server, address }) =>
       [client.netns, server.netns, address, serverPort].join(),

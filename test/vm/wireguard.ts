@@ -12,8 +12,7 @@ import { openMesh, Reconciler } from "../../overlay/index.ts";
 import { wireguardContract } from "../contract/wireguard.ts";
 import { Background, run, runAsync, waitFor } from "../lab/command.ts";
 
-/** The processor is emulated. */
-const waitMs = 300_000;
+const waitMs = 60_000;
 const link = "heddlewg0";
 const network = {
   name: "secret",
@@ -76,9 +75,8 @@ async function twoMembers(): Promise<void> {
   const second = nodeOf(2, newKeyPair());
   run(["ip", "-batch", "-"], { input: "netns add n2\nlink add eth0 type veth peer name eth0 netns n2\n" });
   const other = new Background([
-    "busybox",
     "nsenter",
-    "-n/run/netns/n2",
+    "--net=/run/netns/n2",
     ...process.argv,
     JSON.stringify([second, first]),
   ]);
@@ -91,13 +89,14 @@ async function twoMembers(): Promise<void> {
   assert.equal(other.stderr, "");
   assert.equal(mesh.status.engine, "kernel");
   assert.match(run(["ip", "route", "get", "10.9.2.1"]), /dev heddlewg0/);
-  assert.equal((await runAsync(["busybox", "ping", "-c1", "10.9.2.1"])).status, 0);
+  assert.equal((await runAsync(["ping", "-c1", "10.9.2.1"])).status, 0);
   assert.match(run(["wg", "show", link]), /latest handshake/);
   await mesh.stop();
   await reconciler.reconcileNow();
   const { words, ruleset, problems } = await reconciler.dryRun();
   assert.deepEqual([words, ruleset, problems], [[], undefined, []]);
   await reconciler.purge();
+  await other.killHard();
   assert.equal(run(["wg", "show", "interfaces"]).trim(), "");
 }
 

@@ -1,0 +1,60 @@
+/**
+ * Observes the fast path of a host in the kernel, without asking its agent.
+ *
+ * With HEDDLE_TEST_FAST_PATH=1, fabric.ts gives `--fast-path` to every agent, so any suite on it shows whether the fast
+ * path changes a verdict: `HEDDLE_TEST_FAST_PATH=1 npm test -- test/e2e/trace`.
+ */
+import { join } from "node:path";
+import { openKernel } from "../../kernel/index.ts";
+import { waitFor } from "./command.ts";
+import type { Host } from "./host.ts";
+
+export const isFastPathForced = process.env["HEDDLE_TEST_FAST_PATH"] === "1";
+export const tcpFlows = [process.execPath, join(import.meta.dirname, "tcp-flows.ts")];
+
+export interface TrackedConnection {
+  readonly state: string;
+  readonly timeoutSeconds: number;
+}
+
+/** Resolves when both programs are on the host's uplink. */
+export async function fastPathAttached(host: Host): Promise<void> {
+  const own = openKernel();
+  const kernel = await own.inside(host.netns);
+  try {
+    const control = await kernel.trafficControl?.();
+    await waitFor(`the fast path's programs on ${host.name}`, async () =>
+      (await kernel.links()).some(
+        ({ name, index }) =>
+          !name.startsWith("h") && control?.attached(index, "ingress") && control.attached(index, "egress"),
+      ),
+    );
+  } finally {
+    kernel.close();
+    own.close();
+  }
+}
+
+/** Starts to count the packets from or to a port that the hosts forward on the normal path. Returns the counter. */
+export function countUncached(hosts: readonly Host[], port: number): () => number {
+  const table = `inet uncached${port}`;
+  const rules = ["sport", "dport"].map((end) => `meta l4proto { tcp, udp } th ${end} ${port} counter;`);
+  for (const host of hosts)
+    host.run([
+      "nft",
+      `table ${table} { chain all { type filter hook forward priority 0; ${rules.join("")} }; }`,
+    ]);
+  return () =>
+    hosts
+      .flatMap((host) => host.run(["nft", `list table ${table}`]).match(/(?<=packets )\d+/g) ?? [])
+      .reduce((sum, packets) => sum + Number(packets), 0);
+}
+
+/** Returns conntrack's entries of the TCP connections to a port. */
+export function trackedConnections(host: Host, port: number): TrackedConnection[] {
+  const listed = host.run(["conntrack", "-L", "-p", "tcp", "--dport", `${port}`]);
+  return [...listed.matchAll(/^tcp +6 (\d+) (\w+)/gm)].map(([, seconds, state = ""]) => ({
+    state,
+    timeoutSeconds: Number(seconds),
+  }));
+}

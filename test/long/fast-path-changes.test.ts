@@ -1,0 +1,201 @@
+/**
+ * Flows that the fast path has cached meet a change, and get the verdict of the normal path. A flow counts as cached when
+ * its datagrams are answered although no host's firewall has seen them.
+ *
+ * A refusal is shown by a witness: a later datagram on the same path arrives, and the refused one has not.
+ */
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Family } from "../../base/addr/index.ts";
+import { waitFor } from "../lab/command.ts";
+import type { Container } from "../lab/container.ts";
+import { type Datagram, Datagrams } from "../lab/datagrams.ts";
+import { countUncached } from "../lab/fast-path.ts";
+import type { Host } from "../lab/host.ts";
+import { TestCluster } from "../lab/test-cluster.ts";
+
+interface Member extends Readonly<Record<Family, string>> {
+  readonly host: Host;
+  readonly network: string;
+  readonly container: Container;
+  readonly netns: string;
+}
+
+const backends = ["vxlan", "direct", "bgp"] as const;
+const port = 9000;
+const witnessPort = 9001;
+/** A longer datagram than the recorded one would take the normal path. */
+const bytes = 16;
+const burst = 40;
+
+const datagrams = new Datagrams();
+let cluster: TestCluster;
+let h1: Host;
+let h2: Host;
+let beside: Host;
+let uncached: () => number;
+let lastSourcePort = 20_000;
+
+beforeAll(async () => {
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1 }, agent: () => ["--no-docker", "--fast-path"] });
+  h1 = cluster.host("h1");
+  h2 = cluster.host("h2");
+  beside = cluster.lab.addHost("beside", 1);
+  uncached = countUncached(cluster.hosts, port);
+  cluster.fabric.ask(h1, "bgp", "peer", "add", "mesh", "--mesh");
+  for (const [index, backend] of backends.entries()) {
+    const pools = [`10.10${index}.0.0/16`, `fd00:10${index}::/64`];
+    cluster.fabric.ask(h1, "network", "create", backend, "--pool", ...pools, "--backend", backend);
+    const friends = { from: [{ podSelector: { matchLabels: { app: "friend" } } }] };
+    const ingress = [friends, { ports: [{ protocol: "UDP", port: witnessPort }] }];
+    cluster.fabric.applyPolicy("db", { podSelector: { matchLabels: { app: "db" } }, ingress }, backend);
+    const closed = { podSelector: { matchLabels: { app: "closed" } }, ingress: ingress.slice(1) };
+    cluster.fabric.applyPolicy("closed", closed, backend);
+  }
+});
+
+afterAll(async () => {
+  datagrams.close();
+  // BIRD outlives the agents.
+  for (const host of cluster?.hosts ?? [])
+    await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+  await cluster?.dispose();
+});
+
+async function attach(host: Host, network: string, args: string): Promise<Member> {
+  const container = cluster.container(host);
+  const runtime = cluster.cniWith(host, { type: "heddle", network });
+  const { ips = [] } = await runtime.add({ ...container.attachment, args });
+  const [ipv4 = "", ipv6 = ""] = ips.map(({ address }) => address.split("/")[0]);
+  for (const each of [port, witnessPort]) datagrams.listen(container, each);
+  return { host, network, container, netns: container.netns, 4: ipv4, 6: ipv6 };
+}
+
+/** Gives the addresses of a container to a new one with this label. */
+async function replace(old: Member, label: string): Promise<Member> {
+  await cluster.cniWith(old.host, { type: "heddle", network: old.network }).del(old.container.attachment);
+  return attach(old.host, old.network, `app=${label};IP=${old[4]},${old[6]}`);
+}
+
+const flowTo = (from: Member, to: string): Datagram => ({
+  from,
+  to,
+  port,
+  bytes,
+  sourcePort: ++lastSourcePort,
+});
+
+/** Sends until an answer comes. Returns the namespace that has answered. */
+async function exchange(datagram: Datagram): Promise<string | undefined> {
+  using sender = datagrams.sender(datagram);
+  await waitFor(`an answer from ${datagram.to}`, () => {
+    if (!sender.isAnswered()) sender.send();
+    return sender.isAnswered();
+  });
+  return sender.arrival()?.netns;
+}
+
+/** Afterwards, each flow has recent steps on all hosts and in both directions. */
+function cached(...flows: readonly Datagram[]): Promise<boolean> {
+  return waitFor("the flows to be cached", async () => {
+    const before = uncached();
+    for (let count = 0; count < burst; count++) await Promise.all(flows.map(exchange));
+    return uncached() === before;
+  });
+}
+
+async function expectRefused(datagram: Datagram, witness: Datagram = datagram): Promise<void> {
+  using sender = datagrams.sender(datagram);
+  sender.send();
+  await exchange({ ...witness, port: witnessPort, sourcePort: 0 });
+  expect(sender.arrival()).toBeUndefined();
+}
+
+/** Resolves when the host's agent has deleted the flow from conntrack, and has finished that step. */
+async function untracked(host: Host, { to, sourcePort }: Datagram): Promise<void> {
+  const list = ["conntrack", "-L", "-p", "udp", "--sport", `${sourcePort}`];
+  await waitFor(`the end of the flow to ${to}`, () => host.run(list) === "");
+  await cluster.leases(host);
+}
+
+describe.each(backends)("in a network with the backend %s, a cached flow", (network) => {
+  async function openFlows() {
+    const client = await attach(h1, network, "app=friend");
+    const server = await attach(h2, network, "app=db");
+    const flows = [flowTo(client, server[4]), flowTo(client, server[6])] as const;
+    await cached(...flows);
+    return { client, server, flows };
+  }
+
+  test("admits no other container that forges its addresses and ports", async () => {
+    const forgers = [await attach(h1, network, "app=friend"), await attach(h2, network, "app=friend")];
+    const { client, server, flows } = await openFlows();
+    for (const from of forgers)
+      for (const family of [4, 6] as const) {
+        const flow = flows[family === 4 ? 0 : 1];
+        await cached(flow);
+        await expectRefused({ ...flow, from, source: client[family] }, flowTo(from, server[family]));
+      }
+  });
+
+  test("does not admit the next container with its client's address", async () => {
+    const { client, flows } = await openFlows();
+    const heir = await replace(client, "other");
+    for (const flow of flows) await untracked(h2, flow);
+    for (const flow of flows) await expectRefused({ ...flow, from: heir });
+  });
+
+  test("does not reach the next container with its server's address", async () => {
+    const { server, flows } = await openFlows();
+    await replace(server, "closed");
+    for (const flow of flows) await expectRefused(flow);
+  });
+
+  test("leaves a removed instance of a service at once", async () => {
+    const client = await attach(h1, network, "app=friend");
+    const first = await attach(h2, network, "app=db");
+    const second = await attach(h2, network, "app=db");
+    const register = (member: Member) => {
+      const instance = { ID: member[4], Address: member[4], Port: port };
+      return cluster.registered(h2, { ...instance, Name: network, Meta: { "heddle-virtual": "true" } });
+    };
+    await register(first);
+    const address = await waitFor("the address", () => cluster.dig(h1, `${network}.virtual.consul`)[0]);
+    const flow = flowTo(client, address);
+    await exchange(flow);
+    await register(second);
+    await waitFor("the instance", () =>
+      h1.run(["nft", "list table inet heddle_services"]).includes(second[4]),
+    );
+    await cached(flow);
+    expect(await exchange(flow)).toBe(first.netns);
+
+    await cluster.http(h2, "PUT", `/v1/agent/service/deregister/${first[4]}`);
+    await untracked(h1, flow);
+    expect(await exchange(flow)).toBe(second.netns);
+  });
+
+  test("outlasts the isolation of its network like any open flow, until the operator deletes it", async () => {
+    const client = await attach(h1, network, "app=friend");
+    const server = await attach(h2, network, "app=open");
+    const flow = flowTo(client, server[4]);
+    await cached(flow);
+    const ingress = [{ ports: [{ protocol: "UDP", port: witnessPort }] }];
+    cluster.fabric.applyPolicy("isolate", { podSelector: {}, ingress }, network);
+    await waitFor("the policy", () => h2.run(["nft", "list ruleset"]).includes(`${network}/isolate`));
+    await cached(flow);
+    await expectRefused(flowTo(client, server[4]));
+
+    // The agent does not learn of this, so the flow ends with its steps.
+    h2.run(["conntrack", "-D", "-p", "udp", "--sport", `${flow.sourcePort}`]);
+    await waitFor("a refusal", () => expectRefused(flow).then(() => true));
+  });
+});
+
+test("a neighbouring machine cannot use the addresses and ports of a flow that is cached for the tunnel", async () => {
+  const client = await attach(h1, "vxlan", "app=friend");
+  const server = await attach(h2, "vxlan", "app=db");
+  const flow = flowTo(client, server[4]);
+  beside.run(["ip", "route", "add", server[4], "via", h2.address]);
+  await cached(flow);
+  await expectRefused({ ...flow, from: beside, source: client[4] }, flow);
+});

@@ -1,0 +1,45 @@
+/** A kernel of Debian for the virtual machine. Its package is unpacked into a cache, never installed. */
+import { existsSync, mkdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { run, tryRun } from "../lab/command.ts";
+
+export interface DebianKernel {
+  readonly image: string;
+  /** The content of /lib/modules. */
+  readonly modules: string;
+}
+
+const cache = "/var/cache/heddle-test";
+const unpackMaxMs = 600_000;
+/** Those of networks, and of the file system by which the machine reads the host's programs. */
+const moduleFolders = [
+  ...["net/9p", "fs/9p", "fs/netfs", "fs/fscache", "drivers/virtio", "lib", "crypto", "arch/x86/crypto"],
+  ...["net/netfilter", "net/ipv4", "net/ipv6", "net/bridge", "net/802", "net/llc", "net/sched"],
+  ...["drivers/net/wireguard", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko"],
+];
+
+/** Takes the first of the metapackages, such as `linux-image-amd64`, that apt knows. */
+export function debianKernel(metapackages: readonly string[]): DebianKernel {
+  const { stdout } = tryRun(["apt-cache", "depends", ...metapackages]);
+  const [, name, release] = /Depends: (linux-image-(\S+))/.exec(stdout) ?? [];
+  if (!name)
+    throw new Error(
+      `find a kernel: apt knows no metapackage ${metapackages.join(" or ")}; run apt-get update`,
+    );
+  const root = join(cache, name);
+  if (!existsSync(root)) unpack(name, root);
+  return { image: join(root, `boot/vmlinuz-${release}`), modules: join(root, "lib/modules") };
+}
+
+function unpack(name: string, root: string): void {
+  const partial = `${root}.${process.pid}`;
+  mkdirSync(partial, { recursive: true });
+  const script = `cd "$1"
+    apt-get download "$2"; dpkg-deb -x ./*.deb .; rm ./*.deb
+    [ -d lib ] || ln -s usr/lib lib
+    find lib/modules/ -name '*.ko*' | grep -Ev "/kernel/($3)" | xargs rm
+    find lib/modules/ -name '*.ko.xz' | xargs -r xz -d
+    busybox depmod -b . "$(ls lib/modules)"`;
+  run(["sh", "-ec", script, "sh", partial, name, moduleFolders.join("|")], { timeoutMs: unpackMaxMs });
+  renameSync(partial, root);
+}

@@ -37,10 +37,6 @@ const cniPlugins = need(
 );
 
 const conntrack = need("conntrack", "conntrack", "lists tracked connections");
-const compiler = [
-  need("gcc", "gcc", "builds small programs that tests start"),
-  need("libc6-dev", "/usr/include/stdio.h", "has the C headers for these programs"),
-];
 
 const wireguard = [
   need("wireguard-go", "wireguard-go", "runs WireGuard where the kernel has none"),

@@ -42,7 +42,7 @@ export function countUncached(hosts: readonly Host[], port: number): () => numbe
   for (const host of hosts)
     host.run([
       "nft",
-      `table ${table} { chain all { type filter hook forward priority 0; ${rules.join("")} }; }`,
+      `table ${table} { chain passing { type filter hook forward priority 0; ${rules.join("")} }; }`,
     ]);
   return () =>
     hosts

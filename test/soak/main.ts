@@ -7,12 +7,14 @@ import { insideSandbox, runInSandbox } from "../world.ts";
 import { soak } from "./soak.ts";
 
 const minutesMax = 1440;
-const usage = `usage: npm run soak -- [--minutes N] [--json]
+const usage = `usage: npm run soak -- [--minutes N] [--fast-path [--control]] [--json]
 
-Runs a server and two agents under a steady load of containers, registrations, DNS queries and keys. Needs root.
-Exits with status 1 if an answer is wrong, an error is logged, or memory or open files still grow at the end.
+Runs a server and two agents under a steady load of containers, connections, registrations, DNS queries and keys. Needs root.
+Exits with status 1 if an answer is wrong, an error is logged, or memory, open files or tracked flows still grow at the end.
 
   --minutes N  duration, 1 to ${minutesMax} (default 30); below 15, histories are still filling and memory may grow
+  --fast-path  run the agents with the fast path
+  --control    keep the fast path from closing reset connections in conntrack; tracked flows must then grow
   --json       print the verdicts as one JSON object in the last line
 
 Example: npm run soak -- --minutes 60`;
@@ -26,11 +28,14 @@ function readOptions() {
     const { values } = parseArgs({
       options: {
         minutes: { type: "string", default: "30" },
+        "fast-path": { type: "boolean", default: false },
+        control: { type: "boolean", default: false },
         json: { type: "boolean" },
         help: { type: "boolean" },
       },
     });
     const minutes = Number(values.minutes);
+    if (values.control && !values["fast-path"]) throw new Error("--control needs --fast-path");
     if (minutes >= 1 && minutes <= minutesMax) return { ...values, minutes };
     throw new Error(`--minutes must be a number from 1 to ${minutesMax}`);
   } catch (error) {
@@ -51,10 +56,11 @@ async function main(): Promise<number> {
     await bundle(projectRoot);
     return runInSandbox([process.execPath, import.meta.filename, ...process.argv.slice(2)]);
   }
-  const verdicts = await soak(options.minutes, print);
+  const { minutes, "fast-path": hasFastPath, control: isControl } = options;
+  const verdicts = await soak({ minutes, hasFastPath, isControl }, print);
   for (const { subject, isMet, summary } of verdicts)
-    print(`${isMet ? "ok    " : "FAILED"}  ${subject.padEnd(22)}${summary}`);
-  if (options.json) print(JSON.stringify({ minutes: options.minutes, verdicts }));
+    print(`${isMet ? "ok    " : "FAILED"}  ${subject.padEnd(24)}${summary}`);
+  if (options.json) print(JSON.stringify({ minutes, verdicts }));
   return verdicts.every(({ isMet }) => isMet) ? 0 : 1;
 }
 

@@ -1,6 +1,7 @@
 /** Runs the workloads against a server and two agents, samples the processes, and judges the run. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Background } from "../lab/command.ts";
+import { fastPathAttached } from "../lab/fast-path.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
 import { judgeLevel } from "./level.ts";
 import { type Usage, usageOf } from "./usage.ts";
@@ -10,6 +11,13 @@ export interface Verdict {
   readonly subject: string;
   readonly isMet: boolean;
   readonly summary: string;
+}
+
+export interface SoakOptions {
+  readonly minutes: number;
+  readonly hasFastPath: boolean;
+  /** Shows that the load would fill conntrack without overlay/fast-path/bpf/resets.h. */
+  readonly isControl: boolean;
 }
 
 interface Sampled {
@@ -22,10 +30,20 @@ const sampleCount = 300;
 const samplesPerLine = 10;
 const memoryGrowthShareMax = 0.05;
 const descriptorGrowthMax = 3;
+const flowGrowthShareMax = 0.05;
+/** Drops the fast path's packets for conntrack before conntrack sees them. */
+const controlTable =
+  "table inet control { chain early { type filter hook prerouting priority -250; meta priority 7273:1 meta l4proto tcp drop; }; }";
 
-export async function soak(minutes: number, print: (line: string) => void): Promise<readonly Verdict[]> {
-  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent: () => ["--no-docker"] });
+export async function soak(options: SoakOptions, print: (line: string) => void): Promise<readonly Verdict[]> {
+  const { minutes, hasFastPath, isControl } = options;
+  const agent = () => ["--no-docker", ...(hasFastPath ? ["--fast-path"] : [])];
+  const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 2 }, agent });
   try {
+    for (const host of cluster.hosts) {
+      if (hasFastPath) await fastPathAttached(host);
+      if (isControl) host.run(["nft", controlTable]);
+    }
     const processes: Sampled[] = [
       { name: "server", program: cluster.fabric.server, samples: [] },
       ...cluster.hosts.map((host) => ({ name: host.name, program: cluster.fabric.agent(host), samples: [] })),
@@ -63,7 +81,7 @@ async function sample(
   print: (line: string) => void,
 ): Promise<void> {
   const printRow = (cells: readonly string[]) => print(cells.map((cell) => cell.padStart(11)).join(""));
-  printRow(["minute", ...processes.flatMap(({ name }) => [`${name} MiB`, "open files", "CPU s"])]);
+  printRow(["minute", ...processes.flatMap(({ name }) => [`${name} MiB`, "open files", "flows", "CPU s"])]);
   for (let count = 1; count <= sampleCount; count++) {
     await sleep((minutes * 60_000) / sampleCount);
     if (signal.aborted || processes.some(({ program }) => !program.running)) return;
@@ -71,7 +89,12 @@ async function sample(
     for (const { program, samples } of processes) {
       const usage = usageOf(program.pid);
       samples.push(usage);
-      cells.push(usage.memoryMib.toFixed(1), `${usage.descriptors}`, usage.cpuSeconds.toFixed(0));
+      cells.push(
+        usage.memoryMib.toFixed(1),
+        `${usage.descriptors}`,
+        `${usage.trackedFlows}`,
+        usage.cpuSeconds.toFixed(0),
+      );
     }
     if (count % samplesPerLine === 0) printRow(cells);
   }
@@ -86,6 +109,10 @@ function judgeUsage({ name, samples }: Sampled): Verdict[] {
     "open files": judgeLevel(
       samples.map(({ descriptors }) => descriptors),
       () => descriptorGrowthMax,
+    ),
+    "tracked flows": judgeLevel(
+      samples.map(({ trackedFlows }) => trackedFlows),
+      (before) => before * flowGrowthShareMax,
     ),
   };
   return Object.entries(levels).map(([resource, { before, after, isLevel }]) => ({

@@ -6,6 +6,8 @@ export interface Usage {
   readonly memoryMib: number;
   readonly descriptors: number;
   readonly cpuSeconds: number;
+  /** Entries of conntrack in the process's network namespace. */
+  readonly trackedFlows: number;
 }
 
 const ticksPerSecond = 100;
@@ -17,9 +19,11 @@ export function usageOf(pid: number): Usage {
     .slice(stat.lastIndexOf(")") + 2)
     .split(" ")
     .slice(11);
+  const [, entries = ""] = readFileSync(`/proc/${pid}/net/stat/nf_conntrack`, "utf8").split("\n");
   return {
     memoryMib: Number(kib) / 1024,
     descriptors: readdirSync(`/proc/${pid}/fd`).length,
     cpuSeconds: (Number(user) + Number(system)) / ticksPerSecond,
+    trackedFlows: Number.parseInt(entries, 16),
   };
 }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { ApiClient } from "../../api/index.ts";
 import { apiSockets } from "../../daemon/index.ts";
 import { waitFor } from "../lab/command.ts";
+import { tcpFlows } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
 import type { Member, TestCluster } from "../lab/test-cluster.ts";
 
@@ -18,13 +19,20 @@ export interface Workload {
 }
 
 const containersKept = 20;
+const resetsPerRound = 30;
 const serviceNames = 15;
 const keysPerRound = 10;
 const queriesPerRound = 50;
 const answerWaitMs = 10_000;
 
 export async function openWorkloads(cluster: TestCluster): Promise<readonly Workload[]> {
-  return [containers(cluster), registrations(cluster), await names(cluster), keys(cluster)];
+  return [
+    containers(cluster),
+    await connections(cluster),
+    registrations(cluster),
+    await names(cluster),
+    keys(cluster),
+  ];
 }
 
 function containers(cluster: TestCluster): Workload {
@@ -44,6 +52,35 @@ function containers(cluster: TestCluster): Workload {
         await cluster.cni(oldest.host).del(oldest.container.attachment);
         await oldest.container.dispose();
       }
+    },
+  };
+}
+
+/** Long connections between two containers that stay, so that no sweep deletes their tracked flows. All end by a reset. */
+async function connections(cluster: TestCluster): Promise<Workload> {
+  const port = 9000;
+  const { container: client } = await cluster.attach(cluster.host("h1"));
+  const { container, host, ipv4 } = await cluster.attach(cluster.host("h2"));
+  const server = container.start([...tcpFlows, "serve", `${port}`]);
+  await cluster.registered(host, {
+    Name: "echo",
+    Address: ipv4,
+    Port: port,
+    Meta: { "heddle-virtual": "true" },
+  });
+  const serviceAddress = await waitFor("the address", () => cluster.dig(host, "echo.virtual.consul")[0]);
+  const reset = (address: string, count: number) =>
+    client.runAsync([...tcpFlows, "reset", address, `${port}`, `${count}`]);
+  await waitFor(
+    "the service",
+    async () => server.stdout !== "" && (await reset(serviceAddress, 1)).status === 0,
+  );
+  return {
+    name: "connections",
+    intervalMs: 3000,
+    async round(number) {
+      const { status, stderr } = await reset(number % 2 === 0 ? ipv4 : serviceAddress, resetsPerRound);
+      assert.equal(status, 0, stderr);
     },
   };
 }

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
 import { countUncached, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
-import { type Member, TestCluster } from "../lab/test-cluster.ts";
+import { addressesOf, type Member, TestCluster } from "../lab/test-cluster.ts";
 
 const ports = { reset: 9000, idle: 9001 } as const;
 const daySeconds = 86_400;
@@ -26,7 +26,7 @@ beforeAll(async () => {
   await waitFor("the instance", () =>
     client.host.run(["nft", "list table inet heddle_services"]).includes(server.ipv4),
   );
-  for (const address of addressesOf(server))
+  for (const address of addressesOf(server.result))
     await waitFor("a ping", () => client.container.run(["ping", "-c1", "-W1", address]));
   for (const host of cluster.hosts) {
     // Closed entries stay visible on a slow machine.
@@ -36,13 +36,11 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.dispose());
 
-const addressesOf = ({ result }: Member) =>
-  result.ips?.map(({ address }) => address.replace(/\/.*/, "")) ?? [];
 const tracked = (port: number) => cluster.hosts.flatMap((host) => trackedConnections(host, port));
 
 test("cached connections that end by a reset are closed in conntrack, without an agent", async () => {
   const uncached = countUncached(cluster.hosts, ports.reset);
-  for (const address of addressesOf(server)) {
+  for (const address of addressesOf(server.result)) {
     const resets = await client.container.runAsync([...tcpFlows, "reset", address, `${ports.reset}`, "6"]);
     expect(resets).toMatchObject({ status: 0, stderr: "" });
   }

@@ -48,7 +48,6 @@ export class Fabric {
         "--data-dir",
         host.dataDir,
         "--json",
-        ...(isFastPathForced ? ["--fast-path"] : []),
         ...options,
       ),
     );

@@ -1,15 +1,15 @@
 /**
  * Observes the fast path of a host in the kernel, without asking its agent.
  *
- * With HEDDLE_TEST_FAST_PATH=1, fabric.ts gives `--fast-path` to every agent, so any suite on it shows whether the fast
- * path changes a verdict: `HEDDLE_TEST_FAST_PATH=1 npm test -- test/e2e/trace`.
+ * Agents inherit HEDDLE_FAST_PATH, so any suite can show whether the fast path changes a verdict. fabric.ts then requires
+ * the programs on each node: `HEDDLE_FAST_PATH=true npm test -- test/e2e/trace`.
  */
 import { join } from "node:path";
 import { openKernel } from "../../kernel/index.ts";
 import { waitFor } from "./command.ts";
 import type { Host } from "./host.ts";
 
-export const isFastPathForced = process.env["HEDDLE_TEST_FAST_PATH"] === "1";
+export const isFastPathForced = process.env["HEDDLE_FAST_PATH"] === "true";
 export const tcpFlows = [process.execPath, join(import.meta.dirname, "tcp-flows.ts")];
 
 export interface TrackedConnection {

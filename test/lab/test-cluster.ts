@@ -221,9 +221,13 @@ export function difference(before: readonly string[], after: readonly string[]):
   ];
 }
 
-export function ipv4Of({ ips = [] }: CniResult): string {
-  const [ipv4] = ips.map(({ address }) => address.split("/")[0] ?? "").filter((ip) => ip.includes("."));
-  if (!ipv4) throw new Error(`expected an IPv4 address among ${JSON.stringify(ips)}`);
+export function addressesOf({ ips = [] }: CniResult): string[] {
+  return ips.map(({ address }) => address.split("/")[0] ?? "");
+}
+
+export function ipv4Of(result: CniResult): string {
+  const ipv4 = addressesOf(result).find((ip) => ip.includes("."));
+  if (!ipv4) throw new Error(`expected an IPv4 address among ${JSON.stringify(result.ips)}`);
   return ipv4;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Flows that the fast path has cached meet a change, and get the verdict of the normal path. A flow counts as cached when
- * its datagrams are answered although no host's firewall has seen them.
+ * its datagrams are answered although the hosts' firewalls do not see them.
  *
  * A refusal is shown by a witness: a later datagram on the same path arrives, and the refused one has not.
  */
@@ -11,7 +11,7 @@ import type { Container } from "../lab/container.ts";
 import { type Datagram, Datagrams } from "../lab/datagrams.ts";
 import { countUncached } from "../lab/fast-path.ts";
 import type { Host } from "../lab/host.ts";
-import { TestCluster } from "../lab/test-cluster.ts";
+import { addressesOf, TestCluster } from "../lab/test-cluster.ts";
 
 interface Member extends Readonly<Record<Family, string>> {
   readonly host: Host;
@@ -25,7 +25,8 @@ const port = 9000;
 const witnessPort = 9001;
 /** A longer datagram than the recorded one would take the normal path. */
 const bytes = 16;
-const burst = 40;
+const burst = 100;
+const turnsMax = 10;
 
 const datagrams = new Datagrams();
 let cluster: TestCluster;
@@ -64,8 +65,7 @@ afterAll(async () => {
 async function attach(host: Host, network: string, args: string): Promise<Member> {
   const container = cluster.container(host);
   const runtime = cluster.cniWith(host, { type: "heddle", network });
-  const { ips = [] } = await runtime.add({ ...container.attachment, args });
-  const [ipv4 = "", ipv6 = ""] = ips.map(({ address }) => address.split("/")[0]);
+  const [ipv4 = "", ipv6 = ""] = addressesOf(await runtime.add({ ...container.attachment, args }));
   for (const each of [port, witnessPort]) datagrams.listen(container, each);
   return { host, network, container, netns: container.netns, 4: ipv4, 6: ipv6 };
 }
@@ -87,19 +87,21 @@ const flowTo = (from: Member, to: string): Datagram => ({
 /** Sends until an answer comes. Returns the namespace that has answered. */
 async function exchange(datagram: Datagram): Promise<string | undefined> {
   using sender = datagrams.sender(datagram);
-  await waitFor(`an answer from ${datagram.to}`, () => {
-    if (!sender.isAnswered()) sender.send();
+  await waitFor(`an answer from ${datagram.to}`, async () => {
+    sender.send();
+    // Linux delivers within the system call, so a few turns of the event loop bring the answer.
+    for (let turn = 0; turn < turnsMax && !sender.isAnswered(); turn++) await new Promise(setImmediate);
     return sender.isAnswered();
   });
   return sender.arrival()?.netns;
 }
 
-/** Afterwards, each flow has recent steps on all hosts and in both directions. */
+/** One missing step would count a whole burst. So afterwards, each flow has its steps on all hosts and in both directions. */
 function cached(...flows: readonly Datagram[]): Promise<boolean> {
   return waitFor("the flows to be cached", async () => {
     const before = uncached();
     for (let count = 0; count < burst; count++) await Promise.all(flows.map(exchange));
-    return uncached() === before;
+    return uncached() - before < burst;
   });
 }
 

@@ -1,0 +1,59 @@
+/** Runs in the virtual machine: two nodes with `--fast-path`. A kernel without tcx must keep the normal path and say so. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { release, tmpdir } from "node:os";
+import { join } from "node:path";
+import { waitFor } from "../lab/command.ts";
+import { countUncached, tcpFlows, trackedConnections } from "../lab/fast-path.ts";
+import { addressesOf, difference, TestCluster } from "../lab/test-cluster.ts";
+
+const hasTcx = release().localeCompare("6.6", "en", { numeric: true }) >= 0;
+const ports = { download: 8080, reset: 9000 } as const;
+const passed = (title: string) => process.stdout.write(`ok on Linux ${release()}: ${title}\n`);
+
+const cluster = await TestCluster.open({
+  hosts: { h1: 1, h2: 2 },
+  agent: () => ["--no-docker", "--fast-path"],
+});
+const client = await cluster.attach(cluster.host("h1"));
+const server = await cluster.attach(cluster.host("h2"));
+const addresses = addressesOf(server.result);
+for (const address of addresses)
+  await waitFor("a ping", () => client.container.run(["ping", "-c1", "-W1", address]));
+
+const { state, summary = "" } = cluster.fabric.component(client.host, "fast path") ?? {};
+assert.equal(state, hasTcx ? "ok" : "degraded", summary);
+assert.match(summary, hasTcx ? /^active/ : /^not active.*Linux 6\.6/);
+passed(`the status says "${summary}"`);
+
+const folder = mkdtempSync(join(tmpdir(), "download-"));
+writeFileSync(join(folder, "file"), randomBytes(10_000_000));
+server.container.serveHttp(ports.download, folder);
+await waitFor("the server", () => server.container.run(["ss", "-Hltn"]).includes(`:${ports.download}`));
+for (const address of addresses) {
+  const url = `http://${address.includes(":") ? `[${address}]` : address}:${ports.download}/file`;
+  client.container.run(["sh", "-c", 'curl -sS "$0" | cmp - "$1"', url, join(folder, "file")]);
+}
+passed("a download through VXLAN is intact in both families");
+
+const echo = server.container.start([...tcpFlows, "serve", `${ports.reset}`]);
+await waitFor("the server", () => echo.stdout !== "");
+const uncached = countUncached(cluster.hosts, ports.reset);
+for (const address of addresses) client.container.run([...tcpFlows, "reset", address, `${ports.reset}`, "3"]);
+// Six connections, two hosts, and 512 packets each.
+assert.equal(uncached() < (6 * 2 * 512) / 2, hasTcx, `${uncached()} packets took the normal path`);
+passed(`most packets of long connections take the ${hasTcx ? "fast" : "normal"} path`);
+if (hasTcx) {
+  const tracked = cluster.hosts.flatMap((host) => trackedConnections(host, ports.reset));
+  assert.deepEqual(new Set(tracked.map((connection) => connection.state)), new Set(["CLOSE"]));
+  passed("connections that end by a reset are closed in conntrack");
+}
+
+const { host, container } = server;
+host.run(["nft", `delete table inet uncached${ports.reset}`]);
+await cluster.cni(host).del(container.attachment);
+await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+assert.deepEqual(difference(cluster.before.get(host) ?? [], host.snapshot()), []);
+passed("a purge leaves the host as it was");
+await cluster.dispose();

@@ -5,6 +5,8 @@ import { filesWithoutPrograms } from "./lab/programs.ts";
 
 /** Its three labs fill both cores, and it judges a promise in seconds. */
 const statusFaults = "test/long/status-faults.test.ts";
+/** These run a second time, with `--fast-path` on every node: their flows last long enough to be cached. */
+const withFastPath = ["test/long/flows.test.ts", "test/e2e/service-addresses.test.ts"];
 const exclude = [statusFaults, ...filesWithoutPrograms(files.programs).keys()];
 
 export default defineConfig({
@@ -13,6 +15,14 @@ export default defineConfig({
     projects: [
       { test: { name: "alone", include: [statusFaults], sequence: { groupOrder: 1 } } },
       { test: { name: "long", include: files.long, exclude, sequence: { groupOrder: 2 } } },
+      {
+        test: {
+          name: "fast path",
+          include: withFastPath,
+          env: { HEDDLE_FAST_PATH: "true" },
+          sequence: { groupOrder: 2 },
+        },
+      },
     ],
     env: { HEDDLE_TEST_SUITE: "long" },
     // Many of these tests depend on real leases, elections and deadlines, so each worker has a core.

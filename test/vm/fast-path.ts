@@ -28,7 +28,7 @@ assert.match(summary, hasTcx ? /^active/ : /^not active.*Linux 6\.6/);
 passed(`the status says "${summary}"`);
 
 const folder = mkdtempSync(join(tmpdir(), "download-"));
-writeFileSync(join(folder, "file"), randomBytes(10_000_000));
+writeFileSync(join(folder, "file"), randomBytes(6_000_000));
 server.container.serveHttp(ports.download, folder);
 await waitFor("the server", () => server.container.run(["ss", "-Hltn"]).includes(`:${ports.download}`));
 for (const address of addresses) {

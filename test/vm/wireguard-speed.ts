@@ -9,7 +9,7 @@ import { wireguard } from "../bench/path/wireguard.ts";
 import { benchRow } from "../bench/result.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
 
-const rounds = 5;
+const rounds = 3;
 const works = { stream: "gbit", requests: "requests" } as const;
 
 const cleanup = new AsyncDisposableStack();

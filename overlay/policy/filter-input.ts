@@ -40,6 +40,6 @@ export interface FilterInput {
   readonly remoteMembers: (group: string) => readonly Ip[];
   /** The same for a port group. Default: none. */
   readonly remotePorts?: (group: string) => readonly PortMember[];
-  /** The addresses that a source has learned. It is read when the source's rules by name change, and at a repair. */
+  /** Returns the addresses that a source has learned by now. It is also called between passes. */
   readonly learned?: (source: Ip) => Iterable<LearnedAddress>;
 }

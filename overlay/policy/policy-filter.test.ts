@@ -4,13 +4,10 @@
  */
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { type Family, parseCidr, parseIp } from "../../base/addr/index.ts";
+import { type Family, familyOf, type Ip, parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { type Kernel, openKernel } from "../../kernel/index.ts";
 import {
-  decide,
-  GroupIndex,
-  type Labels,
   labelSelector,
   type NetworkPolicy,
   type Pod,
@@ -18,66 +15,23 @@ import {
   peerGroupsOf,
 } from "../../policy/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
-import { randomPolicies, writtenPolicy } from "../../test/fakes/random-policies.ts";
-import { FilterRig, ipOf, probedPorts, type RigMember } from "../../test/lab/filter-rig.ts";
+import { randomNamePolicies, randomPolicies, writtenPolicy } from "../../test/fakes/random-policies.ts";
+import {
+  countAudits,
+  expected,
+  expectedAudits,
+  inputOf,
+  type Member,
+  members,
+  outside,
+  pod,
+} from "../../test/lab/filter-members.ts";
+import { FilterRig } from "../../test/lab/filter-rig.ts";
 import { requireSandbox } from "../../test/world.ts";
 import type { FilterInput } from "./filter-input.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
 requireSandbox();
-
-interface Member extends RigMember {
-  readonly network?: string;
-  readonly labels?: Labels;
-  readonly pod?: Pod | "unknown";
-}
-
-const ips = (...texts: string[]) => texts.map((text) => parseIp(text));
-
-/** `ports` are the numbers of its UDP ports `api` and `admin`. */
-function pod(number: number, scope: string, labels: Labels, ...ports: number[]): Member {
-  const [cluster = "", namespace = ""] = scope.split(":");
-  const namedPorts = ports.map((port, i) => ({
-    name: i === 0 ? "api" : "admin",
-    protocol: "udp" as const,
-    port,
-  }));
-  const name = `p${number}`;
-  return {
-    name,
-    ips: ips(`10.3.0.${number}`, `fd03::${number}`),
-    network: "pods",
-    labels: {},
-    pod: {
-      cluster,
-      namespace,
-      name,
-      labels,
-      namespaceLabels: { stage: namespace === "a" ? "prod" : "dev" },
-      namedPorts,
-    },
-  };
-}
-
-const networks = [
-  { name: "a", pools: [parseCidr("10.1.0.0/24"), parseCidr("fd01::/64")] },
-  { name: "b", pools: [parseCidr("10.2.0.0/24")] },
-  { name: "pods", pools: [parseCidr("10.3.0.0/24"), parseCidr("fd03::/64")] },
-];
-const outside: Member = { name: "outside", ips: ips("192.0.2.9", "2001:db8::9"), isRemote: true };
-const members: readonly Member[] = [
-  { name: "a1", ips: ips("10.1.0.1", "fd01::1"), network: "a", labels: { app: "web", tier: "front" } },
-  { name: "a2", ips: ips("10.1.0.2", "fd01::2"), network: "a", labels: { app: "db" } },
-  { name: "a3", ips: ips("10.1.0.130"), network: "a", labels: {} },
-  { name: "b1", ips: ips("10.2.0.1"), network: "b", labels: { app: "web" } },
-  { name: "b2", ips: ips("10.2.0.2"), network: "b", labels: { app: "db", tier: "front" } },
-  pod(1, "k:a", { app: "web" }, 80, 81),
-  pod(2, "k:a", { app: "db", tier: "front" }, 81),
-  pod(3, "k:b", { app: "web" }, 81, 80),
-  { ...pod(4, "k:a", { app: "db" }, 80), isRemote: true },
-  { ...pod(5, "other:a", { app: "web", tier: "front" }, 81, 80), isRemote: true },
-  outside,
-];
 
 let main: Kernel;
 let kernel: Kernel;
@@ -96,47 +50,6 @@ afterAll(() => {
   kernel.close();
   main.close();
 });
-
-/** This node decides only for its own endpoints. */
-function expected(policies: readonly NetworkPolicy[], family: Family = 4, all = members): string[] {
-  const ends = all.flatMap((member) => {
-    const ip = ipOf(member, family);
-    return ip ? [{ ...member, ip }] : [];
-  });
-  const arriving = ends.flatMap((from) =>
-    ends.flatMap((to) =>
-      probedPorts.flatMap((port) => {
-        const refuses = (end: Member, direction: "egress" | "ingress") =>
-          !end.isRemote &&
-          decide(policies, { from, to, protocol: "udp", port }, direction).kind === "refused";
-        const isLost = from === to || refuses(from, "egress") || refuses(to, "ingress");
-        return isLost ? [] : [`${from.name} ${to.name}:${port}`];
-      }),
-    ),
-  );
-  return arriving.toSorted();
-}
-
-/** Members of other nodes are known only by the groups that those nodes would publish. */
-function inputOf(policies: readonly NetworkPolicy[], all = members): FilterInput {
-  const index = GroupIndex.of(policies);
-  const remote = all.filter(({ isRemote }) => isRemote);
-  return {
-    policies,
-    networks,
-    endpoints: all.flatMap(({ isRemote, network = "", labels, ...rest }) =>
-      isRemote ? [] : [{ ...rest, network, labels }],
-    ),
-    remoteMembers: (id) =>
-      remote.flatMap((member) => (index.groupsOf(member).includes(id) ? member.ips : [])),
-    remotePorts: (id) =>
-      remote.flatMap((member) =>
-        index
-          .portsOf(member)
-          .flatMap(({ group, port }) => (group === id ? member.ips.map((ip) => ({ ip, port })) : [])),
-      ),
-  };
-}
 
 test("a policy without rules closes the containers of its network until it is removed", async () => {
   let input = inputOf([closed]);
@@ -161,35 +74,84 @@ const podChange = fc.record({
   ),
 });
 
-test("packets arrive exactly where the reference implementation allows them, whatever the policies and pods were before", async () => {
-  let input = inputOf([]);
-  const filter = new PolicyFilter({ kernel, clock: systemClock, input: () => input });
-  expect(rig.probe()).toEqual(expected([]));
-  await fc.assert(
-    fc.asyncProperty(
-      randomPolicies,
-      fc.constantFrom<Family>(4, 6),
-      podChange,
-      async (policies, family, change) => {
-        const changed = members.map((each) =>
-          typeof each.pod === "object" && each.name === change.name
-            ? { ...each, pod: change.to === "unknown" ? change.to : { ...each.pod, ...change.to } }
-            : each,
-        );
-        input = inputOf(policies);
-        await filter.update();
-        input = inputOf(policies, changed);
-        await filter.update();
-        expect(rig.probe(family)).toEqual(expected(policies, family, changed));
-      },
-    ),
-    { numRuns: 150 },
-  );
-  input = inputOf([]);
-  await filter.update();
-  expect(rig.inNode("nft list tables")).toBe("");
-  await filter.stop();
-}, 120_000);
+const lookups = fc.array(
+  fc.record({
+    client: fc.constantFrom("a1", "a2", "b1", "p1", "p2"),
+    server: fc.constantFrom(outside, ...members.slice(-3)),
+    name: fc.constantFrom("example.org", "api.example.org", "v1.api.example.org", "example.net"),
+  }),
+  { maxLength: 12, size: "max" },
+);
+
+type Lookups = typeof lookups extends fc.Arbitrary<infer T> ? T : never;
+
+function having(made: Lookups): readonly Member[] {
+  const expiresAtMs = Date.now() + 600_000;
+  return members.map((member) => ({
+    ...member,
+    learned: made
+      .filter(({ client }) => client === member.name)
+      .flatMap(({ server, name }) =>
+        member.ips.flatMap((source) =>
+          server.ips
+            .filter((ip) => familyOf(ip) === familyOf(source))
+            .map((destination) => ({ source, destination, name, expiresAtMs })),
+        ),
+      ),
+  }));
+}
+
+test.each([
+  ["any policies", randomPolicies, 150],
+  ["policies by name", randomNamePolicies, 50],
+])(
+  "under %s, packets arrive and are audited as in the reference implementation, whatever came before",
+  async (_, arbitrary, numRuns) => {
+    let policies: readonly NetworkPolicy[] = [];
+    let all = members;
+    const learned = (ip: Ip) =>
+      all.flatMap((each) => each.learned ?? []).filter(({ source }) => source === ip);
+    const filter = new PolicyFilter({
+      kernel,
+      clock: systemClock,
+      input: () => ({ ...inputOf(policies, all), learned }),
+    });
+    expect(rig.probe()).toEqual(expected([]));
+    const families = fc.constantFrom<Family>(4, 6);
+    await fc.assert(
+      fc.asyncProperty(
+        arbitrary,
+        families,
+        podChange,
+        lookups,
+        lookups,
+        async (next, family, change, early, late) => {
+          [policies, all] = [next, having(early)];
+          await Promise.all([filter.update(), filter.forget(members.flatMap(({ ips }) => ips))]);
+          const [evicted, ...kept] = early;
+          all = having([...kept, ...late]).map((each) =>
+            typeof each.pod === "object" && each.name === change.name
+              ? { ...each, pod: change.to === "unknown" ? change.to : { ...each.pod, ...change.to } }
+              : each,
+          );
+          await Promise.all([
+            filter.learn(having(late).flatMap((each) => each.learned ?? [])),
+            filter.forget(members.find(({ name }) => name === evicted?.client)?.ips ?? []),
+            filter.update(),
+          ]);
+          const probe = () => expect(rig.probe(family)).toEqual(expected(policies, family, all));
+          expect(countAudits(kernel, filter, probe)).toEqual(expectedAudits(policies, family, all));
+        },
+      ),
+      { numRuns },
+    );
+    [policies, all] = [[], members];
+    await filter.update();
+    expect(rig.inNode("nft list tables")).toBe("");
+    await filter.stop();
+  },
+  120_000,
+);
 
 const closed: NetworkPolicy = { name: "closed", network: "a", endpoints: [], ingress: [], egress: [] };
 const onlyDb: NetworkPolicy = {

@@ -47,13 +47,24 @@ const port = fc.constantFrom<object>(
   { protocol: "SCTP", port: 80, endPort: 81 },
   { protocol: "SCTP", port: "admin" },
 );
+const names = fc.record({
+  domainNames: fc.subarray(["example.org", "*.example.org", "API.example.org.", "example.net"], {
+    minLength: 1,
+  }),
+});
+const peerOf = { from: peer, to: fc.oneof(peer, peer, names) };
 const rules = (peers: "from" | "to") =>
   fc.array(
-    fc.record({ [peers]: fc.array(peer, { maxLength: 3 }), ports: fc.array(port, { maxLength: 3 }) }),
+    fc.record({
+      [peers]: fc.array(peerOf[peers], { maxLength: 3 }),
+      ports: fc.array(port, { maxLength: 3 }),
+    }),
     { maxLength: 2 },
   );
+const mode = fc.constantFrom("enforce", "enforce", "audit");
 const policy = fc.record({
   namespace: fc.constantFrom("a", "b", "pods", "k:a", "k:a", "k:b", "other:a"),
+  mode,
   spec: fc.record({
     podSelector,
     policyTypes: fc.subarray(["Ingress", "Egress"]),
@@ -62,11 +73,38 @@ const policy = fc.record({
   }),
 });
 
-export function writtenPolicy(namespace: string, name: string, spec: object): NetworkPolicy {
+export function writtenPolicy(
+  namespace: string,
+  name: string,
+  spec: object,
+  annotations: object = {},
+): NetworkPolicy {
   const type = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" };
-  return policyOf(policyShape.parse({ ...type, metadata: { name, namespace }, spec }));
+  return policyOf(policyShape.parse({ ...type, metadata: { name, namespace, annotations }, spec }));
 }
 
-export const randomPolicies: fc.Arbitrary<readonly NetworkPolicy[]> = fc
-  .array(policy, { maxLength: 6 })
-  .map((parts) => parts.map(({ namespace, spec }, i) => writtenPolicy(namespace, `p${i}`, spec)));
+type Parts = readonly { readonly namespace: string; readonly mode: string; readonly spec: object }[];
+
+function numbered(parts: Parts): readonly NetworkPolicy[] {
+  return parts.map(({ namespace, mode, spec }, i) =>
+    writtenPolicy(namespace, `p${i}`, spec, { "heddle.io/mode": mode }),
+  );
+}
+
+export const randomPolicies = fc.array(policy, { maxLength: 6 }).map(numbered);
+
+const ruleByName = fc.record({
+  to: fc.array(names, { minLength: 1, maxLength: 2 }),
+  ports: fc.array(port, { maxLength: 1 }),
+});
+const policyByName = fc.record({
+  namespace: fc.constantFrom("a", "pods", "k:a"),
+  mode,
+  spec: fc.record({
+    policyTypes: fc.constant(["Egress"]),
+    egress: fc.array(ruleByName, { minLength: 1, maxLength: 2 }),
+  }),
+});
+
+/** Few of the policies above have a rule by name that decides about a packet. */
+export const randomNamePolicies = fc.array(policyByName, { minLength: 1, maxLength: 4 }).map(numbered);

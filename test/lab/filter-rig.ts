@@ -21,11 +21,14 @@ export interface RigMember {
   readonly ips: readonly Ip[];
   /** Its link is not that of a container of this node. */
   readonly isRemote?: boolean;
+  /** The name of its link, which makes it a port of the node's bridge. Only for IPv4. */
+  readonly port?: string;
 }
 
 export const probedPorts = [80, 81];
 
 const node = "filter-node";
+const bridge = "br0";
 const wildcards = { 4: parseIp("0.0.0.0"), 6: parseIp("::") } as const;
 const datagramsWithoutBlocking = 2 | 0x800;
 const rawWithoutBlocking = 3 | 0x800;
@@ -44,16 +47,18 @@ export class FilterRig {
     this.inNode("sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
     sh(`ip -n ${node} link set lo up; ip -n ${node} address add 192.0.2.1/32 dev lo`);
     sh(`ip -n ${node} address add 2001:db8::1/128 dev lo nodad`);
-    for (const { name, ips, isRemote } of members) {
-      const link = `${isRemote ? "up" : "hd"}${name}`;
+    if (members.some(({ port }) => port)) sh(`ip -n ${node} link add ${bridge} up type bridge`);
+    for (const { name, ips, isRemote, port: bridgePort } of members) {
+      const link = bridgePort ?? `${isRemote ? "up" : "hd"}${name}`;
       // Without ARP both ends need the same address.
+      const withoutArp = "address 02:00:00:00:00:01 arp off";
       sh(`ip netns add ${name}; ip link add ${link} netns ${node} type veth peer name eth0 netns ${name}
-        ip -n ${node} link set ${link} address 02:00:00:00:00:01 arp off up
-        ip -n ${name} link set eth0 address 02:00:00:00:00:01 arp off up`);
+        ip -n ${node} link set ${link} ${bridgePort ? `master ${bridge}` : withoutArp} up
+        ip -n ${name} link set eth0 ${bridgePort ? "" : withoutArp} up`);
       for (const ip of ips) {
         const family = familyOf(ip);
         sh(`ip -n ${name} address add ${ip} dev eth0; ip -${family} -n ${name} route add default dev eth0
-          ip -n ${node} route add ${ip} dev ${link}`);
+          ip -n ${node} route add ${ip} dev ${bridgePort ? bridge : link}`);
         for (const port of probedPorts) this.#listeners.push({ ip, port, socket: open(name, ip, port) });
       }
     }

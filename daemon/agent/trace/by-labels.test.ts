@@ -2,6 +2,8 @@ import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { type NetworkPolicy, peerGroupsOf } from "../../../policy/index.ts";
 import { byLabels, type LabelPolicies } from "./by-labels.ts";
+import { warning } from "./hop.ts";
+import { policy as policyHop } from "./hops/ends.ts";
 import type { PolicyParty } from "./policy.ts";
 
 const web = parseIp("10.1.1.2");
@@ -61,4 +63,45 @@ describe("byLabels()", () => {
     expect(judge({ ...question, from: node })).toBeUndefined();
     expect(judge({ ...question, side: "sender" })).toBeUndefined();
   });
+});
+
+describe("byLabels() in audit mode", () => {
+  const question = { side: "receiver", from: party(other, "n1"), to: party(db, "n2"), port: 5432 } as const;
+  const audited: LabelPolicies = { ...facts, policies: [{ ...policy, isAudit: true }] };
+
+  test("warns of a refusal, which does not break the connection", () => {
+    const decision = byLabels(() => audited)(question);
+    const hop = policyHop.judge({
+      side: "receiver",
+      own: { kind: "container", address: db },
+      outdated: undefined,
+      policies: decision ? [decision] : [],
+      firewalls: [],
+    });
+    expect(hop).toEqual(
+      warning(expect.stringMatching(/^in audit mode, no ingress rule allows/), expect.any(String)),
+    );
+  });
+
+  test("says nothing about a container whose labels are not known", () => {
+    const endpoints = [{ network: "shop", ips: [db], labels: undefined }];
+    expect(byLabels(() => ({ ...audited, endpoints }))(question)).toBeUndefined();
+  });
+});
+
+test("byLabels() tells a name that was not looked up from one that no rule allows", () => {
+  const egress = [{ peers: [{ kind: "names", patterns: ["*.example.org"] } as const], ports: [] }];
+  const to: PolicyParty = { kind: "outside", ip: parseIp("192.0.2.9") };
+  const ruleFor = (name: string, ...learned: string[]) =>
+    byLabels(() => ({ ...facts, policies: [{ ...policy, egress }], namesOf: () => learned }))({
+      side: "sender",
+      from: party(db, "n2"),
+      to,
+      name,
+    })?.rule;
+  expect(ruleFor("api.example.org", "api.example.org")).toBe(
+    "egress rule 1 of policy shop/database allows it",
+  );
+  expect(ruleFor("API.example.org.")).toContain("has not got 192.0.2.9 from this node's DNS");
+  expect(ruleFor("example.net")).toContain("no egress rule allows 192.0.2.9");
 });

@@ -18,7 +18,10 @@ function setUp() {
     const duty = copyWatchedPolicies(watch, { cluster, store, clock, log });
     const list = (...names: readonly string[]) => {
       items.clear();
-      for (const name of names) items.set(name, { metadata: { namespace: "shop", name }, spec: {} });
+      for (const name of names) {
+        const annotations = name === "misspelt" ? { "heddle.io/mode": "audti" } : {};
+        items.set(name, { metadata: { namespace: "shop", name, annotations }, spec: {} });
+      }
       listeners.notify([]);
     };
     return { duty, list };
@@ -85,4 +88,18 @@ test("a store that has lost the policies gets them again, until the duty ends", 
   await duty.close();
   await lose();
   expect(await storedAfter(dutyEveryMs)).toEqual([]);
+});
+
+test("the status names a misspelt annotation until it is corrected", async () => {
+  const { start, storedAfter } = setUp();
+  const { duty, list } = start("prod");
+  list("a", "misspelt");
+  await storedAfter(0);
+  await storedAfter(0);
+  expect(duty.problems()).toEqual([
+    expect.stringContaining('shop/misspelt, heddle.io/mode: expected "audit"'),
+  ]);
+  list("a");
+  await storedAfter(0);
+  expect(duty.problems()).toEqual([]);
 });

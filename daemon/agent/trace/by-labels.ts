@@ -48,27 +48,27 @@ export function byLabels(read: () => LabelPolicies): PolicyJudge {
       };
     const protocol = port === undefined ? "other" : "tcp";
     const connection = { from: endOf(from), to: endOf(to), protocol, port: port ?? 0 } as const;
-    const enforced = decisions.decide(connection, direction);
-    const by = enforced.kind === "open" && endpoint.labels ? decideAudit : decide;
+    const isAudit = decisions.decide(connection, direction).kind === "open" && endpoint.labels !== undefined;
+    const by = isAudit ? decideAudit : decide;
+    const inMode = ({ rule, ...rest }: PolicyDecision): PolicyDecision =>
+      isAudit ? { rule: `in audit mode, ${rule}`, ...rest, isAudit } : { rule, ...rest };
     const decision = decisions.decide(connection, direction, by);
-    const doubt = problem !== undefined && { problem };
+    const doubt = problem === undefined ? undefined : { problem };
     if (decision.kind === "open")
-      return doubt ? { rule: `no policy restricts ${direction} of ${own.ip}`, ...doubt } : undefined;
-    const named = name && { ...connection, to: { ...connection.to, names: [domainPattern(name)] } };
-    const afterLookup = named && decisions.decide(named, direction, by);
-    let found: PolicyDecision;
-    if (decision.kind === "allowed") found = { rule: `${ruleOf(direction, decision)} allows it`, ...doubt };
-    else if (afterLookup && afterLookup.kind === "allowed")
-      found = {
+      return doubt && { rule: `no policy restricts ${direction} of ${own.ip}`, ...doubt };
+    if (decision.kind === "allowed")
+      return inMode({ rule: `${ruleOf(direction, decision)} allows it`, ...doubt });
+    const names = name !== undefined && to.kind === "outside" ? [domainPattern(name)] : [];
+    const afterLookup = decisions.decide({ ...connection, to: { ...connection.to, names } }, direction, by);
+    if (afterLookup.kind === "allowed")
+      return inMode({
         rule: `${ruleOf(direction, afterLookup)} allows ${name}, but ${own.ip} has not got ${other.ip} from this node's DNS`,
         fix: `look the name up in the container, with ${gateway4} as its resolver`,
-      };
-    else
-      found = {
-        rule: `no ${direction} rule allows ${other.ip}; ${pod ? `pod ${pod.namespace}/${pod.name}` : own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
-        fix: howToAdmit(other, decision.policies, direction),
-      };
-    return by === decide ? found : { ...found, rule: `in audit mode, ${found.rule}`, isAudit: true };
+      });
+    return inMode({
+      rule: `no ${direction} rule allows ${other.ip}; ${pod ? `pod ${pod.namespace}/${pod.name}` : own.ip} is selected by ${decision.policies.map(nameOf).join(", ")}`,
+      fix: howToAdmit(other, decision.policies, direction),
+    });
   };
 }
 

@@ -2,7 +2,7 @@
 import type { DebianRoot } from "../lab/debian-root.ts";
 
 /** The packages that pages install. They wait in apt's cache, because the machines are offline. */
-const cached = "nftables bind9-dnsutils busybox etcd-client etcd-server haproxy jq openssl";
+const cached = "nftables bind9-dnsutils busybox docker-compose etcd-client etcd-server haproxy jq openssl";
 
 /** Removes all other packages from apt's lists, which saves seconds in each call of apt. */
 const shortenLists = String.raw`
@@ -15,7 +15,7 @@ rm /var/cache/apt/*.bin`;
 
 /** A server installation with Docker and sshd, whose units are disabled. */
 export const manualDebian: DebianRoot = {
-  path: "/var/cache/heddle-test/debian-bookworm-manual-1",
+  path: "/var/cache/heddle-test/debian-bookworm-manual-2",
   packages: ["curl", "dbus", "docker.io", "iproute2", "openssh-server"],
   lastStep: `
     apt-get install -y --download-only ${cached}

@@ -67,6 +67,8 @@ export {
   flowFilterShape,
   flowShape,
   flowsShownMax,
+  type LabelledContainer,
+  labelledContainerShape,
   type RefusalCount,
   refusalCountShape,
 } from "./heddle/flows.ts";

@@ -27,6 +27,10 @@ const endShape = z
       "A service that is registered at the address; for a destination, that of the port.",
     ),
     services: z.array(z.string()).exactOptional().describe("All services, if there are several."),
+    names: z
+      .array(z.string())
+      .exactOptional()
+      .describe("Outside DNS names by which the client found this destination, the newest first."),
   })
   .register(models, { id: "FlowEnd" });
 
@@ -51,9 +55,14 @@ export const flowShape = z
         "`NETWORK/NAME` of the policies that allow the flow, or that select an end and do not allow it.",
       ),
     rule: name.describe(
-      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `unencrypted`, `unlabelled`, `unchecked` or `source:ROW`.",
+      "Cause of a refusal: `ingress`, `egress`, `isolated`, `internal`, `unencrypted`, `unlabelled`, `unchecked`, `dns` or `source:ROW`.",
     ),
-    reason: name.describe("The cause in words."),
+    reason: name.describe("The cause in words. For an allowed flow: why a new one would not be allowed."),
+    audit: z
+      .object({ policies: z.array(z.string()), rules: z.array(z.string()), reason: z.string() })
+      .exactOptional()
+      .describe("The flow was allowed, and these policies in audit mode would refuse it."),
+    query: name.describe("The name in a DNS query that a policy refused, or would refuse."),
     count: z.int().describe("Connections that differ only in the client's port. Floods are sampled."),
     open: z.int().exactOptional().describe("How many of them are open; absent for none, and with a cursor."),
   })
@@ -65,6 +74,24 @@ export const refusalCountShape = z.object({
   packets: z.number(),
 });
 
+const labels = z.record(z.string(), z.string());
+
+export const labelledContainerShape = z
+  .object({
+    node: z.string(),
+    network: z.string(),
+    name: z.string(),
+    addresses: z.array(address),
+    labels: labels.describe("Only those that stay when it is recreated, and those of `labelKeys`."),
+    identity: z.array(z.string()).describe("The keys of the labels that name its workload."),
+    pod: z
+      .object({ cluster: z.string(), namespace: z.string() })
+      .exactOptional()
+      .describe("For a pod, whose `labels` are those in Kubernetes."),
+    hasEnded: z.literal(true).exactOptional(),
+  })
+  .register(models, { id: "LabelledContainer" });
+
 const nodeNote = z.object({ node: z.string(), reason: z.string() });
 
 const flowsShape = z
@@ -74,6 +101,14 @@ const flowsShape = z
     refusals: z
       .array(refusalCountShape)
       .describe("Exact counts of the observed nodes; filters do not apply."),
+    audits: z
+      .array(refusalCountShape)
+      .exactOptional()
+      .describe("The same for packets that policies in audit mode would refuse; absent for none."),
+    containers: z
+      .array(labelledContainerShape)
+      .exactOptional()
+      .describe("With `labels`: the running and the recently ended containers; filters do not apply."),
     unobserved: z.array(nodeNote).describe("Nodes whose flows are missing."),
     incomplete: z.array(nodeNote).describe("Nodes that report only a part of their flows."),
     unaskedNodes: z
@@ -85,8 +120,9 @@ const flowsShape = z
 
 export const flowFilterShape = z.object({
   verdict: z.enum(["allowed", "refused"]).exactOptional(),
+  audit: z.boolean().exactOptional(),
   from: filterText.describe("Container, service, node, address or address block of the client."),
-  to: filterText.describe("The same for the destination, or for what the client dialled."),
+  to: filterText.describe("The same for the destination, or for what the client dialled or looked up."),
   node: filterText.describe("Node of either end."),
   network: filterText.describe("Network of either end."),
   policy: filterText.describe("`NETWORK/NAME` or `NAME`."),
@@ -100,6 +136,12 @@ const flowsQuery = z.strictObject({
     .exactOptional()
     .describe("Port of the destination, or the one that the client dialled."),
   dropped: flag.describe("The same as `verdict=refused`."),
+  audit: flag.describe("Only flows that a policy in audit mode would refuse."),
+  halves: flag.describe(
+    "Also list the client's half of a connection to a published port of another node, as its policies see it.",
+  ),
+  labels: flag.describe("Also list `containers`. Those of a node need `node:read`."),
+  labelKeys: filterText.describe("With `labels`: keys of further labels, separated by commas."),
   limit: wholeNumber
     .pipe(z.number().max(flowsShownMax))
     .exactOptional()
@@ -119,6 +161,7 @@ const flowsQuery = z.strictObject({
 export type FlowEnd = z.infer<typeof endShape>;
 export type Flow = z.infer<typeof flowShape>;
 export type Flows = z.infer<typeof flowsShape>;
+export type LabelledContainer = z.infer<typeof labelledContainerShape>;
 export type FlowFilter = z.infer<typeof flowFilterShape>;
 export type RefusalCount = z.infer<typeof refusalCountShape>;
 
@@ -128,6 +171,8 @@ export interface FlowsRequest {
   /** `start`, or the cursor of the previous response. */
   readonly follow?: string | undefined;
   readonly mayReadService: (name: string) => boolean;
+  readonly withHalves?: boolean;
+  readonly labels?: { readonly keys: readonly string[]; readonly mayRead: (node: string) => boolean };
 }
 
 interface FlowSource {
@@ -143,15 +188,23 @@ export function flowsOperation(local: FlowSource | undefined): Operation {
     summary: "Lists allowed and refused connections of all nodes. Names of services need `service:read`.",
     query: flowsQuery,
     answers: { 200: { description: "The flows, and the nodes that were not observed.", schema: flowsShape } },
-    handle: async (call, { query: { dropped, limit = flowsShownDefault, follow, cursor, ...filter } }) => {
+    handle: async (call, { query: { limit = flowsShownDefault, follow, cursor, ...query } }) => {
+      const { dropped, audit, halves, labels: withLabels, labelKeys, ...filter } = query;
       if (!local?.flows)
         throw new FabricError("API_NO_AGENT", "list flows: this process knows no nodes; use an agent");
       const rights = call.rights();
       const request: FlowsRequest = {
-        filter: { ...filter, ...(dropped && { verdict: "refused" }) },
+        filter: { ...filter, ...(dropped && { verdict: "refused" }), ...(audit && { audit }) },
         limit,
         follow: cursor ?? (follow ? "start" : undefined),
         mayReadService: (service) => rights.allows("service", service, "read"),
+        ...(halves && { withHalves: true }),
+        ...(withLabels && {
+          labels: {
+            keys: labelKeys?.split(",") ?? [],
+            mayRead: (node) => rights.allows("node", node, "read"),
+          },
+        }),
       };
       return json(call, await local.flows(request));
     },

@@ -14,11 +14,12 @@ const filters = ["from", "to", "port", "node", "network", "policy"] as const;
 export interface FlowsOptions extends RemoteOptions, Partial<Record<(typeof filters)[number], string>> {
   readonly dropped?: boolean;
   readonly allowed?: boolean;
+  readonly audit?: boolean;
   readonly follow?: boolean;
   readonly limit: string;
 }
 
-const followIntervalMs = 1000;
+export const followIntervalMs = 1000;
 /** Nodes that one note names. */
 const namedNodesMax = 5;
 
@@ -34,7 +35,8 @@ export async function flows(options: FlowsOptions): Promise<void> {
   // A mistyped name also matches nothing.
   const matching =
     given.length > 0 ? printable(` match ${given.join(" ")}; check the spelling, or omit a filter`) : "";
-  const nothing = `no ${filter["verdict"] ? `${filter["verdict"]} ` : ""}flows${matching}`;
+  const kind = options.audit ? "audited" : filter["verdict"];
+  const nothing = `no ${kind ? `${kind} ` : ""}flows${matching}`;
   print(options, recent, () => new FlowLines().of(recent.flows).join("\n") || nothing);
   if (!options.json) for (const note of notesOf(recent)) warn(note);
 }
@@ -85,6 +87,7 @@ function filterOf(options: FlowsOptions): Record<string, string> {
     ...(options.port !== undefined && { port: String(wholeNumber("--port", options.port, 0, 65_535)) }),
     ...(options.dropped && { verdict: "refused" }),
     ...(options.allowed && { verdict: "allowed" }),
+    ...(options.audit && { audit: "true" }),
   };
 }
 
@@ -120,27 +123,34 @@ function cellsOf({
   port,
   policies = [],
   reason,
+  audit,
+  query,
   ...flow
 }: Flow): string[] {
   const both = (...names: readonly (string | undefined)[]) =>
     [...new Set(names)].filter(Boolean).join(" → ") || "-";
   const dialled = via && `${via.address.includes(":") ? `[${via.address}]` : via.address}:${via.port}`;
   const viaService = via?.service === undefined || via.service === to.service ? "" : `${via.service} `;
+  const reached = dialled ? `${endText(to)} via ${viaService}${dialled}` : endText(to);
+  const service = port === undefined ? protocol : `${port}/${protocol}`;
+  const decision = audit
+    ? [`${audit.policies.join(", ")} would refuse`, audit.reason]
+    : [policies.join(", "), reason];
   return [
     new Date(atMs).toTimeString().slice(0, 8),
-    verdict,
+    audit ? "audit" : verdict,
     endText(from),
-    dialled ? `${endText(to)} via ${viaService}${dialled}` : endText(to),
-    port === undefined ? protocol : `${port}/${protocol}`,
+    query ?? reached,
+    query === undefined ? service : "DNS",
     both(from.network, to.network),
     both(from.node, to.node),
     flow.open ? `${formatNumber(flow.count)} (${formatNumber(flow.open)} open)` : formatNumber(flow.count),
-    [policies.join(", "), reason].filter(Boolean).join(": ") || "-",
+    decision.filter(Boolean).join(": ") || "-",
   ];
 }
 
-function endText({ kind, address, node, container, service }: FlowEnd): string {
-  const name = kind === "node" ? `node ${node}` : container;
+function endText({ kind, address, node, container, service, names: [lookedUp] = [] }: FlowEnd): string {
+  const name = kind === "node" ? `node ${node}` : (container ?? lookedUp);
   const names = [name, service === undefined || service === name ? undefined : `[${service}]`];
   return [...names, address].filter(Boolean).join(" ");
 }

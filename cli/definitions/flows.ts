@@ -9,17 +9,24 @@ export function defineFlows(program: Command): void {
       "flows",
       "list allowed and refused connections of all nodes",
       "heddle flows --dropped",
+      "heddle flows --audit --network shop",
       "heddle flows --follow --from web --to db --port 5432",
     ),
   )
     .option("--dropped", "only refused connections")
     .addOption(new Option("--allowed", "only allowed connections").conflicts("dropped"))
+    .addOption(
+      new Option("--audit", "only connections that a policy in audit mode would refuse").conflicts("dropped"),
+    )
     .option("-f, --follow", "keep printing new connections; with --json, one per line")
     .option(
       "--from <end>",
       "client: container, pod (NAMESPACE/NAME), service, node, address or address block",
     )
-    .option("--to <end>", "destination, or the service address that the client dialled")
+    .option(
+      "--to <end>",
+      "destination, the service address that the client dialled, or the name that it looked up",
+    )
     .option("--port <port>", "port of the destination, or the one that the client dialled")
     .option("--node <name>", "node of either end")
     .option("--network <name>", "network of either end")
@@ -28,8 +35,9 @@ export function defineFlows(program: Command): void {
     .addHelpText(
       "after",
       `
-Connections that differ only in the client's port are one line. Refused ones are kept for an hour. Allowed ones are
-listed while they are open, and for up to two minutes afterwards. Standard error names the nodes that were not observed.
+Connections that differ only in the client's port are one line. Refused ones are kept for an hour, and so are those
+with the verdict "audit": they passed, and a policy in audit mode would refuse them. Allowed ones are listed while they
+are open, and for up to two minutes afterwards. Standard error names the nodes that were not observed.
 
 Exit status: 0, also without flows; 4 if --node names no node.`,
     )

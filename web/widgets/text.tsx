@@ -8,7 +8,7 @@ export type Tone = "good" | "warn" | "bad" | "idle";
 
 const tones: Readonly<Record<Tone, readonly string[]>> = {
   good: ["ok", "passing", "passed", "alive", "connected", "allowed", "present", "answering"],
-  warn: ["warning", "degraded", "starting", "stale", "expiring"],
+  warn: ["warning", "degraded", "starting", "stale", "expiring", "would refuse"],
   bad: [
     "critical",
     "failed",

@@ -1,11 +1,18 @@
-/** The names of this node's containers, also of those that have ended: a refused job is often gone before anybody looks. */
+/** The names and labels of this node's containers, also of those that have ended: a refused job is often gone before anybody looks. */
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
+import type { PolicyEndpoint } from "../../../overlay/index.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
 
 export interface Holder {
   readonly name: string | undefined;
   readonly sinceMs: number;
+}
+
+export interface EndedContainer extends Holder {
+  readonly ip: Ip;
+  readonly untilMs: number;
+  readonly endpoint: Omit<PolicyEndpoint, "ips"> | undefined;
 }
 
 /** The time of a tracked connection is exact to a second, and a question takes a moment. */
@@ -14,18 +21,23 @@ const toleranceMs = 2000;
 export class ContainerHistory {
   readonly #clock: Clock;
   readonly #holderOf: (ip: Ip) => Holder | undefined;
-  readonly #ended: (Holder & { readonly ip: Ip; readonly untilMs: number })[] = [];
+  readonly #ended: EndedContainer[] = [];
 
   constructor(clock: Clock, holderOf: (ip: Ip) => Holder | undefined) {
     this.#clock = clock;
     this.#holderOf = holderOf;
   }
 
+  /** One entry per address, the oldest first. */
+  get ended(): readonly EndedContainer[] {
+    return this.#ended;
+  }
+
   /** Must be called while the addresses are still leased. */
-  end(addresses: readonly Ip[]): void {
+  end(addresses: readonly Ip[], endpoint?: EndedContainer["endpoint"]): void {
     for (const ip of addresses) {
       const holder = this.#holderOf(ip);
-      if (holder) this.#ended.push({ ...holder, ip, untilMs: this.#clock.wallMs() });
+      if (holder) this.#ended.push({ ...holder, ip, endpoint, untilMs: this.#clock.wallMs() });
     }
     this.#ended.splice(0, this.#ended.length - flowLogLimits.endedContainersMax);
   }

@@ -1,15 +1,16 @@
 /**
  * The flows of this node (process/flows/questions.ts). Refused ones arrive as samples from the packet filter, and are
  * always kept. Allowed ones are read from conntrack: its table for a request, and its events for followers.
+ * Samples of what audit policies would refuse are kept apart, so that they never displace a refusal.
  *
- * Records hold addresses only. Names are added to an answer, because Docker names a container after its first packets.
+ * Records hold no names of containers. Those are added to an answer, because Docker names a container after its first packets.
  */
-import type { FlowFilter, RefusalCount } from "../../../api/index.ts";
+import type { FlowFilter } from "../../../api/index.ts";
 import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { Connection, LoggedPacket, TrackedConnection, Traffic } from "../../../kernel/index.ts";
-import { fixedRefusals, probePorts } from "../../../overlay/index.ts";
+import { fixedRefusals, gateway4, probePorts } from "../../../overlay/index.ts";
 import { fairShare } from "../../process/flows/fair-share.ts";
 import { flowMatcher } from "../../process/flows/flow-filter.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
@@ -21,13 +22,16 @@ import {
 } from "../../process/flows/questions.ts";
 import { readMessage } from "../connection/questions.ts";
 import type { FabricView } from "../dataplane/fabric-view.ts";
+import type { RefusedQuery } from "../egress-names/query-limit.ts";
 import { LocalDecisions } from "../policy/local-decisions.ts";
 import type { NodePolicies } from "../policy/node-policies.ts";
 import { AddressIndex } from "./address-index.ts";
+import { AuditLog } from "./audit-log.ts";
 import { FlowNamer, type NodeKnowledge } from "./flow-namer.ts";
 import { type FlowRecord, FlowTable, type Refusal, type Sieve } from "./flow-table.ts";
 import { FlowBatch, type Follower, Followers, isNewTo } from "./followers.ts";
-import { RefusalCounts } from "./refusal-counts.ts";
+import { labelledContainers } from "./labelled-containers.ts";
+import { type Counts, RefusalCounts } from "./refusal-counts.ts";
 
 export interface FlowLogOptions {
   readonly node: string;
@@ -37,6 +41,10 @@ export interface FlowLogOptions {
   readonly view: () => FabricView;
   /** Returns who has an address of this node. */
   readonly holderOf: (ip: Ip) => "container" | "node" | undefined;
+  /** Returns the addresses of the host's links. A program may send from any of them. */
+  readonly hostAddresses: () => Promise<readonly Ip[]>;
+  /** Returns the outside names for which a container was given an address, the newest first. */
+  readonly namesOf: (container: Ip, destination: Ip) => readonly string[];
   readonly knowledge: () => Pick<
     NodeKnowledge,
     "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published"
@@ -52,18 +60,25 @@ export class FlowLog {
   readonly #options: FlowLogOptions;
   readonly #fixedRefusals = fixedRefusals();
   readonly #refused = new FlowTable();
+  readonly #audits: AuditLog;
   /** Time of the last sample per refused connection, the oldest first. */
   readonly #attempts = new Map<string, number>();
   readonly #followers: Followers;
   readonly #counts: RefusalCounts;
   #countTimer: Timer | undefined;
   #index: AddressIndex | undefined;
+  /** As of the latest question for flows. */
+  #hostAddresses: readonly Ip[] = [];
 
   constructor(options: FlowLogOptions) {
     const { clock, traffic } = options;
     this.#options = options;
     this.#followers = new Followers({ clock, traffic, recordOf: (connection) => this.#allowed(connection) });
     this.#counts = new RefusalCounts(traffic, (mark) => this.#refusalOf(mark));
+    this.#audits = new AuditLog(clock, () => {
+      this.#readCounts();
+      return this.#counts.audited;
+    });
   }
 
   get followers(): number {
@@ -80,17 +95,28 @@ export class FlowLog {
     const share = refusal.rule.startsWith("source:")
       ? `${this.#options.node} link ${linkIndex}`
       : this.#shareOf(source);
-    const record = { connection, refusal, share, atMs: clock.wallMs(), count: isNew ? 1 : 0, open: 0 };
-    this.#refused.add(record);
-    if (isNew) this.#followers.refused(record);
+    this.#keep({ connection, refusal, share, names: this.#namesOf(connection), count: isNew ? 1 : 0 });
+    if (refusal.isAudit) this.#audits.sampled();
     this.#countTimer ??= clock.setTimer(flowLogLimits.countDelayMs, () => {
       this.#countTimer = undefined;
       this.#readCounts();
     });
   }
 
+  /** Queries have a share of their own, because a container can invent any number of names. */
+  refusedQuery({ container: source, name, policies, isAudit }: RefusedQuery): void {
+    const reason = policies.length > 0 ? "no egress rule has this name" : "the client's labels are not known";
+    this.#keep({
+      connection: { protocol: "udp", source, sourcePort: 0, destination: gateway4, destinationPort: 53 },
+      refusal: { rule: "dns", reason, policies, isAudit },
+      query: name,
+      share: `${this.#shareOf(source)} queries`,
+      count: 1,
+    });
+  }
+
   /** Each policy that restricts an endpoint here has a count from the start, so that its first increase shows. */
-  counts(): readonly RefusalCount[] {
+  counts(): Counts {
     const { policies } = this.#options;
     this.#readCounts();
     for (const refusal of policies.refusals.values())
@@ -100,23 +126,46 @@ export class FlowLog {
 
   /** @throws CONTROL_PROTOCOL, CONTROL_LIMIT */
   async answerFlows(json: string): Promise<string> {
-    const { filter, limit, follower: asking } = readMessage(flowsQuestion, json);
-    const wantsAllowed = filter.verdict !== "refused";
+    const { filter, limit, follower: asking, withAudits = false, labels } = readMessage(flowsQuestion, json);
+    const wantsAllowed = filter.verdict !== "refused" && !filter.audit;
+    const wantsAudits = filter.verdict !== "refused" && withAudits;
     const sieve: Sieve = (records) =>
       Object.keys(filter).length === 0 ? records : [...this.#matching(records, filter).keys()];
-    const follower = asking && this.#followers.advance(asking.id, asking.round, { wantsAllowed, sieve });
+    const follower =
+      asking && this.#followers.advance(asking.id, asking.round, { wantsAllowed, wantsAudits, sieve });
     const batch = follower?.answered ?? new FlowBatch(sieve);
     const isRecent = limit > 0 && (asking?.round ?? 0) === 0;
     this.#refused.forgetBefore(this.#options.clock.wallMs() - flowLogLimits.refusalKeepMs);
-    const refused = isRecent ? this.#refused.records() : [];
+    const sampled = isRecent
+      ? [...this.#refused.records(), ...(wantsAudits ? this.#audits.records() : [])]
+      : [];
+    const auditGaps = isRecent && filter.audit ? await this.#audits.gaps() : [];
+    if (limit > 0) this.#hostAddresses = await this.#options.hostAddresses();
     if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);
-    const flows = [...this.#matching([...refused, ...batch.table.records()], filter).values()];
-    const refusals = this.counts().filter(({ packets }) => packets > 0);
-    const gaps = [...batch.gaps, ...[this.#options.problem() ?? []].flat()];
+    const flows = [...this.#matching([...sampled, ...batch.table.records()], filter).values()];
+    const counts = this.counts();
+    const { node, policies, knowledge, clock, problem } = this.#options;
+    const labelled =
+      labels &&
+      labelledContainers(
+        {
+          node,
+          nowMs: clock.wallMs(),
+          endpoints: policies.facts().endpoints,
+          history: knowledge().containers,
+        },
+        labels,
+      );
+    const rest = {
+      refusals: counts.refusals.filter(({ packets }) => packets > 0),
+      audits: counts.audits.filter(({ packets }) => packets > 0),
+      ...(labelled && { containers: labelled.containers }),
+      gaps: [...batch.gaps, ...auditGaps, ...(labelled?.gaps ?? []), ...[problem() ?? []].flat()],
+    };
     for (let max = limit; ; max = Math.floor(max * 0.7)) {
       const shown = fairShare(flows, max);
       const omitted = flows.length - shown.length + batch.table.evicted;
-      const answer = JSON.stringify({ flows: shown, omitted, refusals, gaps } satisfies FlowsAnswer);
+      const answer = JSON.stringify({ flows: shown, omitted, ...rest } satisfies FlowsAnswer);
       if (max === 0 || Buffer.byteLength(answer) <= flowLogLimits.flowReportMaxBytes) return answer;
     }
   }
@@ -124,13 +173,24 @@ export class FlowLog {
   /** @throws CONTROL_PROTOCOL, KERNEL_REFUSED */
   answerEnds(json: string): string {
     const { ends } = readMessage(endsQuestion, json);
-    const namer = this.#namer();
+    const namer = this.#namer([]);
     return JSON.stringify(ends.map((end) => namer.endFacts(end)));
   }
 
   close(): void {
     this.#countTimer?.cancel();
+    this.#audits.close();
     this.#followers.close();
+  }
+
+  #keep(sample: Omit<FlowRecord, "atMs" | "open">): void {
+    const record = { ...sample, atMs: this.#options.clock.wallMs(), open: 0 };
+    (record.refusal?.isAudit ? this.#audits : this.#refused).add(record);
+    if (record.count > 0) this.#followers.refused(record);
+  }
+
+  #namesOf({ source, destination, dialled }: Connection): readonly string[] {
+    return this.#options.namesOf(source, dialled?.address ?? destination).slice(0, flowLogLimits.endNamesMax);
   }
 
   async #readConnections({ table, gaps }: FlowBatch, follower: Follower | undefined): Promise<void> {
@@ -170,6 +230,7 @@ export class FlowLog {
     const atMs = clock.wallMs() - idleMs;
     return {
       connection,
+      names: this.#namesOf(connection),
       share: this.#shareOf(source),
       atMs,
       count: 1,
@@ -182,7 +243,7 @@ export class FlowLog {
   #matching(records: readonly FlowRecord[], filter: FlowFilter): ReadonlyMap<FlowRecord, ReportedFlow> {
     const found = new Map<FlowRecord, ReportedFlow>();
     if (records.length === 0) return found;
-    const namer = this.#namer();
+    const namer = this.#namer(this.#hostAddresses);
     const matches = flowMatcher(filter);
     const mayBeDialled = namer.isDialled(filter.to, filter.port);
     for (const record of records) {
@@ -194,18 +255,23 @@ export class FlowLog {
         from,
         to: isRemote(flow.to),
         via: from && mayBeDialled,
-        policy: from && !record.refusal,
+        policy: from && flow.verdict === "allowed",
       };
       if (matches(flow, pending)) found.set(record, flow);
     }
     return found;
   }
 
-  #namer(): FlowNamer {
+  /** Other nodes are not told of `hostAddresses`, because their policies do not take them for this node's. */
+  #namer(hostAddresses: readonly Ip[]): FlowNamer {
     const { node, clock, traffic, policies, knowledge } = this.#options;
     const decisions = new LocalDecisions(policies.facts());
+    const known = knowledge();
     return new FlowNamer({
-      ...knowledge(),
+      ...known,
+      ownAddresses: [...known.ownAddresses, ...hostAddresses],
+      namesOf: (connection) => this.#namesOf(connection),
+      hasRefused: this.#refused.finder(),
       node,
       nowMs: clock.wallMs(),
       addresses: this.#addresses(),
@@ -231,6 +297,7 @@ export class FlowLog {
       rule: found.direction,
       reason: `no ${found.direction} rule allows it`,
       policies: found.policies,
+      ...(found.isAudit && { isAudit: true }),
     };
   }
 

@@ -9,15 +9,19 @@ import type { AskedEnd, EndFacts, ReportedFlow } from "../../process/flows/quest
 import type { LocalDecisions } from "../policy/local-decisions.ts";
 import type { AddressIndex } from "./address-index.ts";
 import type { ContainerHistory } from "./container-history.ts";
-import type { FlowRecord } from "./flow-table.ts";
+import type { FlowRecord, Refusal } from "./flow-table.ts";
 
 export interface NodeKnowledge {
   readonly node: string;
   readonly nowMs: number;
   readonly addresses: AddressIndex;
-  /** The node's own addresses in the fabric. */
+  /** The node's own addresses that the fabric's view lacks. */
   readonly ownAddresses: readonly Ip[];
-  readonly containers: Pick<ContainerHistory, "at">;
+  readonly containers: Pick<ContainerHistory, "at" | "ended">;
+  /** Returns the names by which a container of this node found the destination. */
+  readonly namesOf: (connection: Connection) => readonly string[];
+  /** Whether this node has refused such a connection at that time or later. */
+  readonly hasRefused: (connection: Connection, atMs: number) => boolean;
   readonly services: readonly ServiceRecord[];
   /** By the service's name, as encoded in a URL. */
   readonly serviceAddresses: ReadonlyMap<string, ServiceAddress>;
@@ -50,15 +54,19 @@ export class FlowNamer {
     return this.#balanced.has(address ?? "") || this.#known.serviceAddresses.values().some(isMapped);
   }
 
-  /** Undefined for a tracked connection whose packets a new policy refuses. */
-  flow({ connection, refusal, share, atMs, count, open, isUnreplied }: FlowRecord): ReportedFlow | undefined {
-    const { node, nowMs } = this.#known;
+  /** Undefined for a tracked connection whose packets a new policy refuses, and for an audit record of a refused one. */
+  flow(record: FlowRecord): ReportedFlow | undefined {
+    const { connection, query, names = [], share, atMs, count, open, isUnreplied } = record;
+    const refusal = record.refusal?.isAudit ? undefined : record.refusal;
+    const { node, nowMs, hasRefused } = this.#known;
     const { protocol, source, sourcePort, destination, destinationPort: port } = connection;
     const from = this.#end(source, atMs);
-    const to = this.#end(destination, atMs, port);
-    const decisions = refusal
+    const to = { ...this.#end(destination, atMs, port), ...(names.length > 0 && { names: [...names] }) };
+    // An enforced policy of the destination had the last word.
+    if (record.refusal?.isAudit && query === undefined && hasRefused(connection, atMs)) return undefined;
+    const decisions = record.refusal
       ? []
-      : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each));
+      : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each, names));
     const isOutdated = decisions.some(({ kind }) => kind === "refused");
     if (isOutdated && isUnreplied) return undefined;
     const policies = [...new Set(refusal?.policies ?? decisions.flatMap(allowingPolicy))];
@@ -74,6 +82,8 @@ export class FlowNamer {
       ...(via && { via }),
       ...(policies[0] !== undefined && { policy: policies[0], policies }),
       ...(refusal && { rule: refusal.rule, reason: refusal.reason }),
+      ...(record.refusal?.isAudit && { audit: auditOf(record.refusal) }),
+      ...(query !== undefined && { query }),
       ...(isOutdated && { reason: "opened before the current policies" }),
       count: Math.max(count, 1),
       ...(open > 0 && { open }),
@@ -85,20 +95,27 @@ export class FlowNamer {
 
   /** Describes this node's end of a flow that another node has reported. */
   endFacts({ side, protocol, from, sourcePort, to, port, ageMs }: AskedEnd): EndFacts {
-    const { nowMs, published, traffic } = this.#known;
+    const { nowMs, published, traffic, namesOf, hasRefused } = this.#known;
+    const sent = { protocol, source: from, sourcePort, destination: to, destinationPort: port };
     if (side === "to") {
       const end = this.#end(to, nowMs - ageMs, port);
       const takes = (each: PublishedPort) =>
         each.protocol === protocol && each.hostPort === port && (each.hostIp ?? to) === to;
-      return { end, ...(end.kind === "node" && published.some(takes) && { isPublished: true }) };
+      return {
+        end,
+        ...(end.kind === "node" && published.some(takes) && { isPublished: true }),
+        ...(hasRefused(sent, nowMs - ageMs) && { isRefused: true }),
+      };
     }
-    const sent = { protocol, source: from, sourcePort, destination: to, destinationPort: port };
-    const via = this.#via((hasPorts(protocol) && traffic.findConnection(protocol, sent)) || sent);
+    const connection = (hasPorts(protocol) && traffic.findConnection(protocol, sent)) || sent;
+    const via = this.#via(connection);
+    const names = [...namesOf(connection)];
     const [policy] = allowingPolicy(this.#decide(sent, "egress"));
     return {
       end: this.#end(from, nowMs - ageMs),
       ...(via && { via }),
       ...(policy !== undefined && { policy }),
+      ...(names.length > 0 && { names }),
     };
   }
 
@@ -129,6 +146,7 @@ export class FlowNamer {
   #decide(
     { protocol, source, destination, destinationPort: port }: Connection,
     direction: "ingress" | "egress",
+    names: readonly string[] = [],
   ): Decision {
     const { node, addresses, decisions } = this.#known;
     const from = this.#place(source);
@@ -140,7 +158,10 @@ export class FlowNamer {
       ...(network !== undefined && { network, networkLabels: addresses.view.networks.get(network)?.labels }),
     });
     const kind = hasPorts(protocol) ? protocol : "other";
-    return decisions.decide({ from: endOf(from), to: endOf(to), protocol: kind, port }, direction);
+    return decisions.decide(
+      { from: endOf(from), to: { ...endOf(to), names }, protocol: kind, port },
+      direction,
+    );
   }
 }
 
@@ -148,6 +169,10 @@ type Decision = ReturnType<LocalDecisions["decide"]>;
 
 function allowingPolicy(decision: Decision): string[] {
   return decision.kind === "allowed" ? [`${decision.policy.network}/${decision.policy.name}`] : [];
+}
+
+function auditOf({ policies = [], rule, reason }: Refusal): NonNullable<Flow["audit"]> {
+  return { policies: [...policies], rules: [rule], reason };
 }
 
 function withServices(end: FlowEnd, records: readonly ServiceRecord[]): FlowEnd {

@@ -7,13 +7,19 @@ export interface Refusal {
   readonly rule: string;
   readonly reason: string;
   readonly policies?: readonly string[];
+  /** The policies are in audit mode, so the packet has passed. */
+  readonly isAudit?: boolean;
 }
 
 export interface FlowRecord {
   /** The latest connection. */
   readonly connection: Connection;
-  /** Absent for a flow that the packet filter accepted. */
+  /** Absent for a flow to which no policy objects. */
   readonly refusal?: Refusal;
+  /** The name in a DNS query. */
+  readonly query?: string;
+  /** The names that the client had looked up for the destination. Its container may end before the answer. */
+  readonly names?: readonly string[];
   /** Its source; sources that a sender can invent have one share together. */
   readonly share: string;
   readonly atMs: number;
@@ -56,15 +62,28 @@ export class FlowTable {
     return [...this.#records.values()];
   }
 
+  /** Returns a function that says whether the table had such a connection at about that time, or later. */
+  finder(): (connection: Connection, atMs: number) => boolean {
+    let byEnds: ReadonlyMap<string, readonly FlowRecord[]> | undefined;
+    return (connection, atMs) => {
+      byEnds ??= Map.groupBy(this.#records.values(), (record) => endsOf(record.connection));
+      const records = byEnds.get(endsOf(connection)) ?? [];
+      return records.some((record) => record.atMs >= atMs - flowLogLimits.sameTimeMs);
+    };
+  }
+
   forgetBefore(atMs: number): void {
     for (const [key, record] of this.#records) if (record.atMs < atMs) this.#records.delete(key);
   }
 }
 
-function keyOf({ connection, refusal }: FlowRecord): string {
-  const { protocol, source, destination, destinationPort, dialled } = connection;
-  const target = `${destination} ${destinationPort} ${dialled?.address} ${dialled?.port}`;
-  return `${protocol} ${source} ${target} ${refusal?.rule} ${refusal?.policies}`;
+function endsOf({ protocol, source, destination, destinationPort }: Connection): string {
+  return `${protocol} ${source} ${destination} ${destinationPort}`;
+}
+
+function keyOf({ connection, refusal, query }: FlowRecord): string {
+  const { dialled } = connection;
+  return `${endsOf(connection)} ${dialled?.address} ${dialled?.port} ${refusal?.rule} ${refusal?.policies} ${refusal?.isAudit} ${query}`;
 }
 
 function merged(a: FlowRecord, b: FlowRecord): FlowRecord {

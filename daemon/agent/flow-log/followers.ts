@@ -20,6 +20,7 @@ export class FlowBatch {
 
 export interface Interest {
   readonly wantsAllowed: boolean;
+  readonly wantsAudits: boolean;
   readonly sieve: Sieve;
 }
 
@@ -71,7 +72,8 @@ export class Followers {
   }
 
   refused(record: FlowRecord): void {
-    for (const { pending } of this.#byId.values()) pending.table.add(record);
+    for (const { pending, wantsAudits } of this.#byId.values())
+      if (wantsAudits || !record.refusal?.isAudit) pending.table.add(record);
   }
 
   close(): void {

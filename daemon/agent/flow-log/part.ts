@@ -10,12 +10,14 @@ import { answerByKind, readMessage } from "../connection/questions.ts";
 import { containerNamesPart } from "../containers/part.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
 import { dataplanePart } from "../dataplane/part.ts";
+import { egressNamesPart } from "../egress-names/part.ts";
 import { nodePart } from "../node/part.ts";
 import { policyPart } from "../policy/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
 import { serviceAddressesPart } from "../service-addresses/part.ts";
 import { ContainerHistory } from "./container-history.ts";
 import type { FlowLog, FlowLogOptions } from "./flow-log.ts";
+import type { Counts } from "./refusal-counts.ts";
 
 export const flowLogPart = agentPart({
   name: "flow log",
@@ -27,11 +29,13 @@ export const flowLogPart = agentPart({
     names: containerNamesPart,
     policies: policyPart,
     services: serviceAddressesPart,
+    lookups: egressNamesPart,
   },
   open(
-    { kernel: { traffic }, clock, teardown },
-    { self, registrations, connection, dataplane, names, policies, services },
+    { kernel, clock, teardown },
+    { self, registrations, connection, dataplane, names, policies, services, lookups },
   ) {
+    const { traffic } = kernel;
     const containers = new ContainerHistory(clock, (ip) => {
       const lease = dataplane.ipam.leaseAt(ip);
       return lease && { name: names.at(ip)?.name, sinceMs: lease.allocatedAtMs };
@@ -69,6 +73,8 @@ export const flowLogPart = agentPart({
         const lease = dataplane.ipam.leaseAt(ip);
         return lease && (isNodeAddress(lease) ? "node" : "container");
       },
+      hostAddresses: async () => (await kernel.addresses()).map(({ ip }) => ip),
+      namesOf: (container, destination) => lookups.namesOf(container, destination),
       knowledge: () => ({
         ownAddresses: dataplane.nodeAddress.addresses,
         containers,
@@ -79,7 +85,9 @@ export const flowLogPart = agentPart({
     };
     let opened: Promise<FlowLog> | undefined;
     const open = () => (opened ??= import("./flow-log.ts").then((module) => new module.FlowLog(options)));
+    const unsubscribe = lookups.onRefusedQuery((query) => void open().then((log) => log.refusedQuery(query)));
     teardown.add("flow log", async () => {
+      unsubscribe();
       stopping.abort();
       (await opened)?.close();
     });
@@ -106,7 +114,10 @@ export const flowLogPart = agentPart({
       applied: (state) => {
         published = state.published ?? [];
       },
-      flows: { end: (addresses) => containers.end(addresses), clear: async () => undefined },
+      flows: {
+        end: (addresses) => containers.end(addresses, policies.endpointAt(addresses[0])),
+        clear: async () => undefined,
+      },
       status: () => {
         const summary = problem();
         return summary ? [{ name: "flow log", state: "degraded", summary }] : [];
@@ -119,19 +130,26 @@ export const flowLogPart = agentPart({
   },
 });
 
-function flowMetrics(counts: readonly RefusalCount[], followers: number): readonly Metric[] {
+function flowMetrics({ refusals, audits }: Counts, followers: number): readonly Metric[] {
+  const byPolicy = (counts: readonly RefusalCount[]) =>
+    counts.flatMap(({ policy, rule, packets }) =>
+      policy ? { value: packets, labels: { policy, direction: rule } } : [],
+    );
   return [
     counter(
       "heddle.policy.refused.packets.total",
       "Packets that no rule allowed, for each policy that selects the endpoint",
-      counts.flatMap(({ policy, rule, packets }) =>
-        policy ? { value: packets, labels: { policy, direction: rule } } : [],
-      ),
+      byPolicy(refusals),
+    ),
+    counter(
+      "heddle.policy.audited.packets.total",
+      "Packets that passed and that no rule would allow, for each policy in audit mode that selects the endpoint",
+      byPolicy(audits),
     ),
     counter(
       "heddle.filter.refused.packets.total",
       "Packets refused by the isolation of networks, a source rule or another fixed rule",
-      counts.flatMap(({ policy, rule, packets }) => (policy ? [] : { value: packets, labels: { rule } })),
+      refusals.flatMap(({ policy, rule, packets }) => (policy ? [] : { value: packets, labels: { rule } })),
     ),
     gauge("heddle.flows.followers", "Clients that follow the flows of this node", followers),
   ];

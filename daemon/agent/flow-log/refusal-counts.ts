@@ -7,12 +7,20 @@ import type { NftCounts, Traffic } from "../../../kernel/index.ts";
 import { refusalCountsSet, refusingTables } from "../../../overlay/index.ts";
 import type { Refusal } from "./flow-table.ts";
 
+export interface Counts {
+  readonly refusals: readonly RefusalCount[];
+  /** Packets that policies in audit mode would have refused. */
+  readonly audits: readonly RefusalCount[];
+}
+
 export class RefusalCounts {
   readonly #traffic: Pick<Traffic, "nftCounts">;
   readonly #refusalOf: (mark: number) => Refusal | undefined;
   /** By table: the kernel's counts that the totals contain. */
   readonly #counted = new Map<string, NftCounts>();
-  readonly #totals = new Map<string, RefusalCount>();
+  readonly #totals = { refusals: new Map<string, RefusalCount>(), audits: new Map<string, RefusalCount>() };
+  /** All packets that audit policies would have refused, each counted once. */
+  audited = 0;
 
   constructor(traffic: Pick<Traffic, "nftCounts">, refusalOf: (mark: number) => Refusal | undefined) {
     this.#traffic = traffic;
@@ -33,25 +41,30 @@ export class RefusalCounts {
         const refusal = this.#refusalOf(mark);
         if (!refusal) continue;
         const before = counted.get(mark) ?? 0;
-        this.add(refusal, packets < before ? packets : packets - before);
+        const increase = packets < before ? packets : packets - before;
+        this.add(refusal, increase);
+        if (refusal.isAudit) this.audited += increase;
         counted.set(mark, packets);
       }
       this.#counted.set(table, { tableHandle: current.tableHandle, packets: counted });
     }
   }
 
-  add({ rule, policies }: Pick<Refusal, "rule" | "policies">, packets: number): void {
+  add({ rule, policies, isAudit }: Omit<Refusal, "reason">, packets: number): void {
     for (const policy of policies ?? [undefined]) {
       const key = `${policy} ${rule}`;
-      const total = packets + (this.#totals.get(key)?.packets ?? 0);
-      this.#totals.set(key, { ...(policy !== undefined && { policy }), rule, packets: total });
+      const totals = this.#totals[isAudit ? "audits" : "refusals"];
+      const total = packets + (totals.get(key)?.packets ?? 0);
+      totals.set(key, { ...(policy !== undefined && { policy }), rule, packets: total });
     }
   }
 
   /** Returns the totals, after dropping those of deleted policies. */
-  totals(policies: ReadonlySet<string>): RefusalCount[] {
-    for (const [key, { policy }] of this.#totals)
-      if (policy !== undefined && !policies.has(policy)) this.#totals.delete(key);
-    return [...this.#totals.values()];
+  totals(policies: ReadonlySet<string>): Counts {
+    const { refusals, audits } = this.#totals;
+    for (const totals of [refusals, audits])
+      for (const [key, { policy }] of totals)
+        if (policy !== undefined && !policies.has(policy)) totals.delete(key);
+    return { refusals: [...refusals.values()], audits: [...audits.values()] };
   }
 }

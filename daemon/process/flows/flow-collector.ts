@@ -20,9 +20,11 @@ import { FabricError, isFabricError, messageOf } from "../../../base/errors/inde
 import { fairShare } from "./fair-share.ts";
 import { flowMatcher } from "./flow-filter.ts";
 import { flowLogLimits } from "./limits.ts";
+import { mergeAudits } from "./merge-audits.ts";
 import {
   type EndFacts,
   endsAnswer,
+  type FlowsAnswer,
   type FlowsQuestion,
   flowsAnswer,
   type ReportedFlow,
@@ -66,8 +68,15 @@ export class FlowCollector {
     }
   }
 
-  async #collect({ filter, limit, follow, mayReadService }: FlowsRequest): Promise<Flows> {
-    const { askedNodesMax, examinedFlowsMax, reportedFlowsMax } = flowLogLimits;
+  async #collect({
+    filter,
+    limit,
+    follow,
+    mayReadService,
+    withHalves,
+    labels,
+  }: FlowsRequest): Promise<Flows> {
+    const { askedNodesMax, examinedFlowsMax, reportedFlowsMax, labelledContainersMax } = flowLogLimits;
     const matches = flowMatcher(filter);
     const all = inOrderOfInterest(this.#options.nodes(), filter);
     const nodes = all.slice(0, askedNodesMax);
@@ -80,8 +89,16 @@ export class FlowCollector {
       filter,
       limit: Math.min(examinedMax, flowsShownMax, Math.ceil(reportedFlowsMax / nodes.length)),
       ...(follower && { follower }),
+      withAudits: true,
     };
-    const reports = await this.#askAll(nodes, (node, ask) => ask(node, question, flowsAnswer));
+    const questionFor = (node: string): FlowsQuestion =>
+      labels?.mayRead(node)
+        ? {
+            ...question,
+            labels: { keys: [...labels.keys], max: Math.ceil(labelledContainersMax / nodes.length) },
+          }
+        : question;
+    const reports = await this.#askAll(nodes, (node, ask) => ask(node, questionFor(node), flowsAnswer));
     const answers = [...reports.results.values()];
     const reported = [...reports.results].flatMap(([node, { flows }]) =>
       flows.map((flow) => ({ ...flow, node })),
@@ -91,20 +108,25 @@ export class FlowCollector {
       examined,
       new Set(all.filter((node) => !reports.failures.has(node))),
     );
-    const matching = examined
-      .flatMap((flow) => completed(flow, others.facts.get(flow)) ?? [])
+    const whole = examined.flatMap((flow) => completed(flow, others.facts.get(flow), withHalves) ?? []);
+    const matching = mergeAudits(whole)
       .map((flow) => withReadableServices(flow, mayReadService))
       .filter((flow) => matches(flow));
     const shown = fairShare(matching, limit);
     const leftOut = reported.length - examined.length + matching.length - shown.length;
+    const audits = summed(answers.flatMap((answer) => answer.audits ?? []));
+    const labelled = labels && containersOf(reports.results, labels.mayRead);
     return {
       flows: shown.map(({ share: _share, sourcePort: _port, ageMs: _age, ...flow }) => flow),
       omitted: answers.reduce((sum, { omitted }) => sum + omitted, leftOut),
       refusals: summed(answers.flatMap(({ refusals }) => refusals)),
+      ...(audits.length > 0 && { audits }),
+      ...(labelled && { containers: labelled.containers }),
       unobserved: notes(reports.failures),
       incomplete: notes([
         ...[...reports.results].flatMap(([node, { gaps }]) => gaps.map((gap) => [node, gap] as const)),
         ...[...others.failures].map(([node, reason]) => [node, `names are missing: ${reason}`] as const),
+        ...(labelled?.gaps ?? []),
       ]),
       unaskedNodes: all.length - nodes.length,
       ...(follower && { cursor: `${follower.id}.${follower.round + 1}` }),
@@ -197,15 +219,37 @@ function inOrderOfInterest(nodes: readonly string[], { node, from, to }: FlowFil
   return [...new Set([...named, ...nodes.toSorted()])];
 }
 
+function containersOf(answers: ReadonlyMap<string, FlowsAnswer>, mayRead: (node: string) => boolean) {
+  const cause = (node: string) =>
+    mayRead(node) ? "its agent runs an earlier release; upgrade the agent" : "the token lacks node:read";
+  return {
+    containers: [...answers].flatMap(([node, { containers = [] }]) =>
+      containers.map((container) => ({ ...container, node })),
+    ),
+    gaps: [...answers].flatMap(([node, { containers }]) =>
+      containers ? [] : [[node, `labels are missing: ${cause(node)}`] as const],
+    ),
+  };
+}
+
 /** Adds what the nodes of the ends know. Undefined if that shows a duplicate, or traffic between two nodes. */
 function completed(
   flow: ReportedFlow,
   { from, to }: Partial<Record<"from" | "to", EndFacts | undefined>> = {},
+  withHalves = false,
 ): ReportedFlow | undefined {
   const via = flow.via ?? from?.via;
-  const whole = { ...flow, from: from?.end ?? flow.from, to: to?.end ?? flow.to, ...(via && { via }) };
+  const names = flow.to.names ?? from?.names;
+  const whole = {
+    ...flow,
+    from: from?.end ?? flow.from,
+    to: { ...(to?.end ?? flow.to), ...(names && { names }) },
+    ...(via && { via }),
+  };
   if (flow.verdict === "refused") return whole;
-  if (to?.isPublished || (whole.from.kind !== "container" && whole.to.kind !== "container")) return undefined;
+  if (flow.audit && to?.isRefused) return undefined;
+  const isDuplicate = to?.isPublished && !flow.audit && !withHalves;
+  if (isDuplicate || (whole.from.kind !== "container" && whole.to.kind !== "container")) return undefined;
   const policies = [...new Set([...(flow.policies ?? []), ...(from?.policy ? [from.policy] : [])])];
   return { ...whole, ...(policies[0] !== undefined && { policy: policies[0], policies }) };
 }

@@ -12,20 +12,25 @@ export interface Pending {
 
 /** @throws ADDR_INVALID_CIDR for a block with a mistake */
 export function flowMatcher(filter: FlowFilter): (flow: Flow, pending?: Pending) => boolean {
-  const { verdict, node, network, policy, port } = filter;
+  const { verdict, audit: isAudited, node, network, policy, port } = filter;
   const isFrom = endMatcher(filter.from);
   const isTo = endMatcher(filter.to);
   // A key is `NETWORK/NAME` or `CLUSTER:NAMESPACE/NAME`; its leading parts may be left out.
   const isPolicy = (key: string) =>
     key === policy || key.endsWith(`/${policy}`) || key.endsWith(`:${policy}`);
-  return ({ from, to, via, policies = [], ...flow }, pending = {}) =>
+  return ({ from, to, via, policies = [], audit, query, ...flow }, pending = {}) =>
     (verdict === undefined || flow.verdict === verdict) &&
+    (!isAudited || audit !== undefined) &&
     (node === undefined || [flow.node, from.node, to.node].includes(node)) &&
     (network === undefined || from.network === network || to.network === network) &&
-    (policy === undefined || policies.some(isPolicy) || pending.policy === true) &&
+    (policy === undefined ||
+      [...policies, ...(audit?.policies ?? [])].some(isPolicy) ||
+      pending.policy === true) &&
     (port === undefined || flow.port === port || via?.port === port || pending.via === true) &&
     isFrom(from, pending.from) &&
-    (isTo(to, pending.to) || (via !== undefined && isTo(via)) || pending.via === true);
+    (isTo(query === undefined ? to : { ...to, names: [query] }, pending.to) ||
+      (via !== undefined && isTo(via)) ||
+      pending.via === true);
 }
 
 type Named = Pick<FlowEnd, "address"> & Partial<FlowEnd>;
@@ -40,9 +45,11 @@ function endMatcher(text: string | undefined): (end: Named, isPending?: boolean)
     const cidr = parseCidr(text);
     return ({ address }) => cidrContains(cidr, parseIp(address));
   }
+  const domainName = text.toLowerCase().replace(/\.$/, "");
   // A pod is `NAMESPACE/NAME`.
-  return ({ kind, node, container, service, services = [] }, isPending = false) =>
+  return ({ kind, node, container, service, services = [], names = [] }, isPending = false) =>
     isPending ||
     [container, container?.split("/").at(-1), service, ...services].includes(text) ||
+    names.includes(domainName) ||
     (kind === "node" && node === text);
 }

@@ -1,17 +1,25 @@
 /** Limits of `heddle flows`. Those of the kernel's sampling are in overlay/nft/refusals.ts. */
 export const flowLogLimits = {
-  /** Refused flows that a node keeps; also the flows that it keeps for one follower between two requests. */
+  /** Refused flows that a node keeps, and as many that audit policies would refuse; also the flows that it keeps for one follower between two requests. */
   flowsKeptMax: 2048,
   /** How long a node keeps a refused flow. */
   refusalKeepMs: 3_600_000,
   /** A refused packet with the same addresses and ports within this time belongs to the same connection. */
   retransmissionMs: 70_000,
+  /** Two reports of the same ends and port within this time may describe one connection. */
+  sameTimeMs: 2000,
   /** Delay between a refused packet and the reading of the counters. A table that is replaced meanwhile loses its last counts. */
   countDelayMs: 200,
-  /** Ended containers whose names a node keeps for their flows. */
+  /** Ended containers whose names and labels a node keeps for their flows. */
   endedContainersMax: 512,
   /** Services that are named for one address. */
   endServicesMax: 8,
+  /** DNS names that are listed for one destination. */
+  endNamesMax: 32,
+  /** Labels that a node reports for one container. */
+  reportedLabelsMax: 32,
+  /** Containers whose labels all nodes together report for one request. */
+  labelledContainersMax: 32_768,
   /** Time for which a node reads conntrack for one request. */
   connectionsReadMs: 2500,
   /** Addresses whose node and network an agent caches for its flows. */

@@ -4,9 +4,17 @@
  * 1. `flows`: every node reports the flows that it had the last word on. That is the node that refused, or else the
  *    destination's. So a connection is reported once, and never as allowed by a node whose peer refused it.
  * 2. `flow-ends`: names, labels and the dialled address do not leave their node, so the node of the other end adds them.
+ *
+ * Any node also reports what its audit policies would refuse. Those records are merged later (merge-audits.ts).
  */
 import * as z from "zod";
-import { flowFilterShape, flowShape, flowsShownMax, refusalCountShape } from "../../../api/index.ts";
+import {
+  flowFilterShape,
+  flowShape,
+  flowsShownMax,
+  labelledContainerShape,
+  refusalCountShape,
+} from "../../../api/index.ts";
 import { isIp, parseIp } from "../../../base/addr/index.ts";
 import { flowLogLimits } from "./limits.ts";
 
@@ -19,6 +27,10 @@ export const flowsQuestion = z.object({
   limit: z.int().min(0).max(flowsShownMax),
   /** Round 0 starts a follower and gets the recent flows. A repeated round gets the same flows again. */
   follower: z.object({ id: z.string().max(32), round: z.int().min(0) }).exactOptional(),
+  /** Release 0.4.0 does not send this, and would list an audit record as a second connection. */
+  withAudits: z.literal(true).exactOptional(),
+  /** Asks for `containers`, with these labels besides the stable ones. */
+  labels: z.object({ keys: z.array(z.string()), max: z.int().min(0) }).exactOptional(),
 });
 export type FlowsQuestion = z.infer<typeof flowsQuestion>;
 
@@ -36,6 +48,8 @@ export const flowsAnswer = z.object({
   flows: z.array(reportedFlow),
   omitted: z.int(),
   refusals: z.array(refusalCountShape),
+  audits: z.array(refusalCountShape).exactOptional(),
+  containers: z.array(labelledContainerShape).exactOptional(),
   /** Why flows are missing. */
   gaps: z.array(z.string()),
 });
@@ -69,6 +83,10 @@ const endFacts = z.object({
   via: flowShape.shape.via,
   /** The egress policy that allows the flow. */
   policy: z.string().exactOptional(),
+  /** The names by which the client found the destination. */
+  names: flowShape.shape.to.shape.names,
+  /** The destination's node has refused the flow. */
+  isRefused: z.literal(true).exactOptional(),
   /** The destination is a published port, so this node reports the connection itself. */
   isPublished: z.literal(true).exactOptional(),
 });

@@ -10,15 +10,36 @@ export interface Conversation {
 }
 
 /** The name by which an operator knows an end, and by which the filters find it. */
-export function nameOf({ kind, service, container, node, address }: FlowEnd): string {
-  return service ?? container ?? (kind === "node" ? node : undefined) ?? address;
+export function nameOf({ kind, service, container, node, names, address }: FlowEnd): string {
+  return service ?? container ?? (kind === "node" ? node : names?.[0]) ?? address;
 }
 
-/** Returns the refused ones first, then by name, so that rows do not jump with every new flow. */
+/** A DNS query goes by the name that it asks for. */
+export function destinationOf({ to, query }: Flow): string {
+  return query ?? nameOf(to);
+}
+
+/** The worst first. "audit": allowed, but a policy in audit mode would refuse it. */
+export const outcomes = ["refused", "audit", "allowed"] as const;
+export type Outcome = (typeof outcomes)[number];
+
+export const outcomeWords: Readonly<Record<Outcome, string>> = {
+  refused: "refused",
+  audit: "would refuse",
+  allowed: "allowed",
+};
+
+export function outcomeOf({ verdict, audit }: Flow): Outcome {
+  return audit ? "audit" : verdict;
+}
+
+/** Returns them in the order of `outcomes`, then by name, so that rows do not jump with every new flow. */
 export function conversationsOf(flows: readonly Flow[]): readonly Conversation[] {
-  const groups = Map.groupBy(flows, ({ verdict, from, to, protocol, port, policy, reason }) =>
-    JSON.stringify([verdict !== "refused", nameOf(from), nameOf(to), protocol, port, policy, reason]),
-  );
+  const groups = Map.groupBy(flows, (flow) => {
+    const { from, protocol, port, policy, reason, audit } = flow;
+    const rank = outcomes.indexOf(outcomeOf(flow));
+    return JSON.stringify([rank, nameOf(from), destinationOf(flow), protocol, port, policy, reason, audit]);
+  });
   const all = [...groups].map(([key, group]) => ({
     key,
     flows: group,
@@ -31,7 +52,7 @@ export function conversationsOf(flows: readonly Flow[]): readonly Conversation[]
 export interface Edge {
   readonly from: string;
   readonly to: string;
-  readonly isRefused: boolean;
+  readonly outcome: Outcome;
   readonly count: number;
 }
 
@@ -43,21 +64,21 @@ export interface FlowGraph {
   readonly omitted: number;
 }
 
-/** Keeps the refused edges first, then the busiest. Each server stands near its clients, so that few lines cross. */
+/** Keeps the edges with the worst outcome first, then the busiest. Each server stands near its clients, so that few lines cross. */
 export function graphOf(conversations: readonly Conversation[], edgesMax: number): FlowGraph {
   const byEnds = new Map<string, Edge>();
   for (const { latest, count } of conversations) {
     const ends = {
       from: nameOf(latest.from),
-      to: nameOf(latest.to),
-      isRefused: latest.verdict === "refused",
+      to: destinationOf(latest),
+      outcome: outcomeOf(latest),
     };
     const key = JSON.stringify(ends);
     byEnds.set(key, { ...ends, count: count + (byEnds.get(key)?.count ?? 0) });
   }
   const all = [...byEnds.values()];
   const edges = all
-    .sort((a, b) => Number(b.isRefused) - Number(a.isRefused) || b.count - a.count)
+    .sort((a, b) => outcomes.indexOf(a.outcome) - outcomes.indexOf(b.outcome) || b.count - a.count)
     .slice(0, edgesMax);
   const byName = [...new Set(edges.map(({ from }) => from))].sort();
   const servers = nearTo(

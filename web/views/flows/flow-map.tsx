@@ -6,13 +6,20 @@ import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { count } from "../../../base/text/index.ts";
 import { href, route } from "../../frame/route.ts";
-import { type Conversation, type Edge, graphOf } from "./conversations.ts";
+import { type Conversation, type Edge, graphOf, outcomeWords } from "./conversations.ts";
 
 const edgesMax = 30;
 const rowPx = 40;
 const boxPx = 28;
 /** Generous width of a character. */
 const charPx = 7.6;
+
+/** A pair may be allowed on one port and refused on another, so each outcome has a track of its own. */
+const tracks = {
+  refused: { tone: "bad", shiftPx: 5 },
+  audit: { tone: "warn", shiftPx: -5 },
+  allowed: { tone: "", shiftPx: 0 },
+};
 
 type Side = "from" | "to";
 
@@ -34,20 +41,19 @@ export function FlowMap({ conversations }: { conversations: readonly Conversatio
     ((names.indexOf(name) + 0.5) * height) / names.length;
 
   const line = (edge: Edge) => {
-    // A pair may be allowed on one port and refused on another.
-    const shift = edge.isRefused ? 5 : 0;
+    const { tone, shiftPx: shift } = tracks[edge.outcome];
     const start = `${left.from + boxWidth} ${middleOf(clients, edge.from) + shift}`;
     const endY = middleOf(servers, edge.to) + shift;
     const bend = width.value / 2;
     const isFaint = pointed.value && edge[pointed.value.side] !== pointed.value.name;
     return (
       <path
-        key={JSON.stringify([edge.from, edge.to, edge.isRefused])}
-        class={`${edge.isRefused ? "bad" : ""} ${isFaint ? "faint" : ""}`}
-        stroke-width={edge.isRefused ? 2 : Math.min(4, 1.5 + Math.log10(edge.count))}
+        key={JSON.stringify([edge.from, edge.to, edge.outcome])}
+        class={`${tone} ${isFaint ? "faint" : ""}`}
+        stroke-width={edge.outcome === "allowed" ? Math.min(4, 1.5 + Math.log10(edge.count)) : 2}
         d={`M${start} C${bend} ${middleOf(clients, edge.from) + shift} ${bend} ${endY} ${left.to} ${endY}`}
       >
-        <title>{`${edge.from} → ${edge.to}: ${edge.isRefused ? "refused" : "allowed"}`}</title>
+        <title>{`${edge.from} → ${edge.to}: ${outcomeWords[edge.outcome]}`}</title>
       </path>
     );
   };
@@ -73,6 +79,7 @@ export function FlowMap({ conversations }: { conversations: readonly Conversatio
         <span>Clients</span>
         <span>
           Solid: allowed. Dashed: refused.
+          {edges.some(({ outcome }) => outcome === "audit") && " Dotted: an audit policy would refuse it."}
           {omitted > 0 && ` ${count(omitted, "line")} left out; use the filters.`}
         </span>
         <span>Servers</span>

@@ -5,7 +5,14 @@ import { href } from "../../frame/route.ts";
 import { Notice } from "../../widgets/layout.tsx";
 import { type Column, Table } from "../../widgets/table.tsx";
 import { Message, State, Time } from "../../widgets/text.tsx";
-import { type Conversation, nameOf } from "./conversations.ts";
+import {
+  type Conversation,
+  destinationOf,
+  nameOf,
+  outcomeOf,
+  outcomes,
+  outcomeWords,
+} from "./conversations.ts";
 
 /** `ends`: the same end of every flow of a conversation. */
 function End({ ends }: { ends: readonly FlowEnd[] }) {
@@ -17,31 +24,51 @@ function End({ ends }: { ends: readonly FlowEnd[] }) {
   return (
     <>
       <a href={link}>
-        <bdi>{nameOf(end)}</bdi>
+        <bdi class={end.names && "domain"}>{nameOf(end)}</bdi>
       </a>{" "}
       <span class="muted">({placeOf(end, distinct.length)})</span>
     </>
   );
 }
 
-function placeOf({ kind, service, container, node }: FlowEnd, instances: number): string {
-  if (kind !== "container") return kind === "node" ? "host" : "outside";
+function Destination({ flows, latest: { query } }: Conversation) {
+  if (query === undefined) return <End ends={flows.map(({ to }) => to)} />;
+  return (
+    <>
+      <bdi class="domain">{query}</bdi> <span class="muted">(DNS query)</span>
+    </>
+  );
+}
+
+function placeOf({ kind, address, service, container, node, names }: FlowEnd, instances: number): string {
+  if (kind === "node") return "host";
+  if (kind === "outside" && !names) return "outside";
+  if (kind === "outside") return instances > 1 ? count(instances, "address", "addresses") : address;
   if (instances > 1) return count(instances, "instance");
   return [service && container, `on ${node ?? "an unknown node"}`].filter(Boolean).join(" ");
 }
 
-function Decision({ verdict, policies = [], reason, from, to, protocol, port }: Flow) {
-  if (verdict === "allowed")
+function Decision(flow: Flow) {
+  const { verdict, audit, query, from, to, protocol, port } = flow;
+  const { policies = [], reason } = audit ?? flow;
+  if (verdict === "allowed" && !audit)
     return policies.length > 0 ? <span class="muted">policy {policies.join(", ")}</span> : null;
   const trace = { from: from.address, to: to.address, port: protocol === "tcp" ? String(port ?? "") : "" };
   return (
     <>
       {policies[0] !== undefined && (
         <strong>
-          policy <a href={href("networks", policies[0].split("/")[0])}>{policies.join(", ")}</a>:{" "}
+          {audit && "audit "}policy{" "}
+          <a href={href("networks", policies[0].split("/")[0])}>{policies.join(", ")}</a>:{" "}
         </strong>
       )}
-      <Message text={reason ?? ""} /> · <a href={href("trace", "", trace)}>Trace</a>
+      <Message text={reason ?? ""} />
+      {query === undefined && (
+        <>
+          {" · "}
+          <a href={href("trace", "", trace)}>Trace</a>
+        </>
+      )}
     </>
   );
 }
@@ -49,8 +76,8 @@ function Decision({ verdict, policies = [], reason, from, to, protocol, port }: 
 const columns: readonly Column<Conversation>[] = [
   {
     title: "Verdict",
-    cell: ({ latest }) => <State is={latest.verdict} />,
-    order: ({ latest }) => latest.verdict,
+    cell: ({ latest }) => <State is={outcomeWords[outcomeOf(latest)]} />,
+    order: ({ latest }) => outcomes.indexOf(outcomeOf(latest)),
   },
   {
     title: "From",
@@ -60,8 +87,8 @@ const columns: readonly Column<Conversation>[] = [
   },
   {
     title: "To",
-    cell: ({ flows }) => <End ends={flows.map(({ to }) => to)} />,
-    order: ({ latest }) => nameOf(latest.to),
+    cell: (conversation) => <Destination {...conversation} />,
+    order: ({ latest }) => destinationOf(latest),
     class: "labelled",
   },
   {

@@ -22,17 +22,21 @@ const fields = [
 const verdicts = [
   { value: "", title: "All" },
   { value: "refused", title: "Refused" },
+  { value: "audit", title: "Would refuse" },
   { value: "allowed", title: "Allowed" },
 ];
 
 /** Health checks and path probes connect every host with everything, and would fill the map. */
-const isRoutine = ({ verdict, from, to }: Flow) =>
-  verdict === "allowed" && (from.kind === "node" || to.kind === "node");
+const isRoutine = ({ verdict, audit, from, to }: Flow) =>
+  verdict === "allowed" && !audit && (from.kind === "node" || to.kind === "node");
 
 export function Flows() {
   const { query } = route.value;
   const names = ["verdict", ...fields.map(({ name }) => name)].filter((name) => query[name]);
-  const filter = Object.fromEntries(names.map((name) => [name, query[name] ?? ""]));
+  const filter = {
+    ...Object.fromEntries(names.map((name) => [name, query[name] ?? ""])),
+    ...(query["verdict"] === "audit" && { verdict: "allowed", audit: "true" }),
+  };
   const apply = (form: HTMLFormElement) => {
     const data = new FormData(form);
     setQuery(Object.fromEntries(fields.map(({ name }) => [name, String(data.get(name)).trim()])));

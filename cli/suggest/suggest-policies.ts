@@ -1,0 +1,200 @@
+/**
+ * The pure core of `heddle policy suggest` (docs/reference/policy-suggest.md): one policy per chosen workload.
+ *
+ * - Every allowed flow of a selected container stays allowed, also when containers and names get other addresses.
+ * - No rule, peer or port can be left out.
+ * - No refused flow has a part in it.
+ */
+import type { Flow, LabelledContainer } from "../../api/index.ts";
+import { count } from "../../base/text/index.ts";
+import { type KubernetesPolicy, type Labels, policyBytesMax } from "../../policy/index.ts";
+import { type Contact, type Contacts, contactsOf } from "./contacts.ts";
+import { peersOf, usableNames } from "./peers.ts";
+import { type Rule, rulesOf } from "./rules.ts";
+import { labelOf, listed, selectorOf, type Workload } from "./workloads.ts";
+
+/** A container must meet all conditions that are given. */
+export interface Choice {
+  readonly network?: string | undefined;
+  readonly labels: Labels;
+  /** Empty: any name. */
+  readonly names: readonly string[];
+}
+
+export interface Comment {
+  /** Leads to a peer in the policy; empty for the whole policy. */
+  readonly path: readonly (string | number)[];
+  readonly text: string;
+}
+
+export interface SuggestedPolicy {
+  readonly policy: KubernetesPolicy;
+  readonly comments: readonly Comment[];
+}
+
+export interface Suggestion {
+  readonly policies: readonly SuggestedPolicy[];
+  /** Why the policies may refuse something that the chosen containers did. */
+  readonly gaps: readonly string[];
+}
+
+type DirectedRule = Rule & { readonly direction: Contact["direction"] };
+
+/** Leaves room for a number. */
+const nameCharsMax = 240;
+
+export function isChosen(container: LabelledContainer, { network, labels, names }: Choice): boolean {
+  return (
+    (network === undefined || container.network === network) &&
+    (names.length === 0 || names.includes(container.name)) &&
+    Object.entries(labels).every(([key, value]) => labelOf(container.labels, key) === value)
+  );
+}
+
+export function suggestPolicies(
+  containers: readonly LabelledContainer[],
+  flows: readonly Flow[],
+  choice: Choice,
+): Suggestion {
+  const contacts = contactsOf(containers, flows);
+  const chosen = contacts.workloads.filter(({ members }) => members.some((each) => isChosen(each, choice)));
+  const subjects = chosen.filter(({ pod }) => !pod);
+  const taken = new Set<string>();
+  const policies = subjects.flatMap((workload) => policiesOf(workload, contacts, choice, taken));
+
+  const pods = chosen.flatMap(({ pod, members }) => (pod ? members.map(({ name }) => name) : []));
+  const isWhole = choice.names.length === 0 && Object.keys(choice.labels).length === 0;
+  const unknown = [
+    ...contacts.unknown.filter(({ network }) => isWhole && network === choice.network),
+    ...subjects
+      .flatMap((workload) => contacts.admitted.get(workload) ?? [])
+      .flatMap(({ end, peer }) => (end.kind === "container" && !peer ? end : [])),
+  ].map(({ container, address }) => container ?? address);
+  const gaps = [
+    pods.length > 0 && `pods get no policy here, because Kubernetes owns theirs: ${listed(pods)}`,
+    unknown.length > 0 && `the labels of these containers are unknown: ${listed(unknown)}`,
+  ];
+  return { policies, gaps: gaps.filter((gap) => gap !== false) };
+}
+
+/** Policies add up, so rules that exceed the size of one continue in another. */
+function policiesOf(
+  workload: Workload,
+  contacts: Contacts,
+  choice: Choice,
+  taken: Set<string>,
+): SuggestedPolicy[] {
+  const { network } = workload;
+  const admitted = contacts.admitted.get(workload) ?? [];
+  const rules = (["ingress", "egress"] as const).flatMap((direction) => {
+    const own = admitted.filter((contact) => contact.direction === direction);
+    return rulesOf(peersOf(network, own, contacts.workloads)).map((rule) => ({ ...rule, direction }));
+  });
+  const podSelector = selectorOf(workload, contacts.workloads);
+  const unwritable = admitted.flatMap((contact) =>
+    contact.direction === "egress" && usableNames(contact).length === 0 ? (contact.end.names ?? []) : [],
+  );
+  const remarks = [
+    ...remarksOn(workload, contacts, choice),
+    ...(unwritable.length > 0
+      ? [`DNS queries are not limited, because no policy can have ${listed(unwritable)}.`]
+      : []),
+  ];
+  const values = Object.values(podSelector.matchLabels ?? {});
+  const [role = "unlabelled", ...qualifiers] = values;
+  const name = [role, ...qualifiers.filter((value) => value !== network && value !== "default")].join("-");
+  return bySize(rules).map((part) => {
+    const inward = part.filter(({ direction }) => direction === "ingress");
+    const outward = part.filter(({ direction }) => direction === "egress");
+    const written = (peers: Rule["peers"]) => peers.map((peer) => peer.written);
+    const limited = (ports: Rule["ports"]) => ports.length > 0 && { ports: [...ports] };
+    const policy: KubernetesPolicy = {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: {
+        name: freeName(network, name, taken),
+        namespace: network,
+        ...(unwritable.length === 0 && { annotations: { "heddle.io/dns": "allowed-names" } }),
+      },
+      spec: {
+        podSelector,
+        policyTypes: ["Ingress", "Egress"],
+        ingress: inward.map(({ peers, ports }) => ({ from: written(peers), ...limited(ports) })),
+        egress: outward.map(({ peers, ports }) => ({ to: written(peers), ...limited(ports) })),
+      },
+    };
+    const comments = [
+      ...remarks.map((text) => ({ path: [], text })),
+      ...peerComments(inward, "ingress", "from"),
+      ...peerComments(outward, "egress", "to"),
+    ];
+    return { policy, comments };
+  });
+}
+
+function remarksOn(
+  workload: Workload,
+  { admitted, refused, workloads }: Contacts,
+  choice: Choice,
+): readonly string[] {
+  const { members, identity, network } = workload;
+  const names = (isWanted: boolean) =>
+    members.filter((each) => isChosen(each, choice) === isWanted).map(({ name }) => name);
+  const contacts = admitted.get(workload) ?? [];
+  const allowedNames = new Set(contacts.flatMap(usableNames));
+  const queries = contacts.flatMap(({ flow: { query } }) =>
+    query === undefined || allowedNames.has(query) ? [] : query,
+  );
+  const services = contacts.flatMap(
+    ({ direction, flow: { via } }) => (direction === "egress" && via?.service) || [],
+  );
+  const refusals = refused.get(workload)?.length ?? 0;
+  const hasPods = workloads.some((each) => each.pod && each.network === network);
+  const remarks = [
+    `For ${listed(names(true))}.`,
+    names(false).length > 0 &&
+      `It also selects ${listed(names(false))}, with the same stable labels; those flows are included.`,
+    identity.length === 0 &&
+      `Without a stable label, it also selects ${hasPods ? "the pods and " : ""}future containers of the network.`,
+    contacts.length === 0 && "No allowed flow was seen, so it admits only the container's own node.",
+    services.length > 0 &&
+      `Behind the service address of ${listed(services)}, only instances like those seen are admitted.`,
+    queries.length > 0 && `Looked up without a connection, and not admitted: ${listed(queries)}.`,
+    refusals > 0 && `Not admitted: ${count(refusals, "flow")} that the fabric refuses.`,
+  ];
+  return remarks.filter((remark) => remark !== false);
+}
+
+function peerComments(rules: readonly Rule[], direction: string, field: string): readonly Comment[] {
+  return rules.flatMap(({ peers }, rule) =>
+    peers.flatMap(({ comments }, peer) =>
+      comments.map((text) => ({ path: ["spec", direction, rule, field, peer], text })),
+    ),
+  );
+}
+
+function bySize(rules: readonly DirectedRule[]): readonly (readonly DirectedRule[])[] {
+  const parts: DirectedRule[][] = [[]];
+  let bytes = 0;
+  for (const rule of rules) {
+    const size = JSON.stringify([rule.peers.map(({ written }) => written), rule.ports]).length;
+    if (bytes > 0 && bytes + size > policyBytesMax / 2) {
+      parts.push([]);
+      bytes = 0;
+    }
+    bytes += size;
+    parts.at(-1)?.push(rule);
+  }
+  return parts;
+}
+
+function freeName(network: string, wanted: string, taken: Set<string>): string {
+  const words = wanted
+    .toLowerCase()
+    .slice(0, nameCharsMax)
+    .match(/[a-z\d]+/g) ?? ["unnamed"];
+  let name = words.join("-");
+  for (let number = 2; taken.has(`${network}/${name}`); number++) name = [...words, number].join("-");
+  taken.add(`${network}/${name}`);
+  return name;
+}

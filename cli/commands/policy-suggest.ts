@@ -43,7 +43,7 @@ export async function suggest(names: readonly string[], options: SuggestOptions)
     warn(gaps);
     throw new FabricError(
       "CLI_NOT_FOUND",
-      "suggest policies: no container matches; see `heddle ipam ls`, and check the labels",
+      "suggest policies: no container matches; check names and labels; `heddle network show` lists containers",
     );
   }
   const warnings = [...gaps.map((gap) => `incomplete: ${gap}`), ...(await replacements(client, policies))];

@@ -1,6 +1,7 @@
 /** `heddle policy`. */
 import type { Command } from "commander";
 import { define, remote } from "./options.ts";
+import { defineSuggest } from "./policy-suggest.ts";
 
 export function definePolicy(program: Command): void {
   const policy = define(
@@ -25,6 +26,7 @@ export function definePolicy(program: Command): void {
     .option("--network <name>", "network of the policies that have no namespace (default: default)")
     .option("--audit", "refuse nothing, and show in `heddle flows --audit` what the policies would refuse")
     .action(async (files, options) => (await import("../commands/policy.ts")).apply(files, options));
+  defineSuggest(policy);
   remote(define(policy, "ls", "list policies, also those of Kubernetes clusters", "heddle policy ls")).action(
     async (options) => (await import("../commands/policy.ts")).list(options),
   );

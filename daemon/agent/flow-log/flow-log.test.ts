@@ -51,6 +51,8 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     tracked: [] as TrackedConnection[],
     policies: [] as NetworkPolicy[],
     published: [] as PublishedPort[],
+    hostAddresses: [] as Ip[],
+    lookups: new Map<string, readonly string[]>(),
     counts: undefined as NftCounts | undefined,
     report: undefined as ((connection: TrackedConnection) => void) | undefined,
   };
@@ -62,6 +64,8 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     view: () => view,
     holderOf: (ip) => (holders.has(ip) ? "container" : ip === nodeAddresses[node] ? "node" : undefined),
     problem: () => undefined,
+    hostAddresses: async () => state.hostAddresses,
+    namesOf: (container, destination) => state.lookups.get(`${container} ${destination}`) ?? [],
     traffic: {
       async *connections() {
         yield state.tracked;

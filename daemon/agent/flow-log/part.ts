@@ -115,7 +115,7 @@ export const flowLogPart = agentPart({
         published = state.published ?? [];
       },
       flows: {
-        end: (addresses) => containers.end(addresses, policies.endpointAt(addresses[0])),
+        end: (addresses) => containers.end(addresses, addresses[0] && policies.endpointAt(addresses[0])),
         clear: async () => undefined,
       },
       status: () => {

@@ -81,6 +81,16 @@ export class LocalEndpoints {
     return endpoints;
   }
 
+  /** Describes the endpoint with this address, also while it is being detached. */
+  at(ip: Ip): Omit<PolicyEndpoint, "ips"> | undefined {
+    const endpoint = this.#options.dataplane.endpoints
+      .list()
+      .find((each) => each.phase !== "attaching" && each.addresses.some((address) => address.ip === ip));
+    if (!endpoint) return undefined;
+    const pod = this.#options.pods.of(endpoint.request);
+    return { network: endpoint.request.network, labels: this.#labelsOf(endpoint), ...(pod && { pod }) };
+  }
+
   /** The node itself, with each address that its programs send from. */
   node(): PolicyEndpoint {
     const { node, dataplane } = this.#options;

@@ -211,6 +211,11 @@ export class NodePolicies {
       );
   }
 
+  /** Describes the endpoint with this address, also while it is being detached. */
+  endpointAt(ip: Ip): ReturnType<LocalEndpoints["at"]> {
+    return this.#endpoints.at(ip);
+  }
+
   /** Returns the facts that explain a decision about one of its endpoints. */
   facts(): DecisionFacts {
     const namesOf = (source: Ip, destination: Ip) => this.#names?.namesOf(source, destination) ?? [];

@@ -12,7 +12,7 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_agent_checks_by_status/, "status"],
   [/^heddle_(node|pool)_addresses/, "network pool"],
   [/^heddle_paths_failing/, "cause"],
-  [/^heddle_policy_refused/, "direction policy"],
+  [/^heddle_policy_(refused|audited)_packets/, "direction policy"],
   [/^heddle_filter_refused/, "rule"],
   [/^heddle_public_addresses_announced/, "by"],
   [/^heddle_public_addresses_free/, "family"],

@@ -24,7 +24,7 @@ function End({ ends }: { ends: readonly FlowEnd[] }) {
   return (
     <>
       <a href={link}>
-        <bdi class={end.names && "domain"}>{nameOf(end)}</bdi>
+        <bdi>{nameOf(end)}</bdi>
       </a>{" "}
       <span class="muted">({placeOf(end, distinct.length)})</span>
     </>
@@ -35,7 +35,7 @@ function Destination({ flows, latest: { query } }: Conversation) {
   if (query === undefined) return <End ends={flows.map(({ to }) => to)} />;
   return (
     <>
-      <bdi class="domain">{query}</bdi> <span class="muted">(DNS query)</span>
+      <bdi>{query}</bdi> <span class="muted">(DNS query)</span>
     </>
   );
 }

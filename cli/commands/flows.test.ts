@@ -33,6 +33,17 @@ test("a table continues without its heading, and names stay text", () => {
   expect(later.map((line) => line.indexOf("api-1"))).toEqual([heading.indexOf("TO")]);
 });
 
+test("an audited flow differs from a refused one, and a looked-up name stays text", () => {
+  const { via: _, policies: __, ...plain } = flow;
+  const audit = { policies: ["shop/web"], rules: ["egress"], reason: "no egress rule allows it" };
+  const [, audited, query] = new FlowLines().of([
+    { ...plain, audit, to: { kind: "outside", address: "198.51.100.1", names: ["a\n.example"] } },
+    { ...plain, verdict: "refused", query: "b\u001b.example", policies: ["shop/web"], reason: "no" },
+  ]);
+  expect(audited).toMatch(/ audit .* a\\n\.example 198\.51\.100\.1 .* shop\/web would refuse: no egress/);
+  expect(query).toMatch(/ refused .* b\\\w+\.example +DNS .* shop\/web: no$/);
+});
+
 test("nodes that are missing for the same reason are one note", () => {
   const unobserved = [..."abcdefg"].map((node) => ({ node, reason: "no answer" }));
   expect(

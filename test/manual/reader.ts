@@ -1,6 +1,7 @@
 /**
  * Follows a page of the manual word for word, as root on new Debian machines with systemd. A machine has what the pages
  * ask of their reader: Heddle's package in the home folder, SSH access to the other machines, and Docker if required.
+ * The lab's router stands in for the Internet of a page that names `api.example.org`.
  */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,6 +10,7 @@ import { architectures } from "../../packaging/architecture.ts";
 import { buildDebian } from "../../packaging/debian.ts";
 import { waitFor } from "../lab/command.ts";
 import { Lab } from "../lab/lab.ts";
+import { OutsideNames } from "../lab/outside-names.ts";
 import { PackagedHost } from "../lab/packaged-hosts.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { manualDebian } from "./debian.ts";
@@ -48,12 +50,13 @@ export class Reader {
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
     try {
+      if (steps.some(({ command }) => command.includes("api.example.org"))) await OutsideNames.start(lab);
       for (const name of new Set(steps.map(({ host }) => host).toSorted()))
         machines.set(name, new PackagedHost(lab.addHost(name, 1), manualDebian));
       await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
       allowSsh([...machines.values()]);
       for (const machine of machines.values()) {
-        if (steps.some(({ command }) => command.startsWith("docker "))) machine.sh(startDocker);
+        if (steps.some(({ command }) => /^docker[ -]/.test(command))) machine.sh(startDocker);
         setup(machine);
       }
       for (const step of steps) {

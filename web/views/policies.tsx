@@ -1,6 +1,7 @@
 /** The policies of a network as they were applied, and the copies of Kubernetes' own. */
 
 import type { ListedPolicy } from "../../policy/index.ts";
+import { href } from "../frame/route.ts";
 import { sources } from "../live/sources.ts";
 import { Section } from "../widgets/layout.tsx";
 import { Loaded } from "../widgets/loaded.tsx";
@@ -12,6 +13,34 @@ function compact(value: unknown): string {
   return JSON.stringify(value, null, 1)
     .replaceAll(/\s*\n\s*/g, " ")
     .replaceAll('"', "");
+}
+
+function Name(policy: ListedPolicy) {
+  const { name, annotations } = policy.metadata;
+  const audited = href("flows", "", { verdict: "audit", policy: keyOf(policy) });
+  return (
+    <>
+      <bdi>{name}</bdi>
+      {annotations?.["heddle.io/mode"] === "audit" && (
+        <div>
+          <State is="audit mode" tone="warn" />
+          <div>
+            <a href={audited}>What it would refuse</a>
+          </div>
+        </div>
+      )}
+    </>
+  );
+}
+
+function Egress(policy: ListedPolicy) {
+  const limitsQueries = policy.metadata.annotations?.["heddle.io/dns"] === "allowed-names";
+  return (
+    <>
+      <Rules policy={policy} type="Egress" />
+      {limitsQueries && <div class="muted">DNS queries only for allowed names</div>}
+    </>
+  );
 }
 
 function Rules({ policy: { spec, origin }, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
@@ -36,10 +65,10 @@ function Unreadable({ problem }: { problem: string }) {
 }
 
 const columns: readonly Column<ListedPolicy>[] = [
-  { title: "Policy", cell: ({ metadata }) => <bdi>{metadata.name}</bdi> },
+  { title: "Policy", cell: (policy) => <Name {...policy} /> },
   { title: "Selects", cell: ({ spec }) => <pre class="output">{compact(spec.podSelector ?? {})}</pre> },
   { title: "Allows in", cell: (policy) => <Rules policy={policy} type="Ingress" />, class: "wide" },
-  { title: "Allows out", cell: (policy) => <Rules policy={policy} type="Egress" /> },
+  { title: "Allows out", cell: (policy) => <Egress {...policy} /> },
 ];
 
 const namespaceColumn: Column<ListedPolicy> = {

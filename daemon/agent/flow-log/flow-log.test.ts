@@ -17,8 +17,10 @@ import { FlowLog } from "./flow-log.ts";
 
 const [db, web, guest] = ["10.1.1.2", "10.1.2.2", "10.1.2.3"].map(parseIp) as [Ip, Ip, Ip];
 const dbPolicy: NetworkPolicy = { name: "db", network: "shop", endpoints: [], ingress: [] };
+const labels = { app: "shop", "config-hash": "4f2a9c1be07d" };
 const nodeAddresses: Readonly<Record<string, string>> = { h1: "10.1.1.0", h2: "10.1.2.0" };
 const policyMark = 7;
+const auditMarks = { ingress: 8, egress: 9 };
 const [forgedMark = 0] =
   fixedRefusals()
     .entries()
@@ -56,8 +58,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     counts: undefined as NftCounts | undefined,
     report: undefined as ((connection: TrackedConnection) => void) | undefined,
   };
-  const endpoints = () =>
-    [...holders.keys()].map((ip) => ({ network: "shop", ips: [parseIp(ip)], labels: {} }));
+  const endpoints = () => [...holders.keys()].map((ip) => ({ network: "shop", ips: [parseIp(ip)], labels }));
   const log = new FlowLog({
     node,
     clock,
@@ -81,7 +82,11 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     },
     policies: {
       all: state.policies,
-      refusals: new Map([[policyMark, { direction: "ingress", policies: ["shop/db"] }]]),
+      refusals: new Map([
+        [policyMark, { direction: "ingress", policies: ["shop/db"] }],
+        [auditMarks.ingress, { direction: "ingress", policies: ["shop/db"], isAudit: true }],
+        [auditMarks.egress, { direction: "egress", policies: ["shop/web"], isAudit: true }],
+      ]),
       facts: () => ({
         policies: state.policies,
         endpoints: endpoints(),
@@ -102,7 +107,7 @@ function nodeOf(node: string, clock: ManualClock, names: Readonly<Record<string,
     flows: (json: string) => log.answerFlows(json),
     "flow-ends": async (json: string) => log.answerEnds(json),
   };
-  return Object.assign(state, { refuse, answers });
+  return Object.assign(state, { log, refuse, answers });
 }
 
 function fabric(others: Readonly<Record<string, (json: string) => Promise<string>>> = {}) {
@@ -181,6 +186,106 @@ test("after a new policy, only a connection with replies still counts as allowed
   expect(await flows()).toMatchObject([
     { from: { address: web }, reason: "opened before the current policies" },
   ]);
+});
+
+test("a health check from another address of the host needs no rule", async () => {
+  const { h1, flows } = fabric();
+  h1.policies.push(dbPolicy);
+  h1.hostAddresses.push(parseIp("192.0.2.101"));
+  h1.tracked.push(tcp("192.0.2.101", db));
+  const [flow] = await flows();
+  expect(flow?.from).toEqual({ kind: "node", address: "192.0.2.101", node: "h1" });
+  expect(flow).not.toHaveProperty("reason");
+});
+
+test("a destination has the names that its client looked up, and a rule by name decides", async () => {
+  const { h1, h2, flows } = fabric();
+  const egress = [
+    { peers: [{ kind: "names", patterns: ["*.example.org"] } as const], ports: [] },
+    { peers: [], ports: [{ protocol: "tcp", first: 80, last: 80 } as const] },
+  ];
+  h2.policies.push({ name: "web", network: "shop", endpoints: [], egress });
+  h2.lookups.set(`${web} 198.51.100.1`, ["api.example.org"]).set(`${web} ${db}`, ["db.corp.example"]);
+  h2.tracked.push(tcp(web, "198.51.100.1", 443));
+  h1.tracked.push(tcp(web, db));
+  expect(await flows({ filter: { to: "API.example.org." } })).toMatchObject([
+    { to: { kind: "outside", names: ["api.example.org"] }, policy: "shop/web" },
+  ]);
+  expect(await flows({ filter: { to: "db-1" } })).toMatchObject([{ to: { names: ["db.corp.example"] } }]);
+});
+
+test("invented DNS names displace none of the container's refused connections", async () => {
+  const { clock, h2, flows } = fabric();
+  h2.refuse(tcp(web, "198.51.100.1"));
+  await clock.advance(1);
+  for (let i = 0; i <= flowLogLimits.flowsKeptMax; i++)
+    h2.log.refusedQuery({ container: web, name: `n${i}.example`, policies: ["shop/web"], isAudit: false });
+  expect(await flows({ limit: 2 })).toMatchObject([
+    { port: 80 },
+    { verdict: "refused", rule: "dns", query: "n2048.example", policy: "shop/web", to: { kind: "node" } },
+  ]);
+});
+
+describe("a flow that audit policies would refuse", () => {
+  test("is one allowed flow with the policies of both ends, also after conntrack has forgotten it", async () => {
+    const { clock, h1, h2, flows } = fabric();
+    h1.tracked.push(tcp(web, db), tcp(guest, db));
+    h2.refuse(tcp(web, db), auditMarks.egress);
+    h1.refuse(tcp(web, db), auditMarks.ingress);
+    const audit = { policies: ["shop/db", "shop/web"], rules: ["egress", "ingress"] };
+    const audited = { verdict: "allowed", from: { address: web }, count: 1, audit };
+    expect(await flows({ filter: { from: "web-1" } })).toMatchObject([{ ...audited, open: 1 }]);
+    expect(await flows({ filter: { verdict: "refused" } })).toEqual([]);
+    h1.tracked.shift();
+    await clock.advance(flowLogLimits.refusalKeepMs - 1);
+    expect(await flows({ filter: { policy: "web" } })).toHaveLength(1);
+    expect(await flows({ filter: { audit: true } })).toMatchObject([audited]);
+  });
+
+  test("stays apart from a later connection that the corrected policy allows", async () => {
+    const { clock, h1, flows } = fabric();
+    h1.refuse(tcp(web, db), auditMarks.ingress);
+    await clock.advance(60_000);
+    h1.tracked.push(tcp(web, db, 80, 40_001));
+    expect((await flows()).map(({ audit }) => audit?.rules)).toEqual([["ingress"], undefined]);
+  });
+
+  test("shows as refused only, if the destination refused it", async () => {
+    const { h1, h2, flows } = fabric();
+    h2.refuse(tcp(web, db), auditMarks.egress);
+    h1.refuse(tcp(web, db));
+    expect(await flows()).toMatchObject([{ verdict: "refused" }]);
+    expect(await flows({ filter: { audit: true } })).toEqual([]);
+  });
+
+  test("is neither reported to release 0.4.0 nor counted as refused", async () => {
+    const { h1, ask } = fabric();
+    h1.policies.push(dbPolicy);
+    h1.counts = { tableHandle: 1, packets: new Map([[auditMarks.ingress, 1]]) };
+    h1.refuse(tcp(web, db), auditMarks.ingress);
+    const answer = await h1.answers.flows(JSON.stringify({ kind: "flows", filter: {}, limit: 100 }));
+    expect(JSON.parse(answer)).toMatchObject({ flows: [], refusals: [] });
+    expect((await ask()).audits).toEqual([{ policy: "shop/db", rule: "ingress", packets: 1 }]);
+  });
+});
+
+test("a node reports stable labels, also of an ended container, and only to a token that may read the node", async () => {
+  const { h1, ask } = fabric();
+  h1.containers.end([db], { network: "shop", labels });
+  h1.holders.delete(db);
+  expect(await ask()).not.toHaveProperty("containers");
+  expect(await ask({ labels: { keys: [], mayRead: (node) => node === "h1" } })).toMatchObject({
+    containers: [
+      {
+        name: "db-1",
+        addresses: [db],
+        labels: expect.not.objectContaining(labels),
+        identity: ["app"],
+        hasEnded: true,
+      },
+    ],
+    incomplete: [{ node: "h2", reason: "labels are missing: the token lacks node:read" }],
+  });
 });
 
 test("a flow keeps the name of its container when another one gets the address", async () => {

@@ -103,7 +103,7 @@ async function assertNetworkExists(client: ApiClient, network: string): Promise<
     );
 }
 
-/** Applying a suggestion in audit mode would lift an enforced policy of the same name. */
+/** The existing policy may have rules for rare work, and applying in audit mode would lift an enforced one. */
 async function replacements(
   client: ApiClient,
   suggested: readonly SuggestedPolicy[],
@@ -111,8 +111,11 @@ async function replacements(
   const names = new Set(suggested.map(({ policy }) => nameOf(policy)));
   const existing = (await orNothing(client.json<readonly ListedPolicy[]>("GET", policiesPath))) ?? [];
   return existing
-    .filter((policy) => names.has(nameOf(policy)) && !policyOf(policy).isAudit)
-    .map((policy) => `applying this replaces the enforced policy ${nameOf(policy)}`);
+    .filter((policy) => names.has(nameOf(policy)))
+    .map(
+      (policy) =>
+        `applying this replaces the ${policyOf(policy).isAudit ? "audit" : "enforced"} policy ${nameOf(policy)} and its rules`,
+    );
 }
 
 function orNothing<T>(answer: Promise<T>): Promise<T | undefined> {

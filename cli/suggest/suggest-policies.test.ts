@@ -116,7 +116,9 @@ test("the client of another node's published port gets a rule for that node", ()
 
 test("a name that points at the container's own node stays allowed", () => {
   const text = yamlOf([web], [flow(web, { ...node(1), names: ["registry.corp.example"] }, 443)]);
-  expect(decideQuery(read(text).map(policyOf), web, "registry.corp.example").kind).toBe("allowed");
+  expect(decideQuery(read(text).map(policyOf), candidateOf(web), "registry.corp.example").kind).toBe(
+    "allowed",
+  );
 });
 
 test("a hostile name becomes neither a wildcard nor a line of the file", () => {

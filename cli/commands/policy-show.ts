@@ -93,7 +93,7 @@ async function refusedBy(client: ApiClient, name: string, isAudit = false): Prom
     audits = [],
     unobserved,
     unaskedNodes,
-  } = await client.json<Flows & { audits?: Flows["refusals"] }>("GET", "/v1/heddle/flows?limit=0");
+  } = await client.json<Flows>("GET", "/v1/heddle/flows?limit=0");
   const packets = (direction: string) =>
     (isAudit ? audits : refusals)
       .filter(({ policy, rule }) => policy === name && rule === direction)

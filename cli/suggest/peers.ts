@@ -5,6 +5,7 @@
 import { cidrFromIp, familyOf, parseIp } from "../../base/addr/index.ts";
 import {
   clusterLabel,
+  domainPattern,
   isDomainPattern,
   type KubernetesPolicy,
   networkNameLabel,
@@ -26,7 +27,7 @@ export interface Peer {
 /** A container may look up any text, also `*.example.org`, which as a pattern would admit much more. */
 export function usableNames({ direction, end }: Contact): readonly string[] {
   const names = direction === "egress" ? (end.names ?? []) : [];
-  return names.filter((name) => !name.includes("*") && isDomainPattern(name));
+  return names.filter((name) => !name.includes("*") && isDomainPattern(name) && domainPattern(name) === name);
 }
 
 /** All contacts have one direction. */

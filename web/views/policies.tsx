@@ -43,8 +43,15 @@ function Egress(policy: ListedPolicy) {
   );
 }
 
-function Rules({ policy: { spec, origin }, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
-  const rules: readonly unknown[] = (type === "Ingress" ? spec.ingress : spec.egress) ?? [];
+/** Kubernetes drops unknown fields, so its policies have their rules by name in an annotation. */
+function egressRules({ metadata, spec: { egress = [] }, origin }: ListedPolicy): readonly unknown[] {
+  const json = origin?.problem === undefined ? metadata.annotations?.["heddle.io/egress"] : undefined;
+  return [...egress, ...(JSON.parse(json ?? "[]") as unknown[])];
+}
+
+function Rules({ policy, type }: { policy: ListedPolicy; type: "Ingress" | "Egress" }) {
+  const { spec, origin } = policy;
+  const rules = type === "Ingress" ? (spec.ingress ?? []) : egressRules(policy);
   // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
   const isRestricted = spec.policyTypes?.length
     ? spec.policyTypes.includes(type)

@@ -4,7 +4,7 @@ import type { FlowsRequest } from "../../../api/index.ts";
 import { type Ip, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { Connection, NftCounts, TrackedConnection } from "../../../kernel/index.ts";
-import { fixedRefusals, type PublishedPort } from "../../../overlay/index.ts";
+import { fixedRefusals, type PublishedPort, unsampledAuditMark } from "../../../overlay/index.ts";
 import type { NetworkPolicy } from "../../../policy/index.ts";
 import type { ServiceRecord } from "../../../registry/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -256,6 +256,17 @@ describe("a flow that audit policies would refuse", () => {
     h1.refuse(tcp(web, db));
     expect(await flows()).toMatchObject([{ verdict: "refused" }]);
     expect(await flows({ filter: { audit: true } })).toEqual([]);
+  });
+
+  test("and that got no sample is reported as missing for an hour", async () => {
+    const { clock, h1, ask } = fabric();
+    const incomplete = async () => (await ask({ filter: { audit: true } })).incomplete;
+    h1.counts = { tableHandle: 1, packets: new Map([[auditMarks.ingress, 500]]) };
+    expect(await incomplete()).toEqual([]);
+    h1.counts = { tableHandle: 1, packets: new Map([[unsampledAuditMark, 1]]) };
+    expect(await incomplete()).toEqual([{ node: "h1", reason: expect.stringContaining("missing") }]);
+    await clock.advance(flowLogLimits.refusalKeepMs + 1);
+    expect(await incomplete()).toEqual([]);
   });
 
   test("is neither reported to release 0.4.0 nor counted as refused", async () => {

@@ -49,6 +49,8 @@ export interface FlowLogOptions {
     NodeKnowledge,
     "ownAddresses" | "containers" | "services" | "serviceAddresses" | "published"
   >;
+  /** Start of the agent, if a policy was in audit mode then. */
+  readonly auditsLostAtMs?: number;
   /** Returns why refused packets are not recorded. */
   readonly problem: () => string | undefined;
 }
@@ -75,10 +77,8 @@ export class FlowLog {
     this.#options = options;
     this.#followers = new Followers({ clock, traffic, recordOf: (connection) => this.#allowed(connection) });
     this.#counts = new RefusalCounts(traffic, (mark) => this.#refusalOf(mark));
-    this.#audits = new AuditLog(clock, () => {
-      this.#readCounts();
-      return this.#counts.audited;
-    });
+    this.#audits = new AuditLog(clock);
+    if (options.auditsLostAtMs !== undefined) this.#audits.lost("restart", options.auditsLostAtMs);
   }
 
   get followers(): number {
@@ -96,7 +96,6 @@ export class FlowLog {
       ? `${this.#options.node} link ${linkIndex}`
       : this.#shareOf(source);
     this.#keep({ connection, refusal, share, names: this.#namesOf(connection), count: isNew ? 1 : 0 });
-    if (refusal.isAudit) this.#audits.sampled();
     this.#countTimer ??= clock.setTimer(flowLogLimits.countDelayMs, () => {
       this.#countTimer = undefined;
       this.#readCounts();
@@ -139,11 +138,11 @@ export class FlowLog {
     const sampled = isRecent
       ? [...this.#refused.records(), ...(wantsAudits ? this.#audits.records() : [])]
       : [];
-    const auditGaps = isRecent && filter.audit ? await this.#audits.gaps() : [];
     if (limit > 0) this.#hostAddresses = await this.#options.hostAddresses();
     if (isRecent && wantsAllowed) await this.#readConnections(batch, follower);
     const flows = [...this.#matching([...sampled, ...batch.table.records()], filter).values()];
     const counts = this.counts();
+    const auditGaps = filter.audit ? this.#audits.gaps() : [];
     const { node, policies, knowledge, clock, problem } = this.#options;
     const labelled =
       labels &&
@@ -179,7 +178,6 @@ export class FlowLog {
 
   close(): void {
     this.#countTimer?.cancel();
-    this.#audits.close();
     this.#followers.close();
   }
 
@@ -265,12 +263,14 @@ export class FlowLog {
   /** Other nodes are not told of `hostAddresses`, because their policies do not take them for this node's. */
   #namer(hostAddresses: readonly Ip[]): FlowNamer {
     const { node, clock, traffic, policies, knowledge } = this.#options;
-    const decisions = new LocalDecisions(policies.facts());
+    const facts = policies.facts();
+    const decisions = new LocalDecisions(facts);
     const known = knowledge();
     return new FlowNamer({
       ...known,
       ownAddresses: [...known.ownAddresses, ...hostAddresses],
       namesOf: (connection) => this.#namesOf(connection),
+      admittedNames: facts.namesOf ?? (() => []),
       hasRefused: this.#refused.finder(),
       node,
       nowMs: clock.wallMs(),
@@ -314,7 +314,7 @@ export class FlowLog {
   /** The counts stay in the kernel, so the next reading makes up for one that fails. */
   #readCounts(): void {
     try {
-      this.#counts.read();
+      if (this.#counts.read()) this.#audits.lost("flood");
     } catch (error) {
       if (!isFabricError(error)) throw error;
     }

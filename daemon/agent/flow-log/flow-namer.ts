@@ -20,6 +20,8 @@ export interface NodeKnowledge {
   readonly containers: Pick<ContainerHistory, "at" | "ended">;
   /** Returns the names by which a container of this node found the destination. */
   readonly namesOf: (connection: Connection) => readonly string[];
+  /** Returns the names under which policies admit a destination now. Unlike other lookups, they survive a restart. */
+  readonly admittedNames: (source: Ip, destination: Ip) => readonly string[];
   /** Whether this node has refused such a connection at that time or later. */
   readonly hasRefused: (connection: Connection, atMs: number) => boolean;
   readonly services: readonly ServiceRecord[];
@@ -56,10 +58,11 @@ export class FlowNamer {
 
   /** Undefined for a tracked connection whose packets a new policy refuses, and for an audit record of a refused one. */
   flow(record: FlowRecord): ReportedFlow | undefined {
-    const { connection, query, names = [], share, atMs, count, open, isUnreplied } = record;
+    const { connection, query, share, atMs, count, open, isUnreplied } = record;
     const refusal = record.refusal?.isAudit ? undefined : record.refusal;
-    const { node, nowMs, hasRefused } = this.#known;
+    const { node, nowMs, hasRefused, admittedNames } = this.#known;
     const { protocol, source, sourcePort, destination, destinationPort: port } = connection;
+    const names = record.names?.length ? record.names : admittedNames(source, destination);
     const from = this.#end(source, atMs);
     const to = { ...this.#end(destination, atMs, port), ...(names.length > 0 && { names: [...names] }) };
     // An enforced policy of the destination had the last word.

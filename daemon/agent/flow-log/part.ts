@@ -68,6 +68,7 @@ export const flowLogPart = agentPart({
       traffic,
       policies,
       problem,
+      ...(policies.all.some(({ isAudit }) => isAudit) && { auditsLostAtMs: clock.wallMs() }),
       view: () => dataplane.view,
       holderOf: (ip: Ip) => {
         const lease = dataplane.ipam.leaseAt(ip);

@@ -4,7 +4,7 @@
  */
 import type { RefusalCount } from "../../../api/index.ts";
 import type { NftCounts, Traffic } from "../../../kernel/index.ts";
-import { refusalCountsSet, refusingTables } from "../../../overlay/index.ts";
+import { refusalCountsSet, refusingTables, unsampledAuditMark } from "../../../overlay/index.ts";
 import type { Refusal } from "./flow-table.ts";
 
 export interface Counts {
@@ -19,16 +19,15 @@ export class RefusalCounts {
   /** By table: the kernel's counts that the totals contain. */
   readonly #counted = new Map<string, NftCounts>();
   readonly #totals = { refusals: new Map<string, RefusalCount>(), audits: new Map<string, RefusalCount>() };
-  /** All packets that audit policies would have refused, each counted once. */
-  audited = 0;
 
   constructor(traffic: Pick<Traffic, "nftCounts">, refusalOf: (mark: number) => Refusal | undefined) {
     this.#traffic = traffic;
     this.#refusalOf = refusalOf;
   }
 
-  /** @throws KERNEL_REFUSED */
-  read(): void {
+  /** Returns true if an audited flow has got no sample since the last reading. @throws KERNEL_REFUSED */
+  read(): boolean {
+    let hasLoss = false;
     for (const [family, name] of refusingTables) {
       const table = `${family} ${name}`;
       const current = this.#traffic.nftCounts(family, name, refusalCountsSet);
@@ -39,15 +38,16 @@ export class RefusalCounts {
       for (const [mark, packets] of current.packets) {
         // The count of a policy that is not applied yet waits for a later reading.
         const refusal = this.#refusalOf(mark);
-        if (!refusal) continue;
+        if (!refusal && mark !== unsampledAuditMark) continue;
         const before = counted.get(mark) ?? 0;
         const increase = packets < before ? packets : packets - before;
-        this.add(refusal, increase);
-        if (refusal.isAudit) this.audited += increase;
+        if (refusal) this.add(refusal, increase);
+        else hasLoss ||= increase > 0;
         counted.set(mark, packets);
       }
       this.#counted.set(table, { tableHandle: current.tableHandle, packets: counted });
     }
+    return hasLoss;
   }
 
   add({ rule, policies, isAudit }: Omit<Refusal, "reason">, packets: number): void {

@@ -93,7 +93,55 @@ test("a policy names its peers by labels, nodes and DNS names, and explains an a
     flow(web, outside("198.51.100.9"), 22, { verdict: "refused", rule: "egress" }),
   ];
   const containers = [web, db, pod, container(4, "db-2", { app: "db" })];
-  expect(yamlOf(containers, flows, { labels: {}, names: ["web-1"] })).toMatchInlineSnapshot();
+  expect(yamlOf(containers, flows, { labels: {}, names: ["web-1"] })).toMatchInlineSnapshot(`
+    "---
+    # For web-1.
+    # Behind the service address of db, only instances like those seen are admitted.
+    # Not admitted: 1 flow that the fabric refuses.
+    apiVersion: networking.k8s.io/v1
+    kind: NetworkPolicy
+    metadata:
+      name: web
+      namespace: shop
+      annotations:
+        heddle.io/dns: allowed-names
+    spec:
+      podSelector:
+        matchLabels: { app: web }
+      policyTypes: [ Ingress, Egress ]
+      ingress:
+        - from:
+            - namespaceSelector:
+                matchLabels: { heddle.io/nodes: "true" }
+              podSelector:
+                matchLabels: { kubernetes.io/hostname: h2 }
+            # by address: an outside client of port 8080; for all clients, remove "from"
+            - ipBlock: { cidr: 203.0.113.7/32 }
+          ports:
+            - { protocol: TCP, port: 80 }
+      egress:
+        - to:
+            - namespaceSelector:
+                matchLabels: { heddle.io/cluster: k, kubernetes.io/metadata.name: prod }
+              podSelector:
+                matchLabels: { app: pay }
+            - domainNames:
+                - a.example.org
+                - b.example.org
+          ports:
+            - { protocol: TCP, port: 443 }
+        - to:
+            # also matches db-2, with the same stable labels
+            - podSelector:
+                matchLabels: { app: db }
+          ports:
+            - { protocol: TCP, port: 5432 }
+        - to:
+            # by address: no name was looked up for it at 169.254.1.1
+            - ipBlock: { cidr: 2001:db8::1/128 }
+          ports:
+            - { protocol: TCP, port: 25 }"
+  `);
 });
 
 test("a connection that a policy has refused since is not admitted, and an audited one is", () => {

@@ -36,7 +36,7 @@ function gets(from: Pick<Host, "tryRun">, address = "", seconds = 20): boolean {
   return from.tryRun(["curl", "-s", "--noproxy", "*", "-m", `${seconds}`, `http://${host}/`]).status === 0;
 }
 
-async function attach(host: Host, name: string, app: string, network = "demo"): Promise<Workload> {
+async function attach(host: Host, name: string, app: string, network = "shop"): Promise<Workload> {
   const container = cluster.container(host);
   const { list } = cluster.cni(host);
   const conf = { ...list, name: network, plugins: [{ ...list.plugins[0], type: "heddle", network }] };
@@ -65,7 +65,17 @@ beforeAll(async () => {
   h1 = cluster.host("h1");
   h2 = cluster.host("h2");
   await OutsideNames.start(cluster.lab);
-  cluster.fabric.ask(h1, "network", "update", "demo", "--policy", "open");
+  cluster.fabric.ask(
+    h1,
+    "network",
+    "create",
+    "shop",
+    "--pool",
+    "10.92.0.0/16",
+    "fd92::/64",
+    "--policy",
+    "open",
+  );
   cluster.fabric.ask(h1, "network", "create", "office", "--pool", "10.91.0.0/16", "--policy", "open");
   db = await attach(h1, "db-1", "db");
   web = await attach(h2, "web-1", "web");
@@ -78,7 +88,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.dispose());
 
 test("a watch that is interrupted writes policies without addresses, also for a job that has ended", async () => {
-  const watch = h1.start(h1.heddle("policy", "suggest", "--network", "demo", "--for", "1h"));
+  const watch = h1.start(h1.heddle("policy", "suggest", "--network", "shop", "--for", "1h"));
   await waitFor("the watch", () => watch.stderr.includes("watching 2 containers"));
   const job = await attach(h2, "job-1", "job");
   expect(gets(job.container, lookUp(job, "other.example.org"))).toBe(true);
@@ -105,25 +115,25 @@ test("in audit mode, only what was not seen is recorded, and nothing is refused"
   expect(work(web)).not.toContain(false);
   lookUp(web, hostileName);
   expect(flows("--audit")).toMatchObject([
-    { from: { container: "db-1" }, audit: { policies: ["demo/db", "demo/web"] } },
+    { from: { container: "db-1" }, audit: { policies: ["shop/db", "shop/web"] } },
     { to: { address: outsideServer(3)[0] }, audit: { rules: ["egress"] } },
     { query: expect.stringContaining("<img"), audit: { rules: ["dns"] } },
   ]);
   expect(flows("--dropped")).toEqual([]);
   const { body } = await cluster.http(h2, "GET", "/v1/agent/metrics?format=prometheus");
-  expect(body).toMatch(/heddle_policy_audited_packets_total\{policy="demo\/web",direction="egress"\} [1-9]/);
+  expect(body).toMatch(/heddle_policy_audited_packets_total\{policy="shop\/web",direction="egress"\} [1-9]/);
   expect(body).not.toMatch(/heddle_policy_refused_packets_total\{.* [1-9]/);
 });
 
 test("the page tells audited flows from refused ones, and a name stays text", async () => {
   const browser = await launchBrowser(h1);
   onTestFinished(() => browser.close());
-  const { page, errors } = await visit(browser, "http://127.0.0.1:8500/ui/#/networks/demo");
+  const { page, errors } = await visit(browser, "http://127.0.0.1:8500/ui/#/networks/shop");
   const row = (table: string, hasText: RegExp) =>
     page.getByRole("table", { name: table }).getByRole("row").filter({ hasText }).first();
   const policy = row("Policies", /^web.*audit mode.*api\.example\.org.*DNS queries only/s);
   await policy.getByRole("link", { name: "What it would refuse" }).click();
-  await row("Flows", /would refuse.*<img.*DNS query.*audit policy demo\/web/s).waitFor();
+  await row("Flows", /would refuse.*<img.*DNS query.*audit policy shop\/web/s).waitFor();
   await page.getByRole("link", { name: "Clear filters" }).click();
   await row("Flows", /allowed.*web-1.*api\.example\.org/s).waitFor();
   expect(errors).toEqual([]);
@@ -138,7 +148,7 @@ test("when enforced, the application works, also with a new replica, and all els
   expect(gets(report.container, web.addresses[0], 0.3)).toBe(false);
   const again = h1.tryRun(h1.heddle("policy", "suggest", "--selector", "app=web"));
   expect(again.stdout).not.toMatch(/ipBlock|office/);
-  expect(again.stderr).toContain("replaces the enforced policy demo/web");
+  expect(again.stderr).toContain("replaces the enforced policy shop/web");
 });
 
 test("a check from a second address of the container's node is the node's own", () => {
@@ -157,7 +167,7 @@ test("a node that is away makes the suggestion incomplete, and a wrong choice fa
     stdout: expect.stringMatching(/^# incomplete: not observed: h2.*name: db$/ms),
     stderr: expect.stringContaining("incomplete: not observed: h2"),
   });
-  expect(suggest("--network", "dmeo", "--for", "1h")).toMatchObject({ status: 4, stdout: "" });
+  expect(suggest("--network", "shpo", "--for", "1h")).toMatchObject({ status: 4, stdout: "" });
   expect(suggest("nobody")).toMatchObject({ status: 4, stdout: "" });
   expect(suggest().status).toBe(2);
 });

@@ -281,6 +281,18 @@ describe("with two servers", () => {
     await fabric.start("h2");
   });
 
+  test("release 0.4.0 reads the flows of this one, and a suggestion names its missing labels", async () => {
+    await fabric.install("h2", earlierReleases.previous);
+    for (const host of ["h1", "h2"] as const)
+      expect(flowsAt(host)).toMatchObject({ flows: [{ to: { container: "db-1" } }], unobserved: [] });
+    expect(fabric.tryHeddle("s1", "policy", "suggest", "--network", "shop")).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining("name: db"),
+      stderr: expect.stringMatching(/h2: labels are missing: .*upgrade the agent/),
+    });
+    await fabric.install("h2", current);
+  });
+
   test("a node of the previous release is named as unobserved, and keeps no rule of this one", async () => {
     await fabric.install("h1", earlierReleases.third, "--rollback", "0.3.0");
     expect(flowsAt("h2").unobserved).toEqual([

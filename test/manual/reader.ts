@@ -50,9 +50,9 @@ export class Reader {
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
     try {
-      if (steps.some(({ command }) => command.includes("api.example.org"))) await OutsideNames.start(lab);
       for (const name of new Set(steps.map(({ host }) => host).toSorted()))
         machines.set(name, new PackagedHost(lab.addHost(name, 1), manualDebian));
+      if (steps.some(({ command }) => command.includes("api.example.org"))) await OutsideNames.start(lab);
       await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
       allowSsh([...machines.values()]);
       for (const machine of machines.values()) {

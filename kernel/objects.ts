@@ -64,6 +64,8 @@ export interface Route {
   readonly linkIndex?: number;
   /** Next hop; may be IPv6 for an IPv4 destination (RTA_VIA). */
   readonly via?: Ip;
+  /** It has further next hops, which are not listed. */
+  readonly isMultipath?: true;
   readonly onlink?: boolean;
   readonly source?: Ip;
   /** The program that created it (rtm_protocol); 72 is Heddle. */

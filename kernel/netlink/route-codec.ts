@@ -125,6 +125,7 @@ export function readRoute(body: Buffer): Route | undefined {
     type,
     ...(linkIndex === undefined ? {} : { linkIndex }),
     ...(hop.via === undefined ? {} : { via: hop.via }),
+    ...(attributes.get(rta.multipath) ? { isMultipath: true } : {}),
     onlink: ((body.readUInt32LE(8) | hop.flags) & onlinkFlag) !== 0,
     ...(source ? { source: ipFromBytes(source) } : {}),
     protocol: body.readUInt8(5),

@@ -55,6 +55,7 @@ function fabricOf(remotes: readonly RemoteNode[], backend = "vxlan"): MonitoredF
 class Rig {
   passes = (_segment: SynSegment) => true;
   excuse: string | undefined;
+  isUnassigned = false;
   meshBytes = 1420;
   /** The probes of the last turn. */
   sent: SynSegment[] = [];
@@ -64,6 +65,7 @@ class Rig {
     clock: { wallMs: () => this.#turns * 1000 },
     socket: { send: (segment) => this.#send(segment), resets: () => this.#resets.splice(0) },
     excuse: () => this.excuse,
+    isUnassigned: async () => this.isUnassigned,
     meshBytes: () => this.meshBytes,
     onChange: (name) => this.changes.push(name),
   });
@@ -149,6 +151,14 @@ describe("a path", () => {
     const rig = new Rig([node(1, [blockOf(1), blockOf(2), blockOf(3)])], "bgp");
     rig.passes = ({ destination }) => destination !== addressOf(3) || refuse("EHOSTUNREACH");
     expect(rig.run(missedTurnsMax + 3)).toMatchObject({ state: "failing", hasRoute: false });
+  });
+
+  test("fails, and blames no firewall, if the packet filter refuses the probes for lack of a route", async () => {
+    const rig = new Rig();
+    rig.passes = () => refuse("EPERM");
+    rig.isUnassigned = true;
+    for (let turn = 0; turn <= newPathTurnsMax; turn++) await Promise.resolve(rig.run(1));
+    expect(rig.run(0)).toMatchObject({ state: "failing", hasRoute: false });
   });
 
   test("to an earlier release is not probed until its upgrade", () => {

@@ -32,6 +32,8 @@ export interface MonitorOptions {
   readonly clock: Pick<Clock, "wallMs">;
   /** Returns the reason why the other node cannot answer, if there is one. It is called only after missed answers. */
   readonly excuse: (path: MonitoredPath) => string | undefined;
+  /** True if the node's packet filter refuses probes to the address for lack of a route. Never rejects. */
+  readonly isUnassigned: (destination: Ip) => Promise<boolean>;
   /** Returns the largest packet that passes WireGuard according to the mesh; 0 if none does. */
   readonly meshBytes: (node: string) => number;
   /** Called when a path begins or ceases to fail, or fails for another cause. */
@@ -190,6 +192,11 @@ export class PathMonitor {
         if (target.errno === undefined) throw error;
       }
     }
+    // Linux reports the same error for a firewall of the host.
+    if (target.errno === "EPERM")
+      void this.#options.isUnassigned(destination).then((isUnassigned) => {
+        if (isUnassigned && target.errno === "EPERM") target.errno = "EHOSTUNREACH";
+      });
   }
 
   #conclude(target: Target): void {

@@ -14,32 +14,24 @@
  */
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
-import { accept, chain, counter, drop, field, match, type NftObject, protocols, rule } from "./syntax.ts";
+import { counter, drop, field, match, type NftObject, pass, protocols, rule } from "./syntax.ts";
 
-/** Before the filters of the host, which might answer with a reset of their own. */
-const priority = -10;
+export const isInvalid = match("in", { ct: { key: "state" } }, "invalid");
 const bridgePrefix = segmentLinks.bridge;
-const isTracked = match("!=", { ct: { key: "state" } }, "invalid");
 /** No user has this id, and the match fails for a packet without a user. */
 const isFromProgram = match("!=", { meta: { key: "skuid" } }, 0xffff_ffff);
 const isReset = match("in", field("tcp", "flags"), "rst");
 
-/** Uses the sets `pools…` and `masquerade…` of the node's table. */
-export function invalidPacketObjects(): NftObject[] {
-  return [...forwardChain("invalid_forward"), ...outputChain("invalid_output")];
-}
-
-function forwardChain(name: string): NftObject[] {
+/** Rules for invalid packets that the node forwards. They use the sets `pools…` and `masquerade…` of the node's table. */
+export function invalidForwardRules(name: string): NftObject[] {
   const link = (key: "iifname" | "oifname", prefix: string) => match("==", { meta: { key } }, `${prefix}*`);
   return [
-    chain(name, "filter", "forward", priority),
-    rule(name, isTracked, accept),
-    rule(name, match("!=", { meta: { key: "l4proto" } }, "tcp"), accept),
-    rule(name, link("iifname", bridgePrefix), link("oifname", bridgePrefix), accept),
+    rule(name, match("!=", { meta: { key: "l4proto" } }, "tcp"), pass),
+    rule(name, link("iifname", bridgePrefix), link("oifname", bridgePrefix), pass),
     rule(name, link("iifname", hostPrefix), isReset, counter, drop),
     rule(name, link("oifname", hostPrefix), isReset, counter, drop),
-    rule(name, link("iifname", bridgePrefix), accept),
-    rule(name, link("oifname", bridgePrefix), accept),
+    rule(name, link("iifname", bridgePrefix), pass),
+    rule(name, link("oifname", bridgePrefix), pass),
     ...protocols.flatMap(([family, protocol]) => [
       rule(
         name,
@@ -60,11 +52,7 @@ function forwardChain(name: string): NftObject[] {
   ];
 }
 
-function outputChain(name: string): NftObject[] {
-  return [
-    chain(name, "filter", "output", priority),
-    rule(name, isTracked, accept),
-    rule(name, isFromProgram, accept),
-    rule(name, isReset, counter, drop),
-  ];
+/** Rules for invalid packets that the node sends. */
+export function invalidOutputRules(name: string): NftObject[] {
+  return [rule(name, isFromProgram, pass), rule(name, isReset, counter, drop)];
 }

@@ -23,17 +23,17 @@ import { switchedFrames } from "./segment.ts";
 import {
   accept,
   addressSet,
-  chain,
   cidrElement,
   field,
   match,
   type NftObject,
+  pass,
   place,
+  plainChain,
   protocols,
   rule,
 } from "./syntax.ts";
 
-const filterPriority = 0;
 const linkLocal6 = { prefix: { addr: "fe80::", len: 10 } };
 /** ICMP destinations: the gateways, and `ff00::/8` to resolve their MAC (RFC 4861). */
 const gatewayIcmp = [
@@ -48,21 +48,22 @@ const dnsPorts = [
   ["tcp", 853],
 ] as const;
 
-/** Returns rules that accept the queries of containers to their node's DNS server. */
+/** Returns rules that let the queries of containers to their node's DNS server pass. */
 export function gatewayDnsRules(inChain: string): NftObject[] {
   const toGateway = match("==", field("ip", "daddr"), gateway4);
   return dnsPorts.map(([protocol, port]) =>
-    rule(inChain, toGateway, match("==", field(protocol, "dport"), port), accept),
+    rule(inChain, toGateway, match("==", field(protocol, "dport"), port), pass),
   );
 }
 
-export function policyObjects(
+/** Rules for forwarded packets that open a connection, with their sets. Empty when all networks are open. */
+export function isolationRules(
+  name: string,
   networks: readonly FabricNetwork[],
   serviceRanges: readonly Cidr[],
 ): NftObject[] {
   const closed = networks.filter(({ policy }) => policy !== "open");
   if (closed.length === 0) return [];
-  const hasInternal = closed.some(({ policy }) => policy === "internal");
   const sets = protocols.flatMap(([family, protocol]) => [
     ...ownPools(family, protocol, closed),
     addressSet(
@@ -71,16 +72,10 @@ export function policyObjects(
       closed.flatMap(({ pools }) => pools),
     ),
   ]);
-  return [...sets, ...forwardChain(networks, serviceRanges), ...inputChain(hasInternal)];
-}
-
-function forwardChain(networks: readonly FabricNetwork[], serviceRanges: readonly Cidr[]): NftObject[] {
-  const name = "isolation";
   const each = (...rules: ((protocol: "ip" | "ip6", family: Family) => readonly unknown[])[]) =>
     rules.flatMap((make) => protocols.map(([family, protocol]) => rule(name, ...make(protocol, family))));
   return [
-    chain(name, "filter", "forward", filterPriority),
-    rule(name, match("in", { ct: { key: "state" } }, ["established", "related"]), accept),
+    ...sets,
     ...switchedFrames(name, networks),
     ...each(
       (protocol, family) => [{ vmap: { key: field(protocol, "saddr"), data: `@within${family}` } }],
@@ -120,28 +115,22 @@ function publishedPorts(name: string, serviceRanges: readonly Cidr[]): NftObject
   });
 }
 
-function inputChain(hasInternal: boolean): NftObject[] {
-  const name = "isolation_input";
+/** Rules for packets of containers that open a connection to their node. Empty without an internal network. */
+export function isolationInputRules(name: string, networks: readonly FabricNetwork[]): NftObject[] {
+  if (!networks.some(({ policy }) => policy === "internal")) return [];
   const transport = { meta: { key: "l4proto" } };
   return [
-    chain(name, "filter", "input", filterPriority),
-    rule(name, match("!=", { meta: { key: "iifname" } }, `${hostPrefix}*`), accept),
-    rule(name, match("in", { ct: { key: "state" } }, ["established", "related"]), accept),
     ...gatewayIcmp.map(([protocol, icmp, range]) =>
-      rule(name, match("==", field(protocol, "daddr"), range), match("==", transport, icmp), accept),
+      rule(name, match("==", field(protocol, "daddr"), range), match("==", transport, icmp), pass),
     ),
     ...gatewayDnsRules(name),
     // A link-local source does not show the container's network, so it has the rights of the most restricted one.
-    ...(hasInternal
-      ? [
-          rule(
-            name,
-            match("==", field("ip6", "saddr"), linkLocal6),
-            match("!=", transport, "ipv6-icmp"),
-            ...refuse("internal"),
-          ),
-        ]
-      : []),
+    rule(
+      name,
+      match("==", field("ip6", "saddr"), linkLocal6),
+      match("!=", transport, "ipv6-icmp"),
+      ...refuse("internal"),
+    ),
     ...protocols.map(([family, protocol]) =>
       rule(name, match("==", field(protocol, "saddr"), `@internal${family}`), ...refuse("internal")),
     ),
@@ -161,7 +150,7 @@ function ownPools(family: Family, protocol: "ip" | "ip6", networks: readonly Fab
     const own = pools.filter((pool) => unused.delete(pool));
     if (own.length === 0) continue;
     const target = `${name}_${chains.length}`;
-    chains.push({ chain: { ...place, name: target } });
+    chains.push(plainChain(target));
     for (const pool of own) {
       sources.set(pool, target);
       rules.push(rule(target, match("==", field(protocol, "daddr"), cidrElement(pool)), accept));

@@ -1,9 +1,10 @@
 /**
  * The nftables table of a node, as the JSON of libnftables-json(5) in the form in which nft lists it, so that
  * desired and observed state compare after `canonical`. It changes with networks and published ports, not when
- * a container starts, and rarely when a node joins (source-scope.ts).
+ * a container starts, and rarely when a node joins (source-scope.ts) or the host gets another gateway (unassigned.ts).
  *
  * - `antispoof` and `sources…` drop packets that arrive by the wrong path: see source-table.ts.
+ * - `forward`, `input` and `output` call the chains that follow routing: see hooks.ts.
  * - `source_nat` gives traffic that leaves the fabric the node's address, for networks that ask for it.
  * - `isolation` separates networks: see isolation.ts.
  * - `invalid_…` drop segments that would end a translated connection: see invalid-packets.ts.
@@ -17,39 +18,36 @@
  */
 import type { NodeDesired } from "../desired.ts";
 import { nftFamily, nftTableName } from "../entry/index.ts";
-import { invalidPacketObjects } from "./invalid-packets.ts";
-import { policyObjects } from "./isolation.ts";
+import { type HookInput, hookChains } from "./hooks.ts";
 import { probeDetours, untrackedProbes } from "./probes.ts";
 import { publishedChains, publishedSources } from "./published.ts";
 import { refusalChains } from "./refusals.ts";
-import { redirectChain, segmentSources } from "./segment.ts";
-import { sourceChains } from "./source-rules.ts";
-import { type SourceInput, sourceSets } from "./source-scope.ts";
+import { segmentSources } from "./segment.ts";
+import { preroutingChains } from "./source-rules.ts";
+import { sourceSets } from "./source-scope.ts";
 import { chain, field, match, type NftObject, protocols, rule } from "./syntax.ts";
-import { wireguardObjects } from "./wireguard.ts";
+import { encryptedOutputChain } from "./wireguard.ts";
 
-export type TableInput = SourceInput & Pick<NodeDesired, "published" | "pathProbes">;
+export type TableInput = HookInput & Pick<NodeDesired, "published" | "pathProbes">;
 
 /** Hook priority by name in nft(8): srcnat. */
 const srcnatPriority = 100;
 
 /** The desired objects of the table. */
 export function nodeTable(input: TableInput): NftObject[] {
-  const { networks, published = [], serviceRanges = [] } = input;
+  const { networks, published = [] } = input;
   return [
     { table: { family: nftFamily, name: nftTableName } },
     ...refusalChains(),
     ...sourceSets(input),
-    ...sourceChains(input, probeDetours(input)),
+    ...preroutingChains(input, probeDetours(input)),
+    ...hookChains(input),
     chain("source_nat", "nat", "postrouting", srcnatPriority),
     ...publishedSources(published),
     ...segmentSources(networks),
     ...masquerading(),
-    ...policyObjects(networks, serviceRanges),
     ...publishedChains(published),
-    ...invalidPacketObjects(),
-    ...redirectChain(networks),
-    ...wireguardObjects(input),
+    ...encryptedOutputChain(input),
     ...untrackedProbes(input),
   ];
 }

@@ -7,23 +7,11 @@ import { bridgeOf, encryptedPools, hasSegment, segmentLinks } from "../backends/
 import type { FabricNetwork } from "../desired.ts";
 import { gatewayRanges, nftTableName } from "../entry/index.ts";
 import { refusalChains, refuse } from "./refusals.ts";
-import {
-  accept,
-  chain,
-  cidrElement,
-  drop,
-  field,
-  link,
-  match,
-  type NftObject,
-  rule,
-  toGroup,
-} from "./syntax.ts";
+import { accept, cidrElement, drop, field, link, match, type NftObject, rule, toGroup } from "./syntax.ts";
 
 export const frameFamily = "bridge";
 
-/** Hook priorities by name in nft(8): filter, in the families `inet` and `bridge`. */
-const filterPriority = 0;
+/** Hook priority by name in nft(8): filter, in the family `bridge`. */
 const framePriority = -200;
 const framePlace = { family: frameFamily, table: nftTableName };
 const fromTunnel = link("iifname", "==", `${segmentLinks.tunnel}*`);
@@ -60,11 +48,9 @@ export function segmentSources(networks: readonly FabricNetwork[]): NftObject[] 
  * Linux takes a packet that was translated on a bridge for one that should not have come to the node, and redirects its
  * sender. The container would then look for the translated address on its own link.
  */
-export function redirectChain(networks: readonly FabricNetwork[]): NftObject[] {
+export function redirectRules(name: string, networks: readonly FabricNetwork[]): NftObject[] {
   if (!networks.some(hasSegment)) return [];
-  const name = "segment_output";
   return [
-    chain(name, "filter", "output", filterPriority),
     rule(name, toBridge, match("==", field("icmp", "type"), "redirect"), drop),
     rule(name, toBridge, match("==", field("icmpv6", "type"), "nd-redirect"), drop),
   ];

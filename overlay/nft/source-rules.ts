@@ -1,6 +1,6 @@
 /**
- * Turns source-table.ts into nftables chains: per stage one base chain, which chooses one chain by the kind of the incoming
- * link. Each rule has the name of its row as its comment, and counts the packets that it drops.
+ * Turns source-table.ts into nftables chains: per stage one chain for each kind of incoming link, and rules that choose
+ * among them. Each rule has the name of its row as its comment, and counts the packets that it drops.
  *
  * Cost: one route look-up for a packet that arrives, and in IPv6 one more if it goes from another host to a container.
  */
@@ -10,15 +10,31 @@ import { refuse } from "./refusals.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
 import { type IngressPath, type SourceRow, sourceTable } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
-import { accept, chain, counter, link, type NftObject, place, rule, tunnelLinks } from "./syntax.ts";
+import {
+  chain,
+  counter,
+  link,
+  type NftObject,
+  pass,
+  place,
+  plainChain,
+  rule,
+  tunnelLinks,
+} from "./syntax.ts";
 
-/** Priorities by name in nft(8): raw, after dstnat, and mangle. */
-const baseChains: Readonly<Record<Stage, { name: string; hook: string; priority: number }>> = {
-  raw: { name: "antispoof", hook: "prerouting", priority: -300 },
-  translated: { name: "sources", hook: "prerouting", priority: -90 },
-  input: { name: "sources_input", hook: "input", priority: -150 },
-  forward: { name: "sources_forward", hook: "forward", priority: -150 },
+const chainPrefixes: Readonly<Record<Stage, string>> = {
+  raw: "antispoof",
+  translated: "sources",
+  input: "sources_input",
+  opening: "sources_opening",
+  forward: "sources_forward",
 };
+
+/** Priorities by name in nft(8): raw, and after dstnat. hooks.ts calls the other stages. */
+const preroutingStages = [
+  ["raw", -300],
+  ["translated", -90],
+] as const;
 
 /** The first kind that matches takes the packet. */
 const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKind: NftObject }[] = [
@@ -46,8 +62,11 @@ interface Branch {
   readonly rules: readonly NftObject[];
 }
 
-/** After the `goto` of a base chain, this accepts. After the `jump` of a detour, the detour goes on. */
-const pass = { return: null };
+export interface StageRules {
+  readonly chains: readonly NftObject[];
+  /** Returns the rules that end `inChain` by going to the chain of the packet's link. */
+  dispatch(inChain: string): NftObject[];
+}
 
 const statements: Readonly<Record<SourceRow["verdict"], (row: string) => readonly unknown[]>> = {
   pass: () => [pass],
@@ -56,15 +75,19 @@ const statements: Readonly<Record<SourceRow["verdict"], (row: string) => readonl
   refuse: () => [counter, { reject: null }],
 };
 
-export function sourceChains(input: SourceInput, detours: readonly Detour[] = []): NftObject[] {
-  return (Object.keys(baseChains) as Stage[]).flatMap((stage) => stageChains(stage, input, detours));
+export function preroutingChains(input: SourceInput, detours: readonly Detour[]): NftObject[] {
+  return preroutingStages.flatMap(([stage, priority]) => {
+    const name = chainPrefixes[stage];
+    const ofStage = detours.filter((detour) => detour.stage === stage);
+    const { chains, dispatch } = sourceRules(stage, input, ofStage);
+    return [chain(name, "filter", "prerouting", priority), ...chains, ...dispatch(name)];
+  });
 }
 
-function stageChains(stage: Stage, input: SourceInput, allDetours: readonly Detour[]): NftObject[] {
-  const { name: base, hook, priority } = baseChains[stage];
+export function sourceRules(stage: Stage, input: SourceInput, detours: readonly Detour[] = []): StageRules {
   const scopes = sourceScopes(input, stage);
   const branches = linkKinds.map(({ name, paths, isOfKind }): Branch => {
-    const target = `${base}_${name}`;
+    const target = `${chainPrefixes[stage]}_${name}`;
     const rows = sourceTable.filter(
       (row) => row.stages.includes(stage) && row.paths.some((path) => paths.includes(path)),
     );
@@ -81,20 +104,20 @@ function stageChains(stage: Stage, input: SourceInput, allDetours: readonly Deto
     return { target, isOfKind, rules };
   });
   const used = branches.slice(0, branches.findLastIndex(({ rules }) => rules.length > 0) + 1);
-  const [ofContainers, ...ofHosts] = used.map(({ target, isOfKind, rules }) =>
-    rule(base, isOfKind, rules.length === 0 ? accept : { goto: { target } }),
-  );
-  const detours = allDetours.filter((detour) => detour.stage === stage);
-  return [
-    chain(base, "filter", hook, priority),
-    ...used.flatMap(({ target, rules }) =>
-      rules.length === 0 ? [] : [{ chain: { ...place, name: target } }, ...rules],
-    ),
+  const chains = [
+    ...used.flatMap(({ target, rules }) => (rules.length === 0 ? [] : [plainChain(target), ...rules])),
     ...detours.flatMap((detour) => detourChain(detour, used.slice(1))),
-    ...(ofContainers ? [ofContainers] : []),
-    ...detours.map(({ name, matches }) => rule(base, ...matches, { goto: { target: name } })),
-    ...ofHosts,
   ];
+  const dispatch = (inChain: string) => {
+    const byLink = used.map(({ target, isOfKind, rules }) =>
+      rule(inChain, isOfKind, rules.length === 0 ? pass : { goto: { target } }),
+    );
+    const byDetour = detours.map(({ name, matches }) =>
+      rule(inChain, ...matches, { goto: { target: name } }),
+    );
+    return byLink.toSpliced(1, 0, ...byDetour);
+  };
+  return { chains, dispatch };
 }
 
 function detourChain({ name, rules }: Detour, branches: readonly Branch[]): NftObject[] {
@@ -102,7 +125,7 @@ function detourChain({ name, rules }: Detour, branches: readonly Branch[]): NftO
   const checks = branches.flatMap(({ target, isOfKind, rules: rows }, index) =>
     rows.length === 0 ? [] : [rule(name, ...(index > 0 ? [isNoTunnel] : []), isOfKind, { jump: { target } })],
   );
-  return [{ chain: { ...place, name } }, ...checks, ...rules.map((each) => rule(name, ...each))];
+  return [plainChain(name), ...checks, ...rules.map((each) => rule(name, ...each))];
 }
 
 /** A row for only one of the `paths` of its chain names its link. The rows of a bridge leave no packet to later ones. */
@@ -112,7 +135,7 @@ function matchesOf(
   scopes: readonly SourceScope[],
   { networks }: SourceInput,
 ): Alternatives {
-  const [first, second] = row.to.isRare ? [row.to, row.from] : [row.from, row.to];
+  const [first, second] = row.to.isEarly ? [row.to, row.from] : [row.from, row.to];
   const ends = (scope: SourceScope) => both(first.matches(scope), second.matches(scope));
   const on = (name: string, matches: Alternatives) => both([[link("iifname", "==", name)]], matches);
   const own = row.paths.filter((path) => paths.includes(path)).join();

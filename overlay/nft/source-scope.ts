@@ -21,8 +21,11 @@ export type SourceInput = Pick<
     readonly self: Pick<NodeDesired["self"], "underlay" | "vxlanPort" | "wireguard">;
   };
 
-/** `raw` precedes conntrack. `translated` follows destination NAT, and is the last stage at which Linux 5.10 finds routes. */
-export type Stage = "raw" | "translated" | "input" | "forward";
+/**
+ * `raw` precedes conntrack. `translated` follows destination NAT, and is the last stage at which Linux 5.10 finds routes.
+ * `opening` precedes `forward`, and sees no packets of established flows.
+ */
+export type Stage = "raw" | "translated" | "input" | "opening" | "forward";
 
 export type PoolSet = keyof ReturnType<typeof poolSets>;
 

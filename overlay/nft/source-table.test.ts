@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
-import { sourceChains } from "./source-rules.ts";
+import { nodeTable } from "./ruleset.ts";
 import { sourceTable } from "./source-table.ts";
 
 test("SECURITY.md prints the source table", () => {
@@ -28,7 +28,7 @@ test("each row with a stage has rules in a fabric that uses every feature", () =
   );
   const self = { underlay: [parseIp("192.0.2.1")], vxlanPort: 4789, wireguard: { link: "heddlewg0" } };
   const rules = JSON.stringify(
-    sourceChains({
+    nodeTable({
       self,
       networks,
       serviceRanges: [parseCidr("240.72.0.0/16")],

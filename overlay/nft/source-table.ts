@@ -4,7 +4,7 @@
  * by its network's policy (isolation.ts) and by the policies by label.
  *
  * Rows of different stages are in different chains, and a pass in one does not skip a drop in another. So a row that
- * drops in `input` or `forward` stands before the rows of its path that pass.
+ * drops after routing stands before the rows of its path that pass.
  */
 import type { Stage } from "./source-scope.ts";
 import { from, type Term, to } from "./source-terms.ts";
@@ -36,7 +36,7 @@ const otherHosts: readonly IngressPath[] = ["underlay", "VXLAN", "WireGuard"];
 export const sourceTable = [
   row("loopback", containers, from.any, to.loopback, "drop", "raw"),
   row("own-port", containers, from.any, to.ownPort, "drop", "input"),
-  row("node-port", containers, from.any, to.nodePort, "drop", "forward"),
+  row("node-port", containers, from.any, to.nodePort, "drop", "opening"),
   row("probe", containers, from.probePort, to.probePort, "drop", "forward"),
   row("probe-address", [...containers, ...otherHosts], from.any, to.probeAddress, "drop", "forward"),
 
@@ -49,19 +49,19 @@ export const sourceTable = [
   row("container", ["container link"], from.own, to.any, "pass"),
 
   row("pool-port", otherHosts, from.any, to.ownPortInPool, "drop", "input"),
-  row("internal", otherHosts, from.outside, to.internal, "drop", "forward"),
+  row("internal", otherHosts, from.outside, to.internal, "drop", "opening"),
   // segment.ts applies these two rows to the VXLAN devices of layer-2 networks.
   row("from-encrypted", ["underlay", "VXLAN"], from.encrypted, to.container, "drop", "forward"),
   row("to-encrypted", ["underlay", "VXLAN"], from.pool, to.encrypted, "drop", "forward"),
   row("encrypted-node", ["VXLAN"], from.encrypted, to.nodeExceptProbes, "drop", "input"),
   row("own-address", otherHosts, from.thisNode, to.container, "drop", "forward"),
   row("returned", ["VXLAN", "WireGuard"], from.routedLocalContainer, to.any, "drop", "translated"),
-  row("foreign-nat", otherHosts, from.masqueraded, to.outside, "drop", "forward"),
+  row("foreign-nat", otherHosts, from.masqueraded, to.outside, "drop", "opening"),
   row("tunnel", ["VXLAN", "WireGuard"], from.any, to.any, "pass"),
 
   // The route of plan/announced-entries.ts refuses these packets.
   row("unused", ["BGP"], from.any, to.unusedAnnounced, "refuse"),
-  row("service-port", ["underlay"], from.any, to.balancedNodePort, "drop", "forward"),
+  row("service-port", ["underlay"], from.any, to.balancedNodePort, "drop", "opening"),
   row("transit", ["underlay"], from.poolOnSharedLink, to.tunnel, "drop", "forward"),
   row("outside", ["underlay", "BGP", "published port"], from.outside, to.any, "pass", "translated"),
   row("local", ["underlay", "BGP", "published port"], from.localContainer, to.any, "drop", "translated"),

@@ -1,11 +1,20 @@
 /** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
-import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
+import { cidrFamily } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { probePorts } from "../path/index.ts";
 import { probeRange, wireguardPrefix } from "../wireguard/index.ts";
 import type { PoolSet, SourceScope } from "./source-scope.ts";
-import { cidrElement, field, link, match, type NftObject, prefix, tunnelLinks } from "./syntax.ts";
+import {
+  cidrElement,
+  field,
+  link,
+  match,
+  type NftObject,
+  opensConnection,
+  prefix,
+  tunnelLinks,
+} from "./syntax.ts";
 
 /** A packet must satisfy all matches of one alternative. Without alternatives, no packet on this node can. */
 export type Alternatives = readonly (readonly NftObject[])[];
@@ -13,8 +22,8 @@ export type Alternatives = readonly (readonly NftObject[])[];
 export interface Term {
   readonly text: string;
   matches(scope: SourceScope): Alternatives;
-  /** Few packets match, so a rule tests this first. */
-  readonly isRare?: boolean;
+  /** It excludes more packets than the source, or costs less, so a rule tests it first. */
+  readonly isEarly?: boolean;
 }
 
 type Side = "saddr" | "daddr";
@@ -27,8 +36,6 @@ const toThisNode = match("==", { fib: { result: "type", flags: ["daddr"] } }, "l
 const reverseRoute = { fib: { result: "oif", flags: ["saddr", "iif"] } };
 /** Does not match the node's own addresses. */
 const isRouted = match("!=", { fib: { result: "oif", flags: ["daddr"] } }, "0");
-/** Includes untracked packets, because hosts often exempt VXLAN from conntrack. */
-const opensConnection = match("in", { ct: { key: "state" } }, ["invalid", "new", "untracked"]);
 
 export const from = {
   any: term("any", () => always),
@@ -89,13 +96,13 @@ export const to = {
   loopback: term("127.0.0.0/8", () => [[match("==", field("ip", "daddr"), prefix("127.0.0.0", 8))]]),
   icmpv6: term("ICMPv6", () => [[match("==", { meta: { key: "l4proto" } }, "ipv6-icmp")]]),
   ownPort: term("a tunnel or probe port of this node", () => [[udp("dport", "==", "@own_ports")]]),
+  // The packets of the tunnels themselves fail the first match.
   ownPortInPool: term("a tunnel or probe port at the node's pool address, except probes", (scope) => {
-    const underlay = scope.underlay.filter((ip) => scope.sets.pools.some((pool) => cidrContains(pool, ip)));
-    const notUnderlay = underlay.map((ip) => match("!=", field(scope.ip, "daddr"), ip));
+    const notUnderlay = scope.underlay.map((ip) => match("!=", field(scope.ip, "daddr"), ip));
     const noProbe = [udp("dport", "!=", probePorts.port), udp("sport", "!=", probePorts.sourcePort)];
     return both(
-      [[udp("dport", "==", "@own_ports")]],
-      noProbe.flatMap((port) => within(scope, "daddr", "pools", ...notUnderlay, port)),
+      [[...notUnderlay, udp("dport", "==", "@own_ports")]],
+      noProbe.flatMap((port) => within(scope, "daddr", "pools", port)),
     );
   }),
   nodePort: term("a tunnel or probe port of any node, at an address outside the pools", nodePort),
@@ -122,19 +129,19 @@ export const to = {
     within(scope, "daddr", "internal", opensConnection),
   ),
   notInternal: term("anything but an `internal` network", (scope) => [[outside(scope, "daddr", "internal")]]),
-  container: term("a container", (scope) => both(within(scope, "daddr", "pools"), staysInFabric())),
+  container: earlyTerm("a container", (scope) => both(staysInFabric(), within(scope, "daddr", "pools"))),
   encrypted: term("an encrypted network", (scope) =>
     both(within(scope, "daddr", "encrypted"), staysInFabric()),
   ),
   // At the node's pool address, Docker may publish a port of a container outside the pools.
-  outside: rareTerm("another host outside the pools, except replies", (scope) => [
+  outside: earlyTerm("another host outside the pools, except replies", (scope) => [
     [
       match("in", { ct: { key: "state" } }, "new"),
       outside(scope, "daddr", "pools"),
       match("!=", originalDestination(scope), `@pools${scope.family}`),
     ],
   ]),
-  tunnel: term("a tunnel", () => [[link("oifname", "==", tunnelLinks)]]),
+  tunnel: earlyTerm("a tunnel", () => [[link("oifname", "==", tunnelLinks)]]),
   unusedAnnounced: term("an unused address in a block that the node announces", () => always),
   directPath: term("an `auto` or `direct` network, on a shared link", (scope) =>
     within(scope, "daddr", "direct", onSharedLink),
@@ -171,8 +178,8 @@ function term(text: string, matches: Term["matches"]): Term {
   return { text, matches };
 }
 
-function rareTerm(text: string, matches: Term["matches"]): Term {
-  return { text, matches, isRare: true };
+function earlyTerm(text: string, matches: Term["matches"]): Term {
+  return { text, matches, isEarly: true };
 }
 
 /** In a pool the source is not masqueraded, so the receiving node can decide. Nested overlays work there. */

@@ -15,6 +15,8 @@ export type NftObject = Readonly<Record<string, unknown>>;
 export const place = { family: nftFamily, table: nftTableName } as const;
 export const drop = { drop: null } as const;
 export const accept = { accept: null } as const;
+/** Leaves a chain. After a `jump` the calling chain goes on; otherwise this accepts. */
+export const pass = { return: null } as const;
 export const counter = { counter: { packets: 0, bytes: 0 } } as const;
 export const protocols = [
   [4, "ip"],
@@ -27,6 +29,22 @@ export function chain(name: string, type: string, hook: string, prio: number): N
   return { chain: { ...place, name, type, hook, prio, policy: "accept" } };
 }
 
+export function plainChain(name: string): NftObject {
+  return { chain: { ...place, name } };
+}
+
+/** A chain with the objects of `fill`, and a rule of `inChain` that calls it for matching packets. Empty without objects. */
+export function branch(
+  inChain: string,
+  matches: readonly NftObject[],
+  target: string,
+  fill: (target: string) => readonly NftObject[],
+): NftObject[] {
+  const objects = fill(target);
+  if (objects.length === 0) return [];
+  return [plainChain(target), ...objects, rule(inChain, ...matches, { jump: { target } })];
+}
+
 export function rule(inChain: string, ...expr: readonly unknown[]): NftObject {
   return { rule: { ...place, chain: inChain, expr } };
 }
@@ -37,6 +55,9 @@ export function match(op: "==" | "!=" | "in", left: unknown, right: unknown): Nf
 
 /** A frame to a group is bridged and never routed. nft sees it where bridge-nf-call-iptables is 1. */
 export const toGroup = match("!=", { meta: { key: "pkttype" } }, "host");
+
+/** Includes untracked packets, because hosts often exempt VXLAN from conntrack. */
+export const opensConnection = match("in", { ct: { key: "state" } }, ["invalid", "new", "untracked"]);
 
 export function field(protocol: string, name: string): NftObject {
   return { payload: { protocol, field: name } };

@@ -4,9 +4,10 @@
  * - `encrypted_forward` and `encrypted_output` make encrypted networks fail closed, whatever happens to routes and
  *   devices: their packets leave the node only through WireGuard, and source-table.ts lets them enter only there. Traffic
  *   with the outside is not affected.
- * - `wireguard_forward` lowers the MSS of TCP to the MTU of the route, so containers with a larger MTU need no ICMP.
- * - `wireguard_output` drops the redirects of a relay, which forwards packets to the link on which they arrived.
+ * - The MSS of TCP is lowered to the MTU of the route, so containers with a larger MTU need no ICMP.
+ * - A relay sends no redirects, although it forwards packets to the link on which they arrived.
  */
+import type { Family } from "../../base/addr/index.ts";
 import { encryptedPools } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
@@ -15,6 +16,7 @@ import type { SourceInput } from "./source-scope.ts";
 import {
   accept,
   addressSet,
+  branch,
   chain,
   drop,
   field,
@@ -25,55 +27,60 @@ import {
   rule,
 } from "./syntax.ts";
 
-/** Hook priorities by name in nft(8). */
-const manglePriority = -150;
+/** Hook priority by name in nft(8): filter. */
 const filterPriority = 0;
 const wireguard = `${wireguardPrefix}*`;
 const containers = `${hostPrefix}*`;
+const leaves = link("oifname", "==", wireguard);
 
-export function wireguardObjects(desired: SourceInput): NftObject[] {
-  return [...encryptedObjects(desired), ...(desired.self.wireguard ? linkObjects() : [])];
-}
-
-function linkObjects(): NftObject[] {
-  const leaves = link("oifname", "==", wireguard);
+/** Names of links come first, so that packets of the tunnel cost no look-up in a set. */
+export function wireguardForwardRules(inChain: string, { self, networks }: SourceInput): NftObject[] {
   const clamp = {
     mangle: { key: { "tcp option": { name: "maxseg", field: "size" } }, value: { rt: { key: "mtu" } } },
   };
+  const leavesPlain = [
+    link("iifname", "==", containers),
+    link("oifname", "!=", wireguard),
+    link("oifname", "!=", containers),
+  ];
+  const refusals = (name: string) =>
+    protocols.flatMap(([family]) => [
+      rule(name, from(family, "encrypted"), to(family, "pools"), ...refuse("unencrypted")),
+      rule(name, from(family, "pools"), to(family, "encrypted"), ...refuse("unencrypted")),
+    ]);
   return [
-    chain("wireguard_forward", "filter", "forward", manglePriority),
-    rule("wireguard_forward", leaves, match("in", field("tcp", "flags"), "syn"), clamp),
-    chain("wireguard_output", "filter", "output", filterPriority),
-    rule("wireguard_output", leaves, match("==", field("icmp", "type"), "redirect"), drop),
+    ...(encryptedPools(networks).length > 0
+      ? branch(inChain, leavesPlain, "encrypted_forward", refusals)
+      : []),
+    ...(self.wireguard ? [rule(inChain, leaves, match("in", field("tcp", "flags"), "syn"), clamp)] : []),
   ];
 }
 
+export function wireguardOutputRules(inChain: string, { self }: SourceInput): NftObject[] {
+  return self.wireguard ? [rule(inChain, leaves, match("==", field("icmp", "type"), "redirect"), drop)] : [];
+}
+
 /** The host itself has peers in a shared pool, so its own packets to that pool pass. */
-function encryptedObjects({ networks, sharedPools = [] }: SourceInput): NftObject[] {
+export function encryptedOutputChain({ networks, sharedPools = [] }: SourceInput): NftObject[] {
   const pools = encryptedPools(networks);
   if (pools.length === 0) return [];
   const exclusive = pools.filter((pool) => !sharedPools.includes(pool));
-  const forward = "encrypted_forward";
-  const output = "encrypted_output";
-  const leavesPlain = [link("iifname", "==", containers), link("oifname", "!=", containers)];
+  const name = "encrypted_output";
   return [
-    chain(forward, "filter", "forward", manglePriority),
-    chain(output, "filter", "postrouting", filterPriority),
-    // Names of links come first, so that packets of the tunnel cost no look-up in a set.
-    rule(forward, link("oifname", "==", wireguard), accept),
-    ...[wireguard, containers, "lo"].map((name) => rule(output, link("oifname", "==", name), accept)),
-    ...protocols.flatMap(([family, protocol]) => {
-      const from = (set: string) => match("==", field(protocol, "saddr"), `@${set}${family}`);
-      const to = (set: string) => match("==", field(protocol, "daddr"), `@${set}${family}`);
-      return [
-        addressSet(`exclusive${family}`, family, exclusive),
-        ...[
-          [from("encrypted"), to("pools")],
-          [from("pools"), to("encrypted")],
-        ].map((ends) => rule(forward, ...leavesPlain, ...ends, ...refuse("unencrypted"))),
-        rule(output, to("exclusive"), ...refuse("unencrypted")),
-        rule(output, from("exclusive"), to("pools"), ...refuse("unencrypted")),
-      ];
-    }),
+    chain(name, "filter", "postrouting", filterPriority),
+    ...[wireguard, containers, "lo"].map((each) => rule(name, link("oifname", "==", each), accept)),
+    ...protocols.flatMap(([family]) => [
+      addressSet(`exclusive${family}`, family, exclusive),
+      rule(name, to(family, "exclusive"), ...refuse("unencrypted")),
+      rule(name, from(family, "exclusive"), to(family, "pools"), ...refuse("unencrypted")),
+    ]),
   ];
+}
+
+function from(family: Family, set: string): NftObject {
+  return match("==", field(family === 4 ? "ip" : "ip6", "saddr"), `@${set}${family}`);
+}
+
+function to(family: Family, set: string): NftObject {
+  return match("==", field(family === 4 ? "ip" : "ip6", "daddr"), `@${set}${family}`);
 }

@@ -4,7 +4,7 @@
  * cached while other programs' routes and addresses stay the same.
  */
 
-import type { Cidr, Ip } from "../../base/addr/index.ts";
+import type { Cidr, Family, Ip } from "../../base/addr/index.ts";
 import type { Address, Kernel, Link, Route, RoutePath, Rule } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
 import {
@@ -36,6 +36,7 @@ export interface NodeObserved {
   readonly entries: EntryTable;
   /** Destinations of other programs' routes, with the lowest metric of each. */
   readonly foreign: ReadonlyMap<Cidr, number>;
+  readonly hostRouting: HostRouting;
   /** By destination; a destination without a path is absent. */
   readonly paths: ReadonlyMap<Ip, RoutePath>;
   /** Paths that need no tunnel, with keys from `pathKey`. */
@@ -46,8 +47,25 @@ export interface NodeObserved {
   readonly changed: ReadonlySet<string>;
 }
 
+/** The ways on which other programs send packets. */
+export interface HostRouting {
+  /** Their unicast routes in the tables `main` and `default`. */
+  readonly routes: readonly Route[];
+  /** The families in which they have added policy rules. */
+  readonly familiesWithRules: readonly Family[];
+}
+
 /** The state of tables and links, without the host's own settings. */
 export type TablesObserved = Omit<NodeObserved, "sysctls" | "changed">;
+
+/** Linux consults it after `main`. */
+const defaultTable = 253;
+/** Priority → table of the rules that Linux starts with. */
+const initialRules = new Map([
+  [0, localTable],
+  [32_766, mainTable],
+  [32_767, defaultTable],
+]);
 
 const noPaths: ReadonlySet<string> = new Set();
 
@@ -58,11 +76,12 @@ export async function observe(
   cache: PathCache,
   proven: ReadonlySet<string> = noPaths,
 ): Promise<TablesObserved> {
-  const [links, addresses, main, pools, announced, encrypted, local, neighbours, ...rules] =
+  const [links, addresses, main, fallback, pools, announced, encrypted, local, neighbours, ...rules] =
     await Promise.all([
       kernel.links(),
       kernel.addresses(),
       kernel.routes({ table: mainTable }),
+      kernel.routes({ table: defaultTable }),
       kernel.routes({ table: poolTable }),
       kernel.routes({ table: announcedTable }),
       kernel.routes({ table: encryptedTable }),
@@ -76,7 +95,18 @@ export async function observe(
   const paths = await cache.paths(kernel, desired, foreignState(links, addresses, main, rules.flat()));
   const routes = [...main, ...pools, ...announced, ...encrypted, ...local];
   const dumps = { links, addresses, routes, neighbours, fdb, rules: rules.flat() };
-  return { links, addresses, ...sortOut(dumps), paths, proven };
+  const hostRouting = hostRoutingOf([...main, ...fallback], dumps.rules);
+  return { links, addresses, ...sortOut(dumps), hostRouting, paths, proven };
+}
+
+function hostRoutingOf(routes: readonly Route[], rules: readonly Rule[]): HostRouting {
+  const added = rules.filter(
+    ({ protocol, priority, table }) => protocol !== routeProtocol && initialRules.get(priority) !== table,
+  );
+  return {
+    routes: routes.filter(({ protocol, type }) => protocol !== routeProtocol && type === "unicast"),
+    familiesWithRules: [...new Set(added.map(({ family }) => family))],
+  };
 }
 
 /** Separates Heddle's entries from those of other programs. */

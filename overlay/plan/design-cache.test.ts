@@ -27,6 +27,7 @@ const observed: TablesObserved = {
   addresses: [{ linkIndex: 2, ip: parseIp("192.0.2.1"), prefix: 24, scope: 0 }],
   entries: new Map(),
   foreign: new Map(),
+  hostRouting: { routes: [], familiesWithRules: [] },
   paths: onLink,
   proven: new Set(),
 };
@@ -49,6 +50,7 @@ describe("DesignCache", () => {
     ["a proven path", {}, { proven: new Set(["4 n2 web"]) }],
     ["a link", {}, { links: [{ ...eth0, name: "eth1" }] }],
     ["an address", {}, { addresses: [] }],
+    ["a foreign rule", {}, { hostRouting: { routes: [], familiesWithRules: [4] } }],
     ["a foreign route", {}, { foreign: new Map([[parseCidr("10.1.2.0/26"), 0]]) }],
   ])("designs again when %s changes", (_what, wanted, seen) => {
     const cache = new DesignCache();

@@ -23,7 +23,7 @@ export class DesignCache {
   design(desired: NodeDesired, observed: TablesObserved): Design {
     // A design depends on which settings a link has, but not on their values.
     const links = observed.links.map((link) => ({ ...link, settings: Object.keys(link.settings ?? {}) }));
-    const state = JSON.stringify([links, observed.addresses, [...observed.foreign]]);
+    const state = JSON.stringify([links, observed.addresses, [...observed.foreign], observed.hostRouting]);
     const last = this.#last;
     const { paths, proven } = observed;
     const isSeen = last?.state === state && last.paths === paths && last.proven === proven;

@@ -1,7 +1,7 @@
 /**
  * The desired kernel entries of a node:
  * - the entries of its endpoints
- * - the rules that keep traffic of each pool inside the fabric (pool-entries.ts)
+ * - the rules that keep traffic of each pool inside the fabric, on hosts that need them (overlay/pool-guard.ts)
  * - the gateway address on loopback for the DNS listener
  * - a route to the service addresses (overlay/service-addresses/service-routes.ts)
  * - the path to each remote block (remote-entries.ts)
@@ -24,6 +24,7 @@ import {
 } from "../entry/index.ts";
 import { gatewayEntry } from "../host/index.ts";
 import { kernelHasIpv6, type TablesObserved } from "../observed/index.ts";
+import { type PoolGuard, poolGuards } from "../pool-guard.ts";
 import type { Problem } from "../problem.ts";
 import { serviceRoutes } from "../service-addresses/index.ts";
 import { underlayLinks } from "../underlay.ts";
@@ -36,6 +37,7 @@ export interface Design extends RemoteEntries {
   readonly entries: EntryTable;
   /** Endpoints whose host end exists. */
   readonly endpoints: readonly AttachedEndpoint[];
+  readonly poolGuards: readonly PoolGuard[];
   readonly problems: readonly Problem[];
 }
 
@@ -66,14 +68,12 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
   const balanced = [...(desired.serviceRanges ?? []), ...(desired.publicRoutes ?? [])];
   for (const entry of serviceRoutes(balanced, desired.self, observed.addresses))
     put("service addresses", entry);
-  const shared = new Set(desired.sharedPools);
-  for (const network of desired.networks) {
-    const pools = network.pools.filter((pool) => !shared.has(pool));
-    for (const entry of pools.flatMap(poolEntries)) put(`network ${network.name}`, entry);
-  }
+  const guards = poolGuards(desired, observed);
+  const ruled = guards.flatMap(({ kind, pools }) => (kind === "rules" ? pools : []));
+  for (const entry of ruled.flatMap(poolEntries)) put("pools", entry);
   const remotes = designRemotes(desired, observed, put, problems);
   for (const entry of announcedEntries(desired, observed, remotes.devices)) put("BGP", entry);
-  return { entries, endpoints, ...remotes, problems };
+  return { entries, endpoints, ...remotes, poolGuards: guards, problems };
 }
 
 /** True when another program's route to the same destination takes the place of Heddle's or precedence over it. */

@@ -20,6 +20,7 @@ const observed: TablesObserved = {
   addresses: [{ linkIndex: 2, ip: parseIp("192.0.2.1"), prefix: 24, scope: 0 }],
   entries: new Map(),
   foreign: new Map(),
+  hostRouting: { routes: [], familiesWithRules: [] },
   paths: new Map<Ip, RoutePath>([[parseIp("192.0.2.2"), { linkIndex: 2 }]]),
   proven: new Set(),
 };

@@ -1,10 +1,6 @@
 /**
- * Keeps packets between fabric addresses inside the fabric, without affecting the host's own traffic.
- *
- * A container that sends to an unclaimed address of a pool must get "unreachable"; the default route would send
- * the packet out of the fabric. An unreachable route for the pool in the main table would also cut the host off
- * from every client, VPN peer and name server in that range. So these routes are in a separate table, and two
- * rules per pool decide which packets use it:
+ * The policy rules that keep packets between pool addresses inside the fabric, on the hosts that need them
+ * (overlay/pool-guard.ts). A separate table has an unreachable route per pool, and two rules decide which packets use it:
  *
  *   to POOL    lookup main, ignoring routes less specific than the pool: finds blocks and containers
  *   from POOL  lookup the table of unreachable routes
@@ -14,6 +10,7 @@
  * created a bridge with addresses of a block. Cost: 2 rules and 1 route per pool.
  */
 import { type Cidr, cidrFamily, cidrPrefix } from "../../base/addr/index.ts";
+import type { KernelOperation } from "../../kernel/index.ts";
 import {
   mainTable,
   poolRulePriority,
@@ -35,4 +32,10 @@ export function poolEntries(pool: Cidr): readonly TableEntry[] {
     },
     { kind: "rule", rule: { family, priority: unclaimed, from: pool, table: poolTable, protocol } },
   ];
+}
+
+/** True for an operation that deletes one of these entries. */
+export function removesPoolEntry(operation: KernelOperation): boolean {
+  if (operation.op === "route.delete") return operation.route.table === poolTable;
+  return operation.op === "rule.delete" && operation.rule.priority >= poolRulePriority.claimed;
 }

@@ -9,8 +9,10 @@
  * Between planning and applying, nothing is awaited except saving original settings, and only when there are
  * new ones. So a plan is never applied to endpoints that have changed since.
  */
+import type { Ip } from "../../base/addr/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
 import {
+  chosenRoute,
   describeOperation,
   type EntryChange,
   type Kernel,
@@ -29,8 +31,9 @@ import {
   type TablesObserved,
 } from "../observed/index.ts";
 import type { DirectCandidate, PathProber } from "../path/index.ts";
-import { DesignCache, orphanLinks, planDesign } from "../plan/index.ts";
+import { DesignCache, orphanLinks, planDesign, removesPoolEntry } from "../plan/index.ts";
 import { policyTableName, segmentFamily } from "../policy/index.ts";
+import type { PoolGuard } from "../pool-guard.ts";
 import { type Problem, problemOf } from "../problem.ts";
 import { servicesTableName } from "../service-addresses/index.ts";
 import type { Attachments } from "./attachments.ts";
@@ -61,6 +64,7 @@ interface Planned extends Omit<NodePlan, "words"> {
   readonly candidates: readonly DirectCandidate[];
   readonly desiredEntries: EntryTable;
   readonly desiredTable: readonly NftObject[];
+  readonly poolGuards: readonly PoolGuard[];
 }
 
 export interface NodePassOptions {
@@ -104,6 +108,7 @@ export class NodePass {
   #calls: number | undefined;
   readonly #userChain: UserChain;
   #last: LastPass | undefined;
+  #poolGuards: readonly PoolGuard[] = [];
   /** The tables, as long as nothing has changed them since the last pass. */
   #tables: KnownTables | undefined;
 
@@ -155,15 +160,14 @@ export class NodePass {
     const unread = await this.#refreshTables();
     const state = (await this.#options.journal.load()) ?? emptyState;
     const observed = await this.#observe(desired, state);
-    const {
-      candidates: _candidates,
-      hasIpv6: _hasIpv6,
-      desiredEntries: _desiredEntries,
-      desiredTable: _desiredTable,
-      ...plan
-    } = this.#plan(desired, observed);
-    const words = wordsOf(plan.operations, observed);
-    return { ...plan, words, problems: [...unread, ...plan.problems] };
+    const { operations, ruleset, problems, usesVxlan } = this.#plan(desired, observed);
+    const words = wordsOf(operations, observed);
+    return { operations, words, ...(ruleset && { ruleset }), problems: [...unread, ...problems], usesVxlan };
+  }
+
+  async isUnassigned(ip: Ip): Promise<boolean> {
+    const { via } = (await chosenRoute(this.#options.kernel, ip)) ?? {};
+    return this.#poolGuards.some((guard) => guard.kind === "filter" && via && guard.gateways.includes(via));
   }
 
   /** Reads the tables and changes nothing. */
@@ -192,9 +196,15 @@ export class NodePass {
       plan = this.#plan(desired, observed);
     }
     if (plan.operations.some(({ op }) => op !== "sysctl.put")) this.#tables = undefined;
-    const entries = await attachments.whileApplying(() => this.#apply(plan.operations, observed));
+    const { early = [], late = [] } = Object.groupBy(plan.operations, (operation) =>
+      removesPoolEntry(operation) ? "late" : "early",
+    );
+    const entries = await attachments.whileApplying(() => this.#apply(early, observed));
     const unloaded = await this.#load(plan.ruleset, plan.desiredTable);
+    // The rules of a pool go only after the packet filter has taken over from them.
+    if (unread.length + unloaded.length === 0) entries.push(...(await this.#apply(late, observed)));
     const refused = [...entries, ...unread, ...unloaded, ...(await this.#loadFrameTable(desired))];
+    this.#poolGuards = plan.poolGuards;
     this.#last = { desired: plan.desiredEntries, links: observed.links };
     this.#options.onPlanned(desired.self, plan.candidates, observed.links);
     return { ...plan, problems: [...plan.problems, ...refused], refused };
@@ -265,10 +275,10 @@ export class NodePass {
     for (const name of this.#youngOrphans(now, observed, spared)) spared.add(name);
     const design = this.#designs.design(now, observed);
     const operations = planDesign(design, now, observed, spared);
-    const desiredTable = nodeTable({ ...desired, ...hostFacts(desired, observed) });
+    const { problems, usesVxlan, candidates, poolGuards } = design;
+    const desiredTable = nodeTable({ ...desired, ...hostFacts(desired, observed), poolGuards });
     const commands = [...this.#packetTable.commands(desiredTable), ...this.#userChain.missing];
     const ruleset = commands.length > 0 ? { ruleset: commands } : {};
-    const { problems, usesVxlan, candidates } = design;
     return {
       operations,
       ...ruleset,
@@ -277,6 +287,7 @@ export class NodePass {
       candidates,
       desiredEntries: design.entries,
       desiredTable,
+      poolGuards,
       hasIpv6: kernelHasIpv6(observed.links),
     };
   }

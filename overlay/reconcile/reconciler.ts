@@ -6,6 +6,7 @@
  * desired state would remove every container from the node. Errors never stop the reconciler: they remain in
  * `status.problems` until a pass succeeds.
  */
+import type { Ip } from "../../base/addr/index.ts";
 import { type Clock, systemClock, type Timer } from "../../base/clock/index.ts";
 import type { Kernel, KernelEvent, KernelTopic } from "../../kernel/index.ts";
 import type { NodeDesired } from "../desired.ts";
@@ -234,6 +235,11 @@ export class Reconciler {
   /** Compares the kernel's entries with the desired ones; undefined before there is a desired state. */
   compare(): Promise<Comparison | undefined> {
     return this.#inTurn(async () => this.#desired && (await this.#pass.compare(this.#desired)));
+  }
+
+  /** True if the packet filter refuses packets from a pool to this address, because the fabric has no route to it. */
+  isUnassigned(ip: Ip): Promise<boolean> {
+    return this.#pass.isUnassigned(ip);
   }
 
   /** Returns the plan of a purge without applying it. */

@@ -73,8 +73,11 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
   const { works, ...spec }: Case = cases[name];
   const { backends, fastPaths, rounds } = choice;
   const paths = [bareHosts(cleanup, spec.family), likeFlannel(cleanup, spec.family)];
+  // A `bgp` network makes its nodes add policy rules, which would slow the other backends.
+  const fabrics = [...Map.groupBy(backends, (backend) => backend === "bgp").values()];
   for (const hasFastPath of fastPaths)
-    paths.push(...(await openFabric(cleanup, { ...spec, backends, hasFastPath })));
+    for (const each of fabrics)
+      paths.push(...(await openFabric(cleanup, { ...spec, backends: each, hasFastPath })));
   const sides = fastPaths.flatMap((hasFastPath) => backends.map((backend) => ({ backend, hasFastPath })));
   return works.flatMap((work) => {
     const count = work === "flows" ? Math.ceil(rounds / roundsPerFlowsRound) : rounds;

@@ -31,6 +31,7 @@ export const pathsPart = agentPart({
         clock,
         log,
         mesh: () => wireguard.paths,
+        isUnassigned: (ip) => dataplane.reconciler.isUnassigned(ip).catch(() => false),
         excuse: (path) =>
           path.backend === "bgp" && isInMaintenance
             ? "this node is in maintenance and withdraws its blocks"

@@ -3,6 +3,7 @@
  * node begin or cease to fail. A node without other nodes loads no monitor and sets no timer.
  */
 import type { ComponentStatus, Metric } from "../../../api/index.ts";
+import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import type { SynSocket, Traffic } from "../../../kernel/index.ts";
 import {
@@ -27,6 +28,7 @@ export interface PathWatchOptions {
   readonly log: Pick<Log, "info" | "warn" | "error">;
   readonly describe: (state: NodeDesired) => Promise<MonitoredFabric>;
   readonly excuse: (path: MonitoredPath) => string | undefined;
+  readonly isUnassigned: (destination: Ip) => Promise<boolean>;
   readonly mesh: () => readonly MeshPath[];
 }
 

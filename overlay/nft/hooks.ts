@@ -1,0 +1,84 @@
+/**
+ * The base chains on the hooks after routing, and so the order in which a packet meets the rules of the other files.
+ *
+ * A base chain costs every packet as much as three rules, so each hook has only one. Packets of established flows meet
+ * only the rules that can refuse them. Conntrack believes addresses, so that includes the checks of their source.
+ * `npm run bench -- packets` shows the cost of a further rule.
+ */
+import { hostPrefix } from "../entry/index.ts";
+import type { PoolGuard } from "../pool-guard.ts";
+import { invalidForwardRules, invalidOutputRules, isInvalid } from "./invalid-packets.ts";
+import { isolationInputRules, isolationRules } from "./isolation.ts";
+import { redirectRules } from "./segment.ts";
+import { sourceRules } from "./source-rules.ts";
+import type { SourceInput } from "./source-scope.ts";
+import { branch, chain, link, type NftObject, opensConnection, plainChain, rule } from "./syntax.ts";
+import { guardedSets, unassignedRules } from "./unassigned.ts";
+import { wireguardForwardRules, wireguardOutputRules } from "./wireguard.ts";
+
+export type HookInput = SourceInput & { readonly poolGuards?: readonly PoolGuard[] };
+
+const priorities = {
+  /** Before the filters of the host, which might answer an invalid segment with a reset of their own. */
+  forward: -150,
+  /** After destination NAT, and before the filters of the host. */
+  output: -10,
+  /** After a service address without instances has refused its client, also one of an internal network. */
+  input: 0,
+} as const;
+
+export function hookChains(input: HookInput): NftObject[] {
+  return [
+    ...guardedSets(input.poolGuards ?? []),
+    ...forwardChain(input),
+    ...inputChain(input),
+    ...outputChain(input),
+  ];
+}
+
+function forwardChain(input: HookInput): NftObject[] {
+  const { networks, serviceRanges = [], poolGuards = [] } = input;
+  const name = "forward";
+  const opening = "opening";
+
+  const sources = sourceRules("forward", input);
+  const openingSources = sourceRules("opening", input);
+  return [
+    ...sources.chains,
+    ...openingSources.chains,
+    plainChain(opening),
+    ...branch(opening, [], "sources_opening", openingSources.dispatch),
+    ...branch(opening, [], "sources_forward", sources.dispatch),
+    ...branch(opening, [isInvalid], "invalid_forward", invalidForwardRules),
+    ...branch(opening, [], "isolation", (target) => isolationRules(target, networks, serviceRanges)),
+    chain(name, "filter", name, priorities.forward),
+    ...unassignedRules(name, poolGuards),
+    ...wireguardForwardRules(name, input),
+    rule(name, opensConnection, { goto: { target: opening } }),
+    ...sources.dispatch(name),
+  ];
+}
+
+function inputChain(input: HookInput): NftObject[] {
+  const name = "input";
+  const opensFromContainer = [link("iifname", "==", `${hostPrefix}*`), opensConnection];
+  const sources = sourceRules("input", input);
+  const isolation = (target: string) => isolationInputRules(target, input.networks);
+  return [
+    ...sources.chains,
+    chain(name, "filter", name, priorities.input),
+    ...branch(name, opensFromContainer, "isolation_input", isolation),
+    ...sources.dispatch(name),
+  ];
+}
+
+function outputChain(input: HookInput): NftObject[] {
+  const name = "output";
+  return [
+    chain(name, "filter", name, priorities.output),
+    ...unassignedRules(name, input.poolGuards ?? []),
+    ...redirectRules(name, input.networks),
+    ...wireguardOutputRules(name, input),
+    ...branch(name, [isInvalid], "invalid_output", invalidOutputRules),
+  ];
+}

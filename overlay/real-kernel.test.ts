@@ -253,10 +253,70 @@ describe("an endpoint", () => {
   test("replies to the hosts of its fabric, also over VXLAN", () => {
     for (const host of ["h1", "h2", "h3"]) expect(ping(host, "10.1.3.1"), host).toBe(true);
   });
+});
 
-  test("gets an ICMP error at once for an unclaimed address of the pool, instead of using the default route", () => {
-    expect(inside("h1c1", "ping -n -c1 -W1 10.1.77.7").output).toContain("Unreachable");
-    expect(inside("h1c1", "ping -n -c1 -W1 fd00:1:77::7").output).toContain("nreachable");
+describe("a packet from a pool to an unassigned pool address", () => {
+  const rules = () => inside("h1", "ip rule").output;
+  const leaks = () => inside("router", "nft list table bridge leaks").output.match(/packets \d+/g);
+
+  beforeAll(() => {
+    run("ip -n router address add 2001:db8::fe/64 dev switch nodad");
+    run("ip -n router address add 192.0.2.253/24 dev switch");
+    run("ip -n h1 route add default via 2001:db8::fe dev eth0 onlink");
+    inside("router", "nft add table bridge leaks");
+    inside("router", "nft add chain bridge leaks ports { type filter hook prerouting priority 0 ; }");
+    for (const unassigned of ["ip daddr { 10.1.77.7 , 10.1.1.9 }", "ip6 daddr fd00:1:77::7"])
+      inside("router", `nft add rule bridge leaks ports iifname h1 ${unassigned} counter`);
+  });
+  afterAll(() => void run("ip -n h1 -6 route del default"));
+
+  async function isRefused(): Promise<void> {
+    await hosts[0]?.reconciler.reconcileNow();
+    await leavesBy("h2", "eth0", "10.1.1.9");
+    expect(inside("h1c1", "ping -n -c1 -W5 10.1.77.7").output).toContain("Host Unreachable");
+    expect(inside("h1c1", "ping -n -c1 -W5 fd00:1:77::7").output).toContain("No route");
+    expect(ping("h2c1", "10.1.1.9"), "in the node's own block").toBe(false);
+    expect(ping("h1", "10.1.77.7", "-I", "10.1.1.0"), "from the node's pool address").toBe(false);
+    expect(leaks()).toEqual(["packets 0", "packets 0"]);
+    for (const address of ["10.1.2.1", "10.1.3.1"]) expect(ping("h1c1", address), address).toBe(true);
+  }
+
+  test("gets an ICMP error instead of the default route, without a policy rule", async () => {
+    inside("h1", "sysctl -qw net.ipv4.icmp_ratemask=0 net.ipv6.icmp.ratelimit=0");
+    await isRefused();
+    expect(rules() + inside("h1", "ip -6 rule").output).not.toContain("proto 72");
+    expect(await hosts[0]?.reconciler.isUnassigned(parseIp("10.1.77.7"))).toBe(true);
+    expect(await hosts[0]?.reconciler.isUnassigned(parseIp("10.1.2.1"))).toBe(false);
+  });
+
+  test("is refused after the host got another gateway", async () => {
+    run("ip -n h1 route replace default via 192.0.2.253");
+    await isRefused();
+    run("ip -n h1 route replace default via 192.0.2.254");
+  });
+
+  test.each([
+    [
+      "a route with two gateways",
+      ["route replace default nexthop via 192.0.2.253 nexthop via 192.0.2.254"],
+      "route replace default via 192.0.2.254",
+    ],
+    [
+      "a rule that sends everything to a VPN",
+      ["route add default via 192.0.2.253 table 9", "rule add priority 9000 to 10.0.0.0/8 table 9"],
+      "rule del priority 9000",
+    ],
+  ])("is refused by rules while the host has %s", async (_what, commands, undo) => {
+    for (const command of commands) run(`ip -n h1 ${command}`);
+    await isRefused();
+    const state = stateOf("h1");
+    for (const entry of ["rule del priority 7273", "rule del priority 7272", "route flush table 7272"]) {
+      run(`ip -n h1 ${entry}`);
+      await until(`the repair after "${entry}"`, () => stateOf("h1") === state);
+    }
+    run(`ip -n h1 ${undo}`);
+    await isRefused();
+    expect(rules() + inside("h1", "ip route show table all").output).not.toContain("7272");
   });
 });
 
@@ -287,9 +347,6 @@ describe("drift", () => {
     ["direct route", "ip route del 10.1.2.0/26"],
     ["VXLAN route", "ip route del 10.1.3.0/26"],
     ["IPv6 route", "ip -6 route del fd00:1:3::/122"],
-    ["pool's unreachable route", "ip route del unreachable 10.1.0.0/16 table 7272"],
-    ["rule that finds containers", "ip rule del priority 7272"],
-    ["rule that keeps a pool inside", "ip -6 rule del priority 7273"],
     ["FDB entry", "bridge fdb del 02:00:00:00:03:00 dev heddle0 dst 198.51.100.3 self"],
     ["VXLAN neighbour", "ip neigh del 198.51.100.3 dev heddle0"],
     ["VXLAN device", "ip link del heddle0"],

@@ -221,6 +221,8 @@ describe("a host that joins the fabric", () => {
 
   test("has its settings restored when others change them", async () => {
     host = new Host();
+    // A default route without a gateway makes the node add rules.
+    host.run("ip route add default dev up0");
     const reconciler = await host.join();
     for (const [what, command] of changes) {
       const { operations } = reconciler.status;

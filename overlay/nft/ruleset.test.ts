@@ -121,6 +121,10 @@ describe("nodeTable", () => {
       tunnelPorts: { own: [443], reserved: [8472], endpoints: ips.map((ip) => ({ ip, port: 443 })) },
       sharedLinks: ["eth0", "eth1"],
       routedPools: [parseCidr("10.2.0.0/16")],
+      poolGuards: [
+        { kind: "filter", family: 4, pools: [parseCidr("10.1.0.0/16")], gateways: [parseIp("192.0.2.254")] },
+        { kind: "filter", family: 6, pools: [parseCidr("fd00:1::/32")], gateways: [parseIp("fe80::1")] },
+      ],
     });
     const frames = frameTable(networks);
     nft([...replaceTable(packets), ...replaceTable(frames, "bridge")]);

@@ -8,6 +8,7 @@ import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";
 import { refuse } from "./refusals.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
+import { underlayShortcuts } from "./source-shortcuts.ts";
 import { type IngressPath, type SourceRow, sourceTable } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
 import {
@@ -35,6 +36,8 @@ const preroutingStages = [
   ["raw", -300],
   ["translated", -90],
 ] as const;
+
+const isNoTunnel = link("iifname", "!=", tunnelLinks);
 
 /** The first kind that matches takes the packet. */
 const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKind: NftObject }[] = [
@@ -115,13 +118,13 @@ export function sourceRules(stage: Stage, input: SourceInput, detours: readonly 
     const byDetour = detours.map(({ name, matches }) =>
       rule(inChain, ...matches, { goto: { target: name } }),
     );
-    return byLink.toSpliced(1, 0, ...byDetour);
+    const shortcuts = underlayShortcuts(scopes).map((isSure) => rule(inChain, isSure, isNoTunnel, pass));
+    return byLink.toSpliced(1, 0, ...shortcuts, ...byDetour);
   };
   return { chains, dispatch };
 }
 
 function detourChain({ name, rules }: Detour, branches: readonly Branch[]): NftObject[] {
-  const isNoTunnel = link("iifname", "!=", tunnelLinks);
   const checks = branches.flatMap(({ target, isOfKind, rules: rows }, index) =>
     rows.length === 0 ? [] : [rule(name, ...(index > 0 ? [isNoTunnel] : []), isOfKind, { jump: { target } })],
   );

@@ -1,9 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
+import { dualStackNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { nodeTable } from "./ruleset.ts";
+import { type Stage, sourceScopes } from "./source-scope.ts";
+import { underlayShortcuts } from "./source-shortcuts.ts";
 import { sourceTable } from "./source-table.ts";
 
 test("SECURITY.md prints the source table", () => {
@@ -37,4 +40,22 @@ test("each row with a stage has rules in a fabric that uses every feature", () =
   );
   const withRules = sourceTable.filter(({ name }) => rules.includes(`"comment":"${name}"`));
   expect(withRules).toEqual(sourceTable.filter(({ stages }) => stages.length > 0));
+});
+
+test("the shortcuts for the underlay skip no row that refuses their packets", () => {
+  const rowsOf = (stage: Stage) =>
+    sourceTable.filter(({ stages, paths }) => stages.includes(stage) && paths.includes("underlay"));
+  expect(rowsOf("input").map(({ name }) => name)).toEqual(["pool-port"]);
+  expect(rowsOf("translated")[0]).toMatchObject({ name: "outside", verdict: "pass" });
+});
+
+test.each([
+  ["10.77.1.1", [{ prefix: { addr: "10.64.0.0", len: 11 } }]],
+  ["10.100.0.7", []],
+])("the sources that take the shortcut of a node at %s are in no pool", (ip, blocks) => {
+  const self = { underlay: [parseIp(ip)], vxlanPort: 4789 };
+  const networks = [{ ...dualStackNetwork, pools: [parseCidr("10.100.0.0/16")] }];
+  expect(underlayShortcuts(sourceScopes({ self, networks }, "translated"))).toMatchObject(
+    blocks.map((right) => ({ match: { right } })),
+  );
 });

@@ -1,5 +1,5 @@
 /** The sources and destinations of source-table.ts, each in the words of SECURITY.md and as matches of nftables. */
-import { cidrFamily } from "../../base/addr/index.ts";
+import { cidrContains, cidrFamily } from "../../base/addr/index.ts";
 import { segmentLinks } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { probePorts } from "../path/index.ts";
@@ -96,13 +96,13 @@ export const to = {
   loopback: term("127.0.0.0/8", () => [[match("==", field("ip", "daddr"), prefix("127.0.0.0", 8))]]),
   icmpv6: term("ICMPv6", () => [[match("==", { meta: { key: "l4proto" } }, "ipv6-icmp")]]),
   ownPort: term("a tunnel or probe port of this node", () => [[udp("dport", "==", "@own_ports")]]),
-  // The packets of the tunnels themselves fail the first match.
   ownPortInPool: term("a tunnel or probe port at the node's pool address, except probes", (scope) => {
-    const notUnderlay = scope.underlay.map((ip) => match("!=", field(scope.ip, "daddr"), ip));
+    const underlay = scope.underlay.filter((ip) => scope.sets.pools.some((pool) => cidrContains(pool, ip)));
+    const notUnderlay = underlay.map((ip) => match("!=", field(scope.ip, "daddr"), ip));
     const noProbe = [udp("dport", "!=", probePorts.port), udp("sport", "!=", probePorts.sourcePort)];
     return both(
-      [[...notUnderlay, udp("dport", "==", "@own_ports")]],
-      noProbe.flatMap((port) => within(scope, "daddr", "pools", port)),
+      [[udp("dport", "==", "@own_ports")]],
+      noProbe.flatMap((port) => within(scope, "daddr", "pools", ...notUnderlay, port)),
     );
   }),
   nodePort: term("a tunnel or probe port of any node, at an address outside the pools", nodePort),

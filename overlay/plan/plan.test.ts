@@ -130,16 +130,10 @@ describe("planNode", () => {
       "ip neigh replace fe80::ff:fe00:300 lladdr 02:00:00:00:03:00 nud permanent dev heddle0",
       "bridge fdb replace 02:00:00:00:02:00 dev heddle0 dst 192.0.2.2 self permanent",
       "bridge fdb replace 02:00:00:00:03:00 dev heddle0 dst 198.51.100.3 self permanent",
-      "ip route replace unreachable 10.1.0.0/16 proto 72 table 7272",
-      "ip -6 route replace unreachable fd00:1::/32 proto 72 table 7272",
       `ip route replace 10.1.2.0/26 via 192.0.2.2 dev eth0 proto 72 metric ${metric("10.1.2.0/26")}`,
       "ip -6 route replace fd00:1:2::/122 via 2001:db8::2 dev eth0 proto 72",
       `ip route replace 10.1.3.0/26 via 198.51.100.3 dev heddle0 proto 72 metric ${metric("10.1.3.0/26")} onlink`,
       "ip -6 route replace fd00:1:3::/122 via fe80::ff:fe00:300 dev heddle0 proto 72",
-      "ip rule add priority 7272 from all to 10.1.0.0/16 table 254 suppress_prefixlength 15 protocol 72",
-      "ip -6 rule add priority 7272 from all to fd00:1::/32 table 254 suppress_prefixlength 31 protocol 72",
-      "ip rule add priority 7273 from 10.1.0.0/16 table 7272 protocol 72",
-      "ip -6 rule add priority 7273 from fd00:1::/32 table 7272 protocol 72",
     ]);
   });
 
@@ -152,9 +146,20 @@ describe("planNode", () => {
       expect(await kernel.routeTo(parseIp(ip))).toMatchObject({ via: "192.0.2.254" });
   });
 
-  test("removes the rule that refuses addresses of a pool before the one that finds its containers", async () => {
+  test("adds rules for the pools beside those of another program, and removes the refusing ones first", async () => {
     const kernel = await host();
-    await done(kernel, await planOn(kernel, nodeWith({})));
+    for (const family of [4, 6] as const)
+      await done(kernel, [{ op: "rule.put", rule: { family, priority: 9000, table: 9, protocol: 3 } }]);
+    const added = await planOn(kernel, nodeWith({}));
+    expect((await words(kernel, added)).filter((line) => /727\d/.test(line))).toEqual([
+      "ip route replace unreachable 10.1.0.0/16 proto 72 table 7272",
+      "ip -6 route replace unreachable fd00:1::/32 proto 72 table 7272",
+      "ip rule add priority 7272 from all to 10.1.0.0/16 table 254 suppress_prefixlength 15 protocol 72",
+      "ip -6 rule add priority 7272 from all to fd00:1::/32 table 254 suppress_prefixlength 31 protocol 72",
+      "ip rule add priority 7273 from 10.1.0.0/16 table 7272 protocol 72",
+      "ip -6 rule add priority 7273 from fd00:1::/32 table 7272 protocol 72",
+    ]);
+    await done(kernel, added);
     const operations = await planOn(kernel, nodeWith({ networks: [] }));
     const rules = (await words(kernel, operations)).filter((line) => line.includes(" rule del "));
     expect(rules.map((line) => line.match(/priority \d+/)?.[0])).toEqual([

@@ -1,13 +1,16 @@
 import fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { type Cidr, hostCidr, parseCidr, parseIp, parseMac } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { type Kernel, type KernelOperation, spreadMetric } from "../../kernel/index.ts";
 import { MemoryKernel } from "../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
 import { endpointSpec, localNode, remoteNode, webNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import type { NodeDesired } from "../desired.ts";
+import { entryOperation } from "../entry/index.ts";
 import { hostInterfaceName } from "../entry/ownership.ts";
 import type { HostState } from "../host/host-state.ts";
+import { poolEntries } from "../plan/pool-entries.ts";
 import { Reconciler, type ReconcilerLimits } from "./reconciler.ts";
 
 const desired: NodeDesired = {
@@ -300,6 +303,25 @@ describe("Reconciler", () => {
     expect(reconciler.status.problems).toHaveLength(2);
     expect(reconciler.status.problemCount).toBe(3);
   });
+});
+
+test("Reconciler removes the rules of an earlier release only after its table has taken over", async () => {
+  const { kernel } = await bench();
+  const entries = desired.networks.flatMap(({ pools }) => pools.flatMap(poolEntries));
+  await kernel.apply(entries.map((entry) => entryOperation("put", entry)));
+  const left = async () =>
+    [...(await kernel.rules(4)), ...(await kernel.routes({ table: 7272, family: 4 }))].filter(
+      ({ protocol }) => protocol === 72,
+    );
+  const reconciler = new Reconciler({ kernel, journal: forgetful, clock: new ManualClock() });
+  reconciler.setDesired(desired);
+  vi.spyOn(kernel, "nftApply").mockRejectedValueOnce(
+    new FabricError("KERNEL_REFUSED", "load a table: refused"),
+  );
+  await reconciler.reconcileNow();
+  expect(await left()).toHaveLength(3);
+  await reconciler.reconcileNow();
+  expect(await left()).toEqual([]);
 });
 
 describe("Reconciler with an nft that lists tables differently", () => {

@@ -21,8 +21,7 @@ beforeAll(async () => {
   cluster.fabric.ask(h1, "network", "create", "tiny", "--pool", "10.91.0.0/30");
   cluster.fabric.ask(h1, "network", "create", "plain", "--pool", "10.92.0.0/24");
   // The agent applies a network after the command has returned.
-  for (const command of ["ip rule", "ip route show table all", "nft list ruleset"])
-    await waitFor(`the last pool in "${command}"`, () => h1.run(command.split(" ")).includes("10.92.0.0/24"));
+  await waitFor("the last pool", () => h1.run(["nft", "list", "ruleset"]).includes("10.92.0.0/24"));
   before = h1.snapshot();
 });
 afterAll(() => cluster?.dispose());

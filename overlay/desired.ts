@@ -116,7 +116,7 @@ export interface NodeDesired {
   readonly published?: readonly PublishedPort[];
   readonly announced?: readonly AnnouncedPrefix[];
   /**
-   * Pools that overlap with addresses the host itself uses. They get no unreachable route, which would cut
+   * Pools that overlap with addresses the host itself uses. They are not closed (pool-guard.ts), which would cut
    * those off.
    */
   readonly sharedPools?: readonly Cidr[];

@@ -3,7 +3,7 @@
  * an interface, a name server or a client there. The host's own use takes precedence:
  *
  * - No route of the fabric covers these ranges. Containers of other nodes in them cannot be reached from this host.
- * - The pool has no unreachable route on this host, because that would cut off the rest of the range.
+ * - Unassigned addresses of the pool are not refused on this host, because that would cut off the rest of the range.
  *
  * Pure; the addresses of the host's connections come from used-ranges.ts.
  */

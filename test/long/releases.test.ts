@@ -154,6 +154,18 @@ async function upgradeAndRollBack(release: Release, order: string, checks: reado
 }
 
 describe("an upgrade and its rollback lose no packet", () => {
+  test("from 0.4.0, whose policy rules go and come back", async () => {
+    const { previous } = earlierReleases;
+    await start(previous, ["auto", "vxlan"]);
+    const routing = () => fabric.host("h2").run(["sh", "-c", "ip rule; ip -6 rule; ip route show table all"]);
+    for (const release of [current, previous]) {
+      await fabric.install("h2", release, ...(release === previous ? ["--rollback", previous.version] : []));
+      await expect.poll(() => routing().includes("7272 proto 72")).toBe(release === previous);
+      await expectUndisturbed(`h2 to ${release.version}`);
+    }
+    expect(await fabric.purge("h2", previous)).toEqual([]);
+  });
+
   test.each(["s1 h1 h2", "h1 h2 s1"])("from 0.1.0 without any tunnel, in the order %s", async (order) => {
     await start(first, ["auto"], { ipv4Only: true });
     await upgradeAndRollBack(first, order, []);

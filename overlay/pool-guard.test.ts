@@ -18,7 +18,7 @@ const byDefault = route("0.0.0.0/0", "192.0.2.254");
 function guardsOf(desired: Partial<NodeDesired> = {}, host: Partial<TablesObserved["hostRouting"]> = {}) {
   const routes = [byDefault, route("192.0.2.0/24")];
   return poolGuards(
-    { networks: [network], remotes: [remoteNode], ...desired },
+    { networks: [network], remotes: [{ ...remoteNode, prefixes: [] }], ...desired },
     { hostRouting: { routes, familiesWithRules: [], ...host } },
   );
 }

@@ -13,6 +13,7 @@ const poll = { interval: 50, timeout: 60_000 };
 const insideAddresses = [
   "10.90.0.77",
   "10.77.1.10",
+  "192.0.2.7",
   "127.0.0.2",
   "169.254.7.7",
   "fd90::77",
@@ -100,6 +101,7 @@ beforeAll(async () => {
   const dns = ["--upstream", outsideDns, "--forward", `corp.example=${outsideDns}`];
   cluster = await TestCluster.open({
     hosts: { h1: 1 },
+    server: ["--public-range", "192.0.2.0/28"],
     agent: ({ address }) => ["--no-docker", "--dns", `${address}:8600`, ...dns],
   });
   h1 = cluster.host("h1");
@@ -186,7 +188,8 @@ test("in audit mode, a query beyond the allowed names is answered and reported",
 test("with limited queries, no other name reaches the upstream server, and the fabric's names resolve", async () => {
   apply({ "heddle.io/dns": "allowed-names" });
   await expect.poll(() => rcode(web, "other.example.org"), poll).toBe("NXDOMAIN");
-  const before = outside.asked.length;
+  resolve(guest, "first.example.org");
+  const askedSince = () => outside.asked.slice(outside.asked.lastIndexOf("first.example.org") + 1);
   const queries = [
     ["secret.example.org", "TXT"],
     ["secret.corp.example", "+tcp"],
@@ -200,7 +203,7 @@ test("with limited queries, no other name reaches the upstream server, and the f
   expect(dig(web, "+short", "h1.node.consul")).toContain(h1.address);
   expect(rcode(web, "-x", h1.address)).toBe("NOERROR");
   expect(rcode(guest, "last.example.org")).toBe("NXDOMAIN");
-  await expect.poll(() => outside.asked.slice(before), poll).toEqual(["last.example.org"]);
+  await expect.poll(askedSince, poll).toEqual(["last.example.org"]);
   expect(resolve(web, "api.example.org")).toEqual(outsideServer(1));
   await isOpen(web, 1);
 });
@@ -211,6 +214,29 @@ test("status, metrics and `heddle explain` show refused queries", async () => {
   expect(explained.stdout).toContain("a network policy limits the queries of this client");
   const { body } = await cluster.http(h1, "GET", "/v1/agent/metrics?format=prometheus");
   expect(body).toMatch(/^heddle_egress_names_limited_queries_total\{.*verdict="refused".*\} 8$/m);
+});
+
+test("a layer-2 network has rules by name too", async () => {
+  cluster.fabric.ask(
+    h1,
+    "network",
+    "create",
+    "lan",
+    "--pool",
+    "10.91.0.0/24",
+    "fd91::/64",
+    "--backend",
+    "bridge",
+  );
+  cluster.fabric.applyPolicy("web", spec, "lan");
+  await expect.poll(() => row("policies")?.summary, poll).toMatch(/^2 policies/);
+  const container = cluster.container(h1);
+  await cluster
+    .cniWith(h1, { type: "heddle", network: "lan" })
+    .add({ ...container.attachment, args: "app=web" });
+  await isClosed(container, 1);
+  expect(resolve(container, "api.example.org")).toEqual(outsideServer(1));
+  await isOpen(container, 1);
 });
 
 test("a purge removes the file of admitted addresses", () => {

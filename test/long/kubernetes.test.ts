@@ -26,7 +26,7 @@ import { projectRoot } from "../rules/source-files.ts";
 const examples = join(projectRoot, "examples/kubernetes");
 const corefile = "consul:53 heddle:53 {\n    errors\n    forward . 169.254.1.1\n}\n";
 /** The first is in the nodes' subnet, so ARP announces it. BGP announces the second. */
-const publicAddresses = { arp: "10.77.1.200", bgp: "198.51.100.1" };
+const publicAddresses = { arp: "10.77.1.200", bgp: "198.51.100.100" };
 
 let lab: Lab;
 let cluster: Cluster;
@@ -379,7 +379,6 @@ describe("policies and names", () => {
       options: [{ name: "ndots", value: "5" }],
     };
     const job = new Pod(cluster, "job", { node: "node2", labels: { app: "job" }, dnsConfig });
-    pods.push(job);
     await job.ready();
     await isShutOut(job, `http://${outsideServer(2)[0]}/`);
     const get = (name: string) => job.exec("curl", "-fsS", "-m5", `http://${name}/`);

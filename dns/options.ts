@@ -98,7 +98,7 @@ export interface DnsServerOptions {
   readonly unlimited?: () => readonly Cidr[];
   /**
    * `worker` answers frequent names over UDP in a separate thread. The default, `worker on demand`, starts that thread
-   * with the first query. `main` uses no threads.
+   * when queries become frequent. `main` uses no threads.
    */
   readonly udp?: "worker" | "worker on demand" | "main";
   readonly clock?: Clock;

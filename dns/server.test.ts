@@ -6,6 +6,7 @@ import { connect, type Socket } from "node:net";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr, parseIp } from "../base/addr/index.ts";
+import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { MemoryCatalog } from "../test/fakes/memory-catalog.ts";
 import { bySuite } from "../test/suite.ts";
 import {
@@ -452,7 +453,7 @@ describe("catalog", () => {
   });
 
   test("a thread on demand takes over without losing a query, and the port is never shared", async () => {
-    const { port, server } = await start({ udp: "worker on demand" });
+    const { port, server } = await start({ udp: "worker on demand", clock: new ManualClock() });
     const other = createSocket({ type: "udp4", reuseAddr: true }).bind(port, loopback);
     await expect(once(other, "listening")).rejects.toMatchObject({ code: "EADDRINUSE" });
     other.close();

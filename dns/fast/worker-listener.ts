@@ -3,7 +3,7 @@
  * thread's table up to date, and answers the queries that the thread passes on, through the same socket. A thread that
  * ends unexpectedly is restarted; meanwhile, queries wait in the socket's buffer.
  *
- * A thread costs 12 MB and 60 ms of CPU, and many listeners never get a query. It can therefore start with the first query,
+ * A thread costs 12 MB and 60 ms of CPU, and most listeners get few queries. It can therefore start when there is demand,
  * and this side answers until it runs.
  */
 import { randomInt } from "node:crypto";
@@ -39,9 +39,11 @@ import {
 /** Maximum time that the thread blocks in the kernel, and therefore the maximum time to stop it. */
 const sleepMs = 50;
 const restartAfterMs = 1000;
+/** A thread on demand starts after this many queries within this time. Fewer cost the main thread about 1 % of a core. */
+export const demand = { queries: 1000, withinMs: 10_000 } as const;
 
 export interface WorkerFacts {
-  /** Starts the thread with the first query instead of at once. */
+  /** Starts the thread at `demand` instead of at once. */
   readonly onDemand: boolean;
   readonly bounds: TableBounds;
   readonly limits: UdpLimits;
@@ -62,6 +64,7 @@ export class WorkerUdpListener {
   #fd = -1;
   #clientAddressBytes = 0;
   #inflight = 0;
+  #window = { fromMs: Number.NEGATIVE_INFINITY, queries: 0 };
   #worker: Worker | undefined;
   #unfollow: () => void = () => {};
   #stopReceiving: (() => void) | undefined;
@@ -82,7 +85,7 @@ export class WorkerUdpListener {
       if (this.#facts.onDemand) {
         this.#stopReceiving = receiveInEventLoop(this.#fd, endpoint.address, (query, client) => {
           this.#answer(query, client);
-          if (!this.#worker && !this.#restart) this.#startWorker();
+          if (!this.#worker && !this.#restart && this.#countDemand()) this.#startWorker();
         });
       } else {
         await once(this.#startWorker(), "message");
@@ -115,6 +118,13 @@ export class WorkerUdpListener {
       dropped: read(counter.dropped),
       limited: read(counter.limited),
     };
+  }
+
+  /** Counts a query. Returns true if a thread is worth its memory now. */
+  #countDemand(): boolean {
+    const nowMs = this.#facts.clock.monotonicMs();
+    if (nowMs - this.#window.fromMs > demand.withinMs) this.#window = { fromMs: nowMs, queries: 0 };
+    return ++this.#window.queries >= demand.queries;
   }
 
   #startWorker(): Worker {

@@ -3,7 +3,8 @@
  * their default options. Private memory is RssAnon; RSS adds the pages of Node's program, which all processes of a host share.
  *
  * An idle agent grows and shrinks (decision 059), so `idle` is the median and `idle_peak` the maximum of one sample per second,
- * from `settleSeconds` after the start until `idleSeconds`. `used` is one sample right after light use.
+ * from `settleSeconds` after the start until `idleSeconds`. `used` is one sample right after light use, before
+ * the process has returned its garbage.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { CniRuntime } from "../lab/cni-runtime.ts";

@@ -201,6 +201,12 @@ export interface Kernel {
    */
   deleteFlows(isStale: (flow: Flow) => boolean, filters?: readonly FlowFilter[]): Promise<number>;
 
+  /**
+   * Lets the chosen TCP flows pass whatever their sequence numbers, and returns their number. Absent in a kernel that
+   * carries no packets. @throws KERNEL_REFUSED
+   */
+  makeFlowsLiberal?(isChosen: (flow: Flow) => boolean): Promise<number>;
+
   readonly traffic: Traffic;
 
   /**

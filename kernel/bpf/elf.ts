@@ -28,13 +28,15 @@ export interface ObjectFile {
 
 /** ELF, 64 bits, little-endian. */
 const magic = "\x7fELF\x02\x01";
+const headerBytes = 64;
 const sectionType = { symbols: 2, relocations: 9 } as const;
 const recordBytes = { section: 64, symbol: 24, relocation: 16 } as const;
 const symbolType = { object: 1, function: 2 } as const;
 
 /** @throws KERNEL_BAD_MESSAGE */
 export function readObjectFile(file: Buffer): ObjectFile {
-  if (!file.toString("latin1", 0, magic.length).startsWith(magic)) throw damaged("it is no ELF file");
+  if (file.length < headerBytes || file.toString("latin1", 0, magic.length) !== magic)
+    throw damaged("it is no ELF file");
   const sections = readSections(file);
   const table = found(sections.find(({ type }) => type === sectionType.symbols));
   const names = found(sections[table.link]).body;

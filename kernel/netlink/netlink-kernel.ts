@@ -236,6 +236,12 @@ export class NetlinkKernel implements Kernel {
     return await deleteFlows(table, isStale, filters).finally(() => this.#written.notify());
   }
 
+  async makeFlowsLiberal(isChosen: (flow: Flow) => boolean): Promise<number> {
+    const { makeFlowsLiberal } = await import("../conntrack/liberal-flows.ts");
+    const table = { openReader: () => this.#openNetfilter(), socket: () => this.#netfilterSocket() };
+    return makeFlowsLiberal(table, isChosen);
+  }
+
   #netfilterSocket(): NetlinkSocket {
     this.#netfilter ??= this.#openNetfilter();
     return this.#netfilter;

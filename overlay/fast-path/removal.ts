@@ -1,5 +1,8 @@
 /** Removes the fast path of any earlier process: programs, table and settings. Connections continue on the normal path. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { cidrFirst } from "../../base/addr/index.ts";
 import { type Kernel, refusedErrno } from "../../kernel/index.ts";
+import { isHostEnd, mainTable, routeProtocol } from "../entry/index.ts";
 import { deleteTable } from "../nft/index.ts";
 import { applyChanges, changesTo, type Settings } from "./conntrack-settings.ts";
 import { linkHooks } from "./placement.ts";
@@ -29,6 +32,8 @@ async function detachPrograms(kernel: Kernel, isDryRun: boolean): Promise<readon
         if (name === undefined) continue;
         if (!isDryRun) control.attach(link.index, hook, undefined);
         steps.push(`bpftool net detach tcx_${hook} dev ${link.name} # ${name}`);
+        // Linux waits for an RCU grace period, about 14 ms.
+        await nextTurn();
       } catch (error) {
         // The link has just ended, or the kernel lacks tcx or BPF.
         if (!["ENODEV", "EINVAL", "ENOSYS"].includes(refusedErrno(error) ?? "")) throw error;
@@ -55,6 +60,22 @@ async function restoreSettings(
     if (refusedErrno(error) === "ENOENT") return [];
     throw error;
   });
-  if (!isDryRun) await applyChanges(kernel, changes);
+  if (!isDryRun && changes.length > 0) {
+    await keepContainerFlows(kernel);
+    await applyChanges(kernel, changes);
+  }
   return changes.map(({ name, to }) => `sysctl -w net.netfilter.${name}=${to}`);
+}
+
+/** Any open connection of a container may have been cached. It keeps the relaxed tracking until it ends. */
+async function keepContainerFlows(kernel: Kernel): Promise<void> {
+  const hostEnds = new Set((await kernel.links()).filter(isHostEnd).map(({ index }) => index));
+  const routes = await kernel.routes({ protocol: routeProtocol, table: mainTable });
+  const addresses = new Set(
+    routes.filter(({ linkIndex = 0 }) => hostEnds.has(linkIndex)).map(({ to }) => cidrFirst(to)),
+  );
+  if (addresses.size === 0) return;
+  await kernel.makeFlowsLiberal?.(
+    ({ original, reply }) => addresses.has(original.source) || addresses.has(reply.source),
+  );
 }

@@ -87,6 +87,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
     ...compiler,
     need("clang", "clang", "compiles the fast path, to compare it with the committed object"),
     need("libbpf-dev", "/usr/include/bpf/bpf_helpers.h", "has the C headers for the fast path"),
+    need("ethtool", "ethtool", "turns off checksum offloads, so that Linux verifies checksums"),
     need("musl-tools", "musl-gcc", "links these programs statically"),
     need("rpm", "rpmbuild", "builds and reads RPM packages"),
     need("mmdebstrap", "mmdebstrap", "creates a minimal Debian for installation tests"),

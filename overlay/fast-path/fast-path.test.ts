@@ -1,0 +1,259 @@
+/** Needs Linux: the cache between two containers of one node, with single datagrams whose fate is certain. */
+import { createSocket, type Socket } from "node:dgram";
+import { once } from "node:events";
+import { readdirSync, readlinkSync } from "node:fs";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { parseCidr } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { applyAll, openKernel } from "../../kernel/index.ts";
+import { withinNetns, withNetns } from "../../kernel/libc/index.ts";
+import { run, tryRun, waitFor } from "../../test/lab/command.ts";
+import { requireSandbox } from "../../test/world.ts";
+import { mainTable } from "../entry/index.ts";
+import type { Settings } from "./conntrack-settings.ts";
+import { FastPath } from "./fast-path.ts";
+import { removeFastPath } from "./removal.ts";
+
+requireSandbox();
+
+const kernel = openKernel();
+const sh = (script: string) => run(["sh", "-ec", script]);
+const addresses = { web: "10.1.0.1", db: "10.1.0.2", spare: "10.1.0.3" } as const;
+const port = 5000;
+const timeout = "net.netfilter.nf_conntrack_tcp_timeout";
+
+let former: Settings = {};
+let fastPath: FastPath;
+let web: Socket;
+let db: Socket;
+let received: string[];
+
+const start = () =>
+  FastPath.start({
+    kernel,
+    clock: systemClock,
+    former: { load: () => former, save: (settings) => void (former = settings) },
+    underlay: () => [],
+    onChanged: () => undefined,
+  });
+
+function addContainer(name: keyof typeof addresses): void {
+  sh(`ip netns add ${name}; ip link add hd${name} type veth peer name eth0 netns ${name}
+    ip link set hd${name} alias heddle:${name} address 02:00:00:00:00:01 arp off up
+    ip -n ${name} link set eth0 address 02:00:00:00:00:01 arp off up
+    ip -n ${name} address add ${addresses[name]}/32 dev eth0; ip -n ${name} route add default dev eth0
+    ip route add ${addresses[name]} dev hd${name}`);
+}
+
+async function socketIn(name: keyof typeof addresses, on = 0): Promise<Socket> {
+  // With a synchronous lookup, `bind` creates the socket before the thread leaves the namespace.
+  const socket = createSocket({ type: "udp4", lookup: (address, _, done) => done(null, address, 4) });
+  const listening = once(socket, "listening");
+  withNetns(`/run/netns/${name}`, (fd) => withinNetns(fd, () => socket.bind(on, addresses[name])));
+  await listening;
+  return socket;
+}
+
+/** A veth pair forwards within the system call, so the packet has met its fate when this resolves. */
+function send(
+  text = "x",
+  from = web,
+  to: { address: string; port: number } = { address: addresses.db, port },
+) {
+  return new Promise((resolve) => from.send(text, to.port, to.address, resolve));
+}
+
+/** Returns how many of these packets came from the cache. */
+async function hitsOf(packets: number, text = "x"): Promise<number> {
+  const { hits } = fastPath.status;
+  for (let i = 0; i < packets; i++) await send(text);
+  return fastPath.status.hits - hits;
+}
+
+async function establish(): Promise<void> {
+  await send();
+  await send("x", db, web.address());
+}
+
+async function cache(text = "x"): Promise<void> {
+  await establish();
+  await waitFor("a cached flow", async () => (await hitsOf(64, text)) > 0 && (await hitsOf(1, text)) === 1);
+}
+
+const countingRule = (verdict: string) =>
+  `table inet host { chain forward { type filter hook forward priority 0; udp dport ${port} counter ${verdict}; }; }`;
+const counted = () => Number(/packets (\d+)/.exec(sh("nft list table inet host"))?.[1]);
+
+beforeAll(() => {
+  sh("sysctl -qw net.ipv4.ip_forward=1");
+  addContainer("web");
+  addContainer("db");
+});
+beforeEach(async () => {
+  fastPath = await start();
+  web = await socketIn("web");
+  db = await socketIn("db", port);
+  received = [];
+  db.on("message", (text) => received.push(text.toString()));
+});
+afterEach(async () => {
+  await fastPath.stop();
+  for (const socket of [web, db]) await once(socket.close(), "close");
+  sh("nft flush ruleset");
+  await kernel.deleteFlows(() => true);
+});
+afterAll(() => kernel.close());
+
+test("an established flow skips netfilter, and its packets arrive", async () => {
+  await kernel.nftApply(countingRule("accept"));
+  await cache();
+  const before = counted();
+  const hits = await hitsOf(100);
+  expect(hits).toBeGreaterThan(50);
+  expect(counted() - before).toBe(100 - hits);
+  await waitFor("a datagram", async () => (await send("y"), received.includes("y")));
+});
+
+describe("the very next packet of a cached flow meets", () => {
+  test("a rule that the agent adds", async () => {
+    await cache();
+    await kernel.nftApply(countingRule("drop"));
+    expect(await hitsOf(100)).toBe(0);
+    expect(counted()).toBe(100);
+  });
+
+  test("conntrack, after the agent has deleted the flow", async () => {
+    await cache();
+    await kernel.deleteFlows(() => true);
+    expect(await hitsOf(100)).toBe(0);
+  });
+
+  test("the routes, after the agent has changed them", async () => {
+    await cache();
+    const to = parseCidr(`${addresses.db}/32`);
+    const route = { to, type: "unicast", protocol: 3, table: mainTable, link: "hddb" } as const;
+    await applyAll(kernel, [{ op: "route.delete", route }]);
+    expect(await hitsOf(100)).toBe(0);
+    await applyAll(kernel, [{ op: "route.put", route }]);
+  });
+});
+
+test("a rule of the host stops a cached flow, even without an agent", async () => {
+  await cache();
+  await fastPath.stop();
+  run(["nft", countingRule("drop")]);
+  await waitFor("the rule to drop a packet", async () => (await send(), counted() > 0));
+  const before = counted();
+  for (let i = 0; i < 100; i++) await send();
+  expect(counted() - before).toBe(100);
+});
+
+describe("the cache leaves to Linux", () => {
+  test("a flow without a reply, whatever priority and mark its container sets", async () => {
+    const marks = "meta priority set 7273:0 meta mark set 1";
+    run([
+      "ip",
+      "netns",
+      "exec",
+      "web",
+      "nft",
+      `table ip own { chain out { type filter hook output priority 0; ${marks}; }; }`,
+    ]);
+    expect(await hitsOf(1000)).toBe(0);
+    expect(fastPath.status.misses).toBe(0);
+    sh("ip netns exec web nft flush ruleset");
+  });
+
+  test("the same addresses and ports from another container's link", async () => {
+    addContainer("spare");
+    await expect.poll(() => fastPath.status.containers).toBe(3);
+    sh(`ip -n spare address add ${addresses.web}/32 dev eth0`);
+    const rewrite = `ip saddr set ${addresses.web} udp sport set ${web.address().port}`;
+    run([
+      "ip",
+      "netns",
+      "exec",
+      "spare",
+      "nft",
+      `table ip own { chain out { type filter hook output priority 0; ${rewrite}; }; }`,
+    ]);
+    await kernel.nftApply(
+      'table inet host { chain raw { type filter hook prerouting priority raw; iifname "hdspare" udp dport 5000 counter drop; }; }',
+    );
+    const spare = await socketIn("spare");
+    await cache();
+    for (let i = 0; i < 100; i++) await send("x", spare);
+    expect(counted()).toBe(100);
+    spare.close();
+    sh("ip link delete hdspare; ip netns delete spare");
+    await expect.poll(() => fastPath.status).toMatchObject({ containers: 2, problems: [] });
+  });
+
+  test("a packet whose TTL ends here", async () => {
+    await cache();
+    web.setTTL(1);
+    expect(await hitsOf(100)).toBe(0);
+  });
+
+  test("a packet that is too long for the outgoing link", async () => {
+    sh("ip link set hddb mtu 1300");
+    await cache();
+    expect(await hitsOf(1, "x".repeat(1400))).toBe(0);
+    expect(sh(`ip -n web route get ${addresses.db}`)).toContain("mtu 1300");
+    sh("ip link set hddb mtu 1500; ip -n web route flush cache");
+  });
+
+  test.each(["meta mark set 5", "meta priority set 1:5 accept"])(
+    "a flow to which the host applies `%s`",
+    async (statement) => {
+      await kernel.nftApply(countingRule(statement));
+      await establish();
+      expect(await hitsOf(1000)).toBe(0);
+    },
+  );
+
+  test("the packets of a link while it has an ingress qdisc", async () => {
+    await cache();
+    sh("tc qdisc add dev hdweb ingress");
+    await expect.poll(() => fastPath.status.shaped).toEqual(["hdweb"]);
+    expect(await hitsOf(1000)).toBe(0);
+    sh("tc qdisc delete dev hdweb ingress");
+    await cache();
+  });
+});
+
+test("the table returns after `nft flush ruleset`", async () => {
+  sh("nft flush ruleset");
+  await expect.poll(() => sh("nft list tables")).toContain("heddle_fast_path");
+  await cache();
+});
+
+test("a stop closes all descriptors, also those of inherited maps", async () => {
+  const open = () => readdirSync("/proc/self/fd").filter((fd) => targetOf(fd).includes("bpf-"));
+  expect(open()).not.toEqual([]);
+  await fastPath.stop();
+  expect(open()).toEqual([]);
+});
+
+test("the removal restores the first values of the settings, and is complete", async () => {
+  await fastPath.stop();
+  sh(`sysctl -qw ${timeout}_established=86400`);
+  fastPath = await start();
+  expect(sh(`sysctl -n ${timeout}_unacknowledged`)).toBe("86400\n");
+  await cache();
+  await fastPath.stop();
+  const planned = await removeFastPath(kernel, former, true);
+  expect(planned).toContain(`sysctl -w ${timeout}_unacknowledged=300`);
+  expect(await removeFastPath(kernel, former, false)).toEqual(planned);
+  expect(await removeFastPath(kernel, former, true)).toEqual([]);
+  expect(tryRun(["nft", "list table inet heddle_fast_path"]).status).not.toBe(0);
+});
+
+function targetOf(fd: string): string {
+  try {
+    return readlinkSync(`/proc/self/fd/${fd}`);
+  } catch {
+    // The descriptor of the listing itself.
+    return "";
+  }
+}

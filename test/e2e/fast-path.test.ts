@@ -1,0 +1,237 @@
+/** `--fast-path` on running nodes: every kind of path with real data, and its life from the start to the purge. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type Background, waitFor } from "../lab/command.ts";
+import type { Host } from "../lab/host.ts";
+import { difference, ipv4Of, type Member, TestCluster } from "../lab/test-cluster.ts";
+import { longDescribe, longTest } from "../suite.ts";
+
+const transfer = [process.execPath, new URL("../lab/transfer.ts", import.meta.url).pathname];
+const port = "8080";
+/** Of the 4,000 or more packets of a transfer, which has 2,000 in TCP and 2,000 in UDP. */
+const hitsMin = 3000;
+const settingNames = ["be_liberal", "ignore_invalid_rst", "timeout_unacknowledged"];
+
+let cluster: TestCluster;
+let h1: Host;
+let far: Host;
+let client: Member;
+let servers: Record<"local" | "direct" | "vxlan", Member>;
+let formerSettings: string;
+
+beforeAll(async () => {
+  cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, far: 2 }, agent: () => ["--fast-path"] });
+  h1 = cluster.host("h1");
+  far = cluster.host("far");
+  formerSettings = settingsOf(cluster.lab.router);
+  client = await cluster.attach(h1);
+  servers = {
+    local: await server(cluster, h1),
+    direct: await server(cluster, cluster.host("h2")),
+    vxlan: await server(cluster, far),
+  };
+  const routeToDirect = () => h1.run(["ip", "route", "get", servers.direct.ipv4]);
+  await waitFor("the direct path", () => routeToDirect().includes("dev eth0"), 120_000);
+  await cluster.registered(far, {
+    Name: "echo",
+    Address: servers.vxlan.ipv4,
+    Port: Number(port),
+    TaggedAddresses: { lan_ipv6: { Address: ipv6Of(servers.vxlan), Port: Number(port) } },
+    Meta: { "heddle-virtual": "true", "heddle-virtual-ports": "80" },
+  });
+});
+afterAll(() => cluster?.dispose());
+
+async function serve(on: Pick<Host, "start">): Promise<void> {
+  const process = on.start([...transfer, "serve", port]);
+  await waitFor("the echo server", () => process.stdout.includes("ready"));
+}
+
+async function server(within: TestCluster, host: Host): Promise<Member> {
+  const member = await within.attach(host);
+  await serve(member.container);
+  return member;
+}
+
+function ipv6Of({ result }: Member): string {
+  return result.ips?.map(({ address }) => address.split("/")[0] ?? "").find((ip) => ip.includes(":")) ?? "";
+}
+
+function settingsOf(host: Pick<Host, "run">): string {
+  return host.run(["sysctl", "-n", ...settingNames.map((name) => `net.netfilter.nf_conntrack_tcp_${name}`)]);
+}
+
+async function hitsOf(host: Host, within = cluster): Promise<number> {
+  const { body } = await within.http(host, "GET", "/v1/agent/metrics?format=prometheus");
+  return Number(/^heddle_fast_path_hits_total (\d+)/m.exec(body)?.[1]);
+}
+
+async function reaches(from: Member, address: string, to = port): Promise<void> {
+  const knock = ["busybox", "nc", "-w", "1", address, to, "-e", "true"];
+  await waitFor(
+    `a connection to ${address}`,
+    async () => (await from.container.runAsync(knock)).status === 0,
+  );
+}
+
+/** Runs a transfer, and checks that each of the hosts forwarded most of its packets from the cache. */
+async function expectCached(
+  from: Member,
+  address: string,
+  hosts: readonly Host[],
+  to = port,
+  within = cluster,
+) {
+  await reaches(from, address, to);
+  const hits = () => Promise.all(hosts.map((host) => hitsOf(host, within)));
+  const before = await hits();
+  expect(await from.container.runAsync([...transfer, "once", address, to])).toMatchObject({ stdout: "ok\n" });
+  for (const [i, after] of (await hits()).entries())
+    expect(after - (before[i] ?? 0)).toBeGreaterThan(hitsMin);
+}
+
+function serviceAddress(type: "A" | "AAAA"): Promise<string> {
+  return waitFor("the service address", () => cluster.dig(h1, "echo.virtual.consul", type)[0]);
+}
+
+/** Opens a connection through the service address, which needs NAT for every packet. Returns a function for a further round. */
+async function heldConnection(): Promise<() => Promise<void>> {
+  const address = await serviceAddress("A");
+  await reaches(client, address, "80");
+  const process: Background = client.container.start([...transfer, "hold", address, "80"]);
+  let rounds = 1;
+  const finished = async () => {
+    await waitFor(`round ${rounds}`, () => !process.running || process.stdout === "ok\n".repeat(rounds));
+    expect(process.stderr).toBe("");
+  };
+  await finished();
+  return () => {
+    rounds++;
+    process.kill("SIGUSR2");
+    return finished();
+  };
+}
+
+function heddle(host: Host, ...args: readonly string[]): string {
+  return host.run(host.heddle(...args, "--data-dir", host.dataDir));
+}
+
+describe("established flows take the fast path, and their data arrives intact", () => {
+  test.each(["local", "direct", "vxlan"] as const)("%s, in both families", async (path) => {
+    const to = servers[path];
+    for (const address of [to.ipv4, ipv6Of(to)]) await expectCached(client, address, [h1, to.host]);
+  });
+
+  test("through a service address, in both families, with checksums that Linux verifies", async () => {
+    // A veth pair never computes or verifies a checksum, unless its offload is off.
+    h1.run(["ethtool", "-K", "eth0", "tx", "off"]);
+    client.container.run(["ethtool", "-K", "eth0", "rx", "off"]);
+    for (const type of ["A", "AAAA"] as const)
+      await expectCached(client, await serviceAddress(type), [h1, far], "80");
+    client.container.run(["ethtool", "-K", "eth0", "tx", "off"]);
+    for (const type of ["A", "AAAA"] as const)
+      await expectCached(client, await serviceAddress(type), [h1, far], "80");
+    h1.run(["ethtool", "-K", "eth0", "tx", "on"]);
+    client.container.run(["ethtool", "-K", "eth0", "tx", "on", "rx", "on"]);
+  });
+
+  test("with masquerading, over a link that is added later", async () => {
+    const outsider = cluster.lab.addHost("outsider", 3);
+    cluster.lab.addUplink(h1, "eth1", 3);
+    await serve(outsider);
+    await expect.poll(() => cluster.fabric.component(h1, "fast path")?.summary).toContain("eth0, eth1");
+    await expectCached(client, outsider.address, [h1]);
+    h1.run(["ip", "link", "delete", "eth1"]);
+    await expect
+      .poll(() => cluster.fabric.component(h1, "fast path")?.details?.["uplinks"])
+      .toEqual(["eth0"]);
+  });
+});
+
+test("the start names the settings that it changes, and the status shows the hit rate", () => {
+  for (const name of settingNames)
+    expect(cluster.fabric.agent(h1).stderr).toContain(`nf_conntrack_tcp_${name} from`);
+  expect(cluster.fabric.component(h1, "fast path")).toMatchObject({
+    state: "ok",
+    summary: expect.stringMatching(
+      /^active on 2 container links, eth0; hit rate \d+\.\d% of [\d,]+ packets$/,
+    ),
+  });
+});
+
+longTest("the bandwidth plugin's limits see all traffic of a container", async () => {
+  const limits = { ingressRate: 4e9, ingressBurst: 4e7, egressRate: 4e9, egressBurst: 4e7 };
+  const [conf] = cluster.cni(h1).list.plugins;
+  const plugins = [...(conf ? [conf] : []), { type: "bandwidth", ...limits }];
+  const runtime = cluster.cniWith(h1, { cniVersion: "1.0.0", name: "demo", plugins }, ["/usr/lib/cni"]);
+  const container = cluster.container(h1);
+  const result = await runtime.add(container.attachment);
+  await expect.poll(() => cluster.fabric.component(h1, "fast path")?.details?.["shaped"]).toHaveLength(1);
+  await reaches({ host: h1, container, result, ipv4: ipv4Of(result) }, servers.vxlan.ipv4);
+  expect(container.run([...transfer, "once", servers.vxlan.ipv4, port])).toBe("ok\n");
+  const qdiscs = JSON.parse(h1.run(["tc", "-s", "-j", "qdisc"])) as { kind: string; bytes: number }[];
+  const isComplete = qdiscs.filter(({ kind }) => kind === "tbf").map(({ bytes }) => bytes > 32_768_000);
+  expect(isComplete).toEqual([true, true]);
+  await runtime.del(container.attachment);
+});
+
+describe("a cached connection continues", () => {
+  let round: () => Promise<void>;
+  beforeAll(async () => {
+    round = await heldConnection();
+  });
+
+  test("after kill -9 of the agent, and with the next agent's programs", async () => {
+    await cluster.fabric.agent(h1).killHard();
+    await round();
+    await cluster.startAgent(h1);
+    await round();
+    expect(await hitsOf(h1)).toBeGreaterThan(1000);
+  });
+
+  test("after a start without the option, which restores the host's settings", async () => {
+    await cluster.fabric.agent(h1).stop();
+    await cluster.fabric.startAgent(h1);
+    expect(settingsOf(h1)).toBe(formerSettings);
+    expect(h1.run(["nft", "list", "tables"])).not.toContain("heddle_fast_path");
+    expect(cluster.fabric.component(h1, "fast path")).toBeUndefined();
+    await round();
+  });
+
+  test("after a rollback", async () => {
+    expect(heddle(far, "down", "--rollback", "0.4.0", "--dry-run")).toContain("detach tcx_ingress dev eth0");
+    expect(settingsOf(far)).not.toBe(formerSettings);
+    heddle(far, "down", "--rollback", "0.4.0");
+    expect(settingsOf(far)).toBe(formerSettings);
+    expect(far.run(["nft", "list", "tables"])).not.toContain("heddle_fast_path");
+    await round();
+  });
+});
+
+test("a purge removes programs and table, and restores the settings", () => {
+  const h2 = cluster.host("h2");
+  const steps = heddle(h2, "down", "--purge", "--dry-run");
+  expect(steps).toContain("detach tcx_egress dev eth0");
+  expect(steps).toContain("sysctl -w net.netfilter.nf_conntrack_tcp_be_liberal=0");
+  heddle(h2, "down", "--purge");
+  expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);
+  expect(settingsOf(h2)).toBe(formerSettings);
+  expect(existsSync(join(h2.dataDir, "before-fast-path.conf"))).toBe(false);
+});
+
+longDescribe("over an IPv6 underlay", () => {
+  test("flows are cached up to the VXLAN device, in both families", async () => {
+    const advertised = ({ address }: Host) => address.replace(/^10\.77\.(\d+)\./, "fd77:0:0:$1::");
+    const agent = (host: Host) => ["--fast-path", "--advertise", advertised(host)];
+    const six = await TestCluster.open({ hosts: { a: 1, b: 2 }, agent });
+    try {
+      const from = await six.attach(six.host("a"));
+      const to = await server(six, six.host("b"));
+      for (const address of [to.ipv4, ipv6Of(to)]) await expectCached(from, address, six.hosts, port, six);
+      expect(from.host.run(["ip", "-d", "link", "show", "heddle0"])).toContain("local fd77:");
+    } finally {
+      await six.dispose();
+    }
+  });
+});

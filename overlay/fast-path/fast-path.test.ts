@@ -22,7 +22,7 @@ const addresses = { web: "10.1.0.1", db: "10.1.0.2", spare: "10.1.0.3" } as cons
 const port = 5000;
 const timeout = "net.netfilter.nf_conntrack_tcp_timeout";
 
-let former: Settings = {};
+const former: Settings = {};
 let fastPath: FastPath;
 let web: Socket;
 let db: Socket;
@@ -32,7 +32,7 @@ const start = () =>
   FastPath.start({
     kernel,
     clock: systemClock,
-    former: { load: () => former, save: (settings) => void (former = settings) },
+    former: { load: () => former, save: (settings) => Object.assign(former, settings) },
     underlay: () => [],
     onChanged: () => undefined,
   });
@@ -111,7 +111,7 @@ test("an established flow skips netfilter, and its packets arrive", async () => 
   const hits = await hitsOf(100);
   expect(hits).toBeGreaterThan(50);
   expect(counted() - before).toBe(100 - hits);
-  await waitFor("a datagram", async () => (await send("y"), received.includes("y")));
+  await waitFor("a datagram", () => send("y").then(() => received.includes("y")));
 });
 
 describe("the very next packet of a cached flow meets", () => {
@@ -142,7 +142,7 @@ test("a rule of the host stops a cached flow, even without an agent", async () =
   await cache();
   await fastPath.stop();
   run(["nft", countingRule("drop")]);
-  await waitFor("the rule to drop a packet", async () => (await send(), counted() > 0));
+  await waitFor("the rule to drop a packet", () => send().then(() => counted() > 0));
   const before = counted();
   for (let i = 0; i < 100; i++) await send();
   expect(counted() - before).toBe(100);

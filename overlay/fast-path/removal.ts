@@ -31,7 +31,7 @@ async function detachPrograms(kernel: Kernel, isDryRun: boolean): Promise<readon
         const name = control.attached(link.index, hook);
         if (name === undefined) continue;
         if (!isDryRun) control.attach(link.index, hook, undefined);
-        steps.push(`bpftool net detach tcx_${hook} dev ${link.name} # ${name}`);
+        steps.push(`detach the BPF program ${name} from ${link.name}`);
         // Linux waits for an RCU grace period, about 14 ms.
         await nextTurn();
       } catch (error) {

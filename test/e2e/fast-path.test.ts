@@ -200,7 +200,7 @@ describe("a cached connection continues", () => {
   });
 
   test("after a rollback", async () => {
-    expect(heddle(far, "down", "--rollback", "0.4.0", "--dry-run")).toContain("detach tcx_ingress dev eth0");
+    expect(heddle(far, "down", "--rollback", "0.4.0", "--dry-run")).toContain("heddle_arrive from eth0");
     expect(settingsOf(far)).not.toBe(formerSettings);
     heddle(far, "down", "--rollback", "0.4.0");
     expect(settingsOf(far)).toBe(formerSettings);
@@ -212,7 +212,7 @@ describe("a cached connection continues", () => {
 test("a purge removes programs and table, and restores the settings", () => {
   const h2 = cluster.host("h2");
   const steps = heddle(h2, "down", "--purge", "--dry-run");
-  expect(steps).toContain("detach tcx_egress dev eth0");
+  expect(steps).toContain("heddle_leave from eth0");
   expect(steps).toContain("sysctl -w net.netfilter.nf_conntrack_tcp_be_liberal=0");
   heddle(h2, "down", "--purge");
   expect(difference(cluster.before.get(h2) ?? [], h2.snapshot())).toEqual([]);

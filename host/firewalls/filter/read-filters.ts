@@ -4,7 +4,7 @@
  * table creates it.
  */
 import type { Family } from "../../../base/addr/index.ts";
-import { policyTableName } from "../../../overlay/index.ts";
+import { fastPathTable, policyTableName } from "../../../overlay/index.ts";
 import type { HostView } from "../../doctor/host-view.ts";
 import { readIptables } from "./iptables-rules.ts";
 import { readNft } from "./nft-rules.ts";
@@ -18,7 +18,7 @@ interface BaseChain {
   readonly hook?: string;
 }
 
-const own = ["inet heddle", `inet ${policyTableName}`];
+const own = ["inet heddle", `inet ${policyTableName}`, `inet ${fastPathTable.name}`];
 
 export interface ReadFilters {
   readonly filters: readonly PacketFilter[];

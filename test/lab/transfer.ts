@@ -9,11 +9,11 @@
  */
 import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 
-/** Enough packets for a flow to be sampled, and for TCP enough bytes to leave every window behind. */
-const round = { messages: 1000, tcpBytes: 32_768, udpBytes: 301 } as const;
+/** Many packets in few exchanges, each of which waits for the scheduler: 32 MB over TCP, and 1,000 datagrams. */
+const round = { exchanges: 25, tcpBytes: 1_310_720, datagrams: 40, udpBytes: 301 } as const;
 
 const [mode, first = "", port = ""] = process.argv.slice(2);
 if (mode === "serve") {
@@ -34,12 +34,16 @@ if (mode === "serve") {
 
 async function tcpRound(socket: Socket): Promise<void> {
   const message = randomBytes(round.tcpBytes);
-  for (let i = 0; i < round.messages; i++) {
+  const chunks = on(socket, "data");
+  for (let i = 0; i < round.exchanges; i++) {
     socket.write(message);
-    let echo: Buffer | null = socket.read(message.length);
-    for (; echo === null; echo = socket.read(message.length)) await once(socket, "readable");
-    compare(echo, message);
+    for (let at = 0; at < message.length; ) {
+      const chunk = (await chunks.next()).value[0] as Buffer;
+      compare(chunk, message.subarray(at, at + chunk.length));
+      at += chunk.length;
+    }
   }
+  await chunks.return?.();
 }
 
 async function udpRound(): Promise<void> {
@@ -47,9 +51,11 @@ async function udpRound(): Promise<void> {
   socket.connect(Number(port), first);
   await once(socket, "connect");
   const message = randomBytes(round.udpBytes);
-  for (let i = 0; i < round.messages; i++) {
-    socket.send(message);
-    compare((await once(socket, "message"))[0] as Buffer, message);
+  const echoes = on(socket, "message");
+  for (let i = 0; i < round.exchanges; i++) {
+    for (let sent = 0; sent < round.datagrams; sent++) socket.send(message);
+    for (let read = 0; read < round.datagrams; read++)
+      compare((await echoes.next()).value[0] as Buffer, message);
   }
   socket.close();
 }

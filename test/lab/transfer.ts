@@ -38,7 +38,7 @@ async function tcpRound(socket: Socket): Promise<void> {
   for (let i = 0; i < round.exchanges; i++) {
     socket.write(message);
     for (let at = 0; at < message.length; ) {
-      const chunk = (await chunks.next()).value[0] as Buffer;
+      const chunk = await next(chunks);
       compare(chunk, message.subarray(at, at + chunk.length));
       at += chunk.length;
     }
@@ -54,10 +54,13 @@ async function udpRound(): Promise<void> {
   const echoes = on(socket, "message");
   for (let i = 0; i < round.exchanges; i++) {
     for (let sent = 0; sent < round.datagrams; sent++) socket.send(message);
-    for (let read = 0; read < round.datagrams; read++)
-      compare((await echoes.next()).value[0] as Buffer, message);
+    for (let read = 0; read < round.datagrams; read++) compare(await next(echoes), message);
   }
   socket.close();
+}
+
+async function next(events: AsyncIterator<unknown[], undefined>): Promise<Buffer> {
+  return (await events.next()).value?.[0] as Buffer;
 }
 
 function compare(echo: Buffer, message: Buffer): void {

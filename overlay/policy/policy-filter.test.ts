@@ -126,7 +126,8 @@ test.each([
         lookups,
         lookups,
         async (next, family, change, early, late) => {
-          [policies, all] = [next, having(early)];
+          policies = next;
+          all = having(early);
           await Promise.all([filter.update(), filter.forget(members.flatMap(({ ips }) => ips))]);
           const [evicted, ...kept] = early;
           all = having([...kept, ...late]).map((each) =>
@@ -145,7 +146,8 @@ test.each([
       ),
       { numRuns },
     );
-    [policies, all] = [[], members];
+    policies = [];
+    all = members;
     await filter.update();
     expect(rig.inNode("nft list tables")).toBe("");
     await filter.stop();

@@ -87,7 +87,8 @@ test("multicast is audited for each receiver, also from a restricted sender", as
 
 test("a container keeps its further addresses until a policy is enforced", async () => {
   bridgeNetfilter(1);
-  const [shared, db] = [parseIp("10.1.0.99"), parseIp("10.1.0.2")];
+  const shared = parseIp("10.1.0.99");
+  const db = parseIp("10.1.0.2");
   const route = `ip -n a1 address add ${shared} dev eth0; ip -n a1 route add ${db} dev eth0 src ${shared}`;
   rig.inNode(`sh -ec '${route}'`);
   for (const [annotations, arriving] of [

@@ -87,7 +87,8 @@ test("a policy in audit mode reports what it refuses once it is enforced, also i
 
 test("both features wait for the last upgrade, and a forced rollback neither enforces an audit nor opens a name", async () => {
   await start(previous, "vxlan");
-  const [web, other] = [await fabric.attach("h2", "vxlan", "app=web"), await fabric.attach("h2", "vxlan")];
+  const web = await fabric.attach("h2", "vxlan", "app=web");
+  const other = await fabric.attach("h2", "vxlan");
   const db = await fabric.attach("h2", "vxlan", "app=db");
   const refusals = () => [
     apply("vxlan", "db", closed, "--audit").stderr,

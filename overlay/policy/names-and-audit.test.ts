@@ -96,10 +96,10 @@ describe("learned addresses", () => {
   test("are renewed by a later answer, but not by each one", async () => {
     await start(byName("example.org"));
     await lookUp("example.org", 600_000);
-    const nftApply = vi.spyOn(kernel, "nftApply");
+    const renew = vi.spyOn(kernel, "nftRenewElements");
     await lookUp("example.org", 600_000);
-    expect(nftApply).not.toHaveBeenCalled();
     await lookUp("example.org", 3_600_000);
+    expect(renew).toHaveBeenCalledOnce();
     expect(elements()).toMatch(/expires 1h/);
   });
 

@@ -27,6 +27,7 @@ export type { LogEntry } from "./consul/routes/monitor.ts";
 export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
 export { createApi } from "./create-api.ts";
 export type { DeclarationHost } from "./declaration/kind.ts";
+export { setLimits } from "./declaration/limits.ts";
 export type { Change as SetChange, Member as SetMember, Planner } from "./declaration/planner.ts";
 export type { Declaration } from "./declaration/schema.ts";
 export type {
@@ -78,15 +79,14 @@ export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
-export {
-  type ImportedSet,
-  type PlanStep,
-  type SetBackend,
-  type SetPlan,
-  type SetRecords,
-  type SetRequest,
-  type SetSummary,
-  setLimits,
+export type {
+  ImportedSet,
+  PlanStep,
+  SetBackend,
+  SetPlan,
+  SetRecords,
+  SetRequest,
+  SetSummary,
 } from "./heddle/sets.ts";
 export {
   type CheckShape,

@@ -8,21 +8,6 @@ import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type Operation, operation } from "./operation.ts";
 
-export const setLimits = {
-  /** Sets. */
-  setsMax: 64,
-  /** Members of one set as JSON, with the contents of the files that it names. */
-  setBytesMax: 512 * 1024,
-  /** Plans and applies in progress on one server. */
-  setRequestsMax: 16,
-  /** Time that an apply waits for another one. */
-  setLockWaitMs: 60_000,
-  /** Interval at which servers compare the sets with the fabric, if the store has changed. */
-  setCheckMs: 2000,
-  /** Pause after a member could not be restored. */
-  setRetryMs: 10_000,
-} as const;
-
 /** A server creates them with its routes, on the first request. */
 function shapes() {
   const content = z.record(z.string(), z.unknown());

@@ -18,9 +18,12 @@ import { Lab } from "../lab/lab.ts";
 const lazy = [
   "api/consul/routes/",
   "api/create-api.ts",
+  "api/declaration/planner.ts",
+  "api/declaration/schema.ts",
   "control/federation/importer/",
   "daemon/agent/flow-log/flow-log.ts",
   "daemon/agent/trace/hops/",
+  "daemon/server/sets/sets.ts",
   "kubernetes/client/",
   "node_modules/@grpc/",
   "node_modules/@peculiar/",

@@ -83,12 +83,13 @@ INLINE void *only_value(struct map *map) {
 // An LRU map reuses a replaced entry at once, even while another CPU reads it. So a reader copies the step, and trusts the
 // copy only if this hash of flow and step is right. That needs neither a lock nor an order of memory accesses.
 INLINE __u64 seal_of(const struct flow *flow, const struct step *step) {
-  const __u64 odd = 0x9e3779b97f4a7c15;
+  // Each word has an odd factor of its own, and no product waits for another.
+  __u32 factor = 1;
   __u64 hash = 0;
 #pragma unroll
-  for (__u32 i = 0; i < sizeof *flow / 8; i++) hash = hash * odd + ((const __u64 *)flow)[i];
+  for (__u32 i = 0; i < sizeof *flow / 8; i++) hash += ((const __u64 *)flow)[i] * ((factor *= 0x9e3779b1) >> 1 | 1);
 #pragma unroll
-  for (__u32 i = 1; i < sizeof *step / 8; i++) hash = hash * odd + ((const __u64 *)step)[i];
+  for (__u32 i = 1; i < sizeof *step / 8; i++) hash += ((const __u64 *)step)[i] * ((factor *= 0x9e3779b1) >> 1 | 1);
   return hash;
 }
 
@@ -114,7 +115,10 @@ INLINE bool parse_arrival(struct __sk_buff *skb, struct packet *packet, const st
   return true;
 }
 
-INLINE bool applies(const struct step *step, const struct packet *packet, const struct settings *now) {
+// Copies the stored step, and returns whether it applies to the packet.
+INLINE bool read_step(struct step *step, const struct step *stored, const struct packet *packet, const struct settings *now) {
+  *step = *stored;
+  asm volatile("" : : "r"(step) : "memory");  // or clang might read `stored` again
   return step->generation == now->generation && packet->segment <= step->segment_max && packet->ttl == step->ttl &&
          (packet->tos & ~ECN_MASK) == step->dscp && bpf_ktime_get_coarse_ns() < step->expires_ns &&
          step->seal == seal_of(&packet->flow, step);
@@ -158,15 +162,14 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
   if (!now || !parse_arrival(skb, &packet, now)) return NEXT;
 
   const struct step *stored = bpf_map_lookup_elem(&steps, &packet.flow);
-  if (packet.flow.protocol == IPPROTO_TCP) follow_sequence(skb, &packet, stored != NULL);
+  struct step step;
+  bool is_hit = stored && !packet.changes_state && read_step(&step, stored, &packet, now);
+  // The bare ACKs of a cached flow move no sequence number.
+  if (packet.flow.protocol == IPPROTO_TCP && (packet.payload || !is_hit)) follow_sequence(skb, &packet, stored != NULL);
+  if (is_hit) return repeat(skb, &packet, &step);
   if (packet.changes_state) {
     if (stored) bpf_map_delete_elem(&steps, &packet.flow);
     return NEXT;
-  }
-  if (stored) {
-    struct step step = *stored;
-    asm volatile("" : : "r"(&step) : "memory");  // or clang might read `stored` again
-    if (applies(&step, &packet, now)) return repeat(skb, &packet, &step);
   }
   if (stored || bpf_get_prandom_u32() % SAMPLE == 0) take_note(skb, &packet, now);
   return NEXT;

@@ -209,7 +209,7 @@ INLINE void address(struct envelope *envelope, const struct packet *packet) {
   __u8 ecn = packet->tos & ECN_MASK;
   envelope->ip.tos = (envelope->ip.tos & ~ECN_MASK) | (ecn == ECN_CONGESTED ? ECN_CAPABLE : ecn);  // as Linux does
   envelope->ip.tot_len = bpf_htons(packet->length + OVERHEAD);
-  envelope->ip.id = bpf_get_prandom_u32();
+  envelope->ip.id = packet->id ?: bpf_get_prandom_u32();
   envelope->ip.check = 0;
   envelope->udp.len = bpf_htons(packet->length + OVERHEAD - sizeof(struct iphdr));
   envelope->udp.check = 0;

@@ -37,7 +37,7 @@ INLINE void put_fin_first(struct __sk_buff *skb, const struct packet *packet) {
   invert(skb, packet, offsetof(struct tcp_start, words), (packet->flags ^ (TCP_FIN | TCP_ACK)) << 16);
 }
 
-// Must see every TCP packet that arrives.
+// Must see every TCP packet that arrives, except for bare ACKs.
 INLINE void follow_sequence(struct __sk_buff *skb, const struct packet *packet, bool has_step) {
   const struct flow *flow = &packet->flow;
   bool opens = packet->flags & TCP_SYN;

@@ -13,6 +13,9 @@ const port = "8080";
 const hitsMin = 2200;
 const settingNames = ["be_liberal", "ignore_invalid_rst", "timeout_unacknowledged"];
 
+// The agents of this file get the option by their flag alone.
+delete process.env["HEDDLE_FAST_PATH"];
+
 let cluster: TestCluster;
 let h1: Host;
 let far: Host;

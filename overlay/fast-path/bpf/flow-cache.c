@@ -97,7 +97,7 @@ INLINE __u64 seal_of(const struct flow *flow, const struct step *step) {
 INLINE bool is_wrapped(struct __sk_buff *skb, const struct packet *outer, const struct settings *now) {
   if (!is_ipv4(outer) || outer->flow.protocol != IPPROTO_UDP || outer->flow.tuple.destination_port != now->tunnel_port)
     return false;
-  const __u32 *vxlan = peek(skb, offsetof(struct envelope, vxlan_flags), 2 * sizeof *vxlan);
+  const __u32 *vxlan = header_at(skb, offsetof(struct envelope, vxlan_flags), 2 * sizeof *vxlan);
   return vxlan && vxlan[0] == bpf_htonl(VXLAN_HAS_ID) && vxlan[1] == now->tunnel_id;
 }
 
@@ -125,8 +125,10 @@ INLINE bool read_step(struct step *step, const struct step *stored, const struct
 }
 
 INLINE long rewrite(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct step *step) {
-  long error = bpf_skb_store_bytes(skb, 0, &step->envelope, at, 0) ?: decrease_ttl(skb, at, packet);
-  return error || !step->translates ? error : translate(skb, at, packet, &step->tuple, step->address_difference);
+  const struct tuple *to = &step->tuple;
+  long error = write_envelope(skb, at, &step->envelope)
+                   ?: is_ipv4(packet) ? write_ipv4(skb, at, to, step->address_difference) : write_ipv6(skb, at, packet, to);
+  return error || !step->translates ? error : write_transport(skb, at, packet, to, step->address_difference);
 }
 
 // The size changes first: if Linux refuses that, the packet can still take the normal path.

@@ -1,7 +1,7 @@
 // Reads and changes the headers of a TCP or UDP packet, in both families and inside VXLAN over IPv4 (RFC 7348).
 //
-// Headers are read in place and written by helpers. A program that writes in place makes Linux copy every shared packet
-// before the program runs, including those that it leaves alone.
+// Ethernet and IPv4 headers are written in place, which is faster than the helpers. An IPv6 header has no checksum that
+// would cancel its change, so helpers write it, and update the sum that a network card has computed for the packet.
 #pragma once
 
 #include <linux/bpf.h>
@@ -55,7 +55,6 @@ struct packet {
   __u32 payload;   // bytes after the TCP or UDP header
   __u32 sequence;  // of TCP
   __u16 id;        // of IPv4
-  __u16 checksum;  // of the IPv4 header
   __u8 ttl;
   __u8 tos;
   __u8 flags;          // of TCP
@@ -89,7 +88,7 @@ enum { PLAIN = ETH_HLEN, WRAPPED = sizeof(struct envelope), OVERHEAD = WRAPPED -
   })
 
 // Returns NULL if the packet is too short. Earlier pointers into the packet become invalid.
-INLINE const void *peek(struct __sk_buff *skb, __u32 at, __u32 length) {
+INLINE void *header_at(struct __sk_buff *skb, __u32 at, __u32 length) {
   if (POINTER(skb, data) + at + length > POINTER(skb, data_end)) bpf_skb_pull_data(skb, at + length);
   void *start = POINTER(skb, data) + at;
   return start + length <= POINTER(skb, data_end) ? start : NULL;
@@ -98,20 +97,19 @@ INLINE const void *peek(struct __sk_buff *skb, __u32 at, __u32 length) {
 INLINE bool is_ipv4(const struct packet *packet) { return packet->flow.ethertype == bpf_htons(ETH_P_IP); }
 
 INLINE bool parse_ipv4(struct __sk_buff *skb, __u32 at, struct packet *packet) {
-  const struct iphdr *ip = peek(skb, at, sizeof *ip);
+  const struct iphdr *ip = header_at(skb, at, sizeof *ip);
   if (!ip || ip->version != 4 || ip->ihl != 5 || ip->frag_off & bpf_htons(IP_FRAGMENT_BITS)) return false;
   __builtin_memcpy(packet->flow.tuple.addresses, &ip->saddr, 2 * sizeof ip->saddr);
   packet->flow.protocol = ip->protocol;
   packet->ttl = ip->ttl;
   packet->tos = ip->tos;
   packet->id = ip->id;
-  packet->checksum = ip->check;
   if (!skb->gso_size) packet->payload = bpf_ntohs(ip->tot_len);  // without the padding of a short frame
   return bpf_ntohs(ip->tot_len) <= packet->length;
 }
 
 INLINE bool parse_ipv6(struct __sk_buff *skb, __u32 at, struct packet *packet) {
-  const struct ipv6hdr *ip = peek(skb, at, sizeof *ip);
+  const struct ipv6hdr *ip = header_at(skb, at, sizeof *ip);
   if (!ip || ip->version != 6) return false;
   __builtin_memcpy(packet->flow.tuple.addresses, &ip->saddr, 2 * sizeof ip->saddr);
   packet->flow.protocol = ip->nexthdr;
@@ -123,12 +121,12 @@ INLINE bool parse_ipv6(struct __sk_buff *skb, __u32 at, struct packet *packet) {
 // Returns the length of the TCP or UDP header, or 0.
 INLINE __u32 parse_transport(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   if (packet->flow.protocol == IPPROTO_UDP) {
-    const __u32 *ports = peek(skb, at, sizeof(struct udphdr));
+    const __u32 *ports = header_at(skb, at, sizeof(struct udphdr));
     if (!ports) return 0;
     packet->flow.tuple.ports = *ports;
     return sizeof(struct udphdr);
   }
-  const struct tcp_start *tcp = packet->flow.protocol == IPPROTO_TCP ? peek(skb, at, sizeof *tcp) : NULL;
+  const struct tcp_start *tcp = packet->flow.protocol == IPPROTO_TCP ? header_at(skb, at, sizeof *tcp) : NULL;
   if (!tcp) return 0;
   packet->flow.tuple.ports = tcp->ports;
   packet->sequence = tcp->sequence;
@@ -140,7 +138,7 @@ INLINE __u32 parse_transport(struct __sk_buff *skb, __u32 at, struct packet *pac
 
 // Reads the IP packet at PLAIN or WRAPPED. Refuses other protocols, IP options, extension headers and fragments.
 INLINE bool parse(struct __sk_buff *skb, __u32 at, struct packet *packet) {
-  const __u16 *ethertype = peek(skb, at - sizeof *ethertype, sizeof *ethertype);
+  const __u16 *ethertype = header_at(skb, at - sizeof *ethertype, sizeof *ethertype);
   if (!ethertype) return false;
   *packet = (struct packet){.flow.ethertype = *ethertype, .length = skb->len - at, .payload = skb->len - at};
   __u32 network, transport;
@@ -156,32 +154,52 @@ INLINE bool parse(struct __sk_buff *skb, __u32 at, struct packet *packet) {
   return transport != 0;
 }
 
-// The functions below return 0 or a negative errno, like the helpers that they call.
+// The functions below return 0, or a negative number after a failure.
 
-INLINE long decrease_ttl(struct __sk_buff *skb, __u32 at, const struct packet *packet) {
-  if (!is_ipv4(packet)) {
-    __u8 fields[] = {packet->flow.protocol, packet->ttl - 1};
-    return bpf_skb_store_bytes(skb, at + offsetof(struct ipv6hdr, nexthdr), fields, sizeof fields, BPF_F_RECOMPUTE_CSUM);
-  }
-  __u32 sum = packet->checksum + bpf_htons(0x0100);  // RFC 1141
-  struct {
-    __u8 ttl, protocol;
-    __u16 checksum;
-  } fields = {packet->ttl - 1, packet->flow.protocol, sum + (sum >= 0xffff)};
-  return bpf_skb_store_bytes(skb, at + offsetof(struct iphdr, ttl), &fields, sizeof fields, 0);
+// Writes the Ethernet header, or the whole envelope, in front of the IP header at PLAIN or WRAPPED.
+INLINE long write_envelope(struct __sk_buff *skb, __u32 at, const struct envelope *envelope) {
+  __u64 *words = header_at(skb, 0, at);
+  if (!words) return -1;
+  if (at == PLAIN) __builtin_memcpy((__u16 *)words, envelope, PLAIN);
+  else __builtin_memcpy(words, envelope, WRAPPED);
+  return 0;
 }
 
-// `difference` is that of the checksums of the old and the new addresses.
-INLINE long translate(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct tuple *to, __u32 difference) {
+INLINE __u16 fold(__u64 sum) {
+  sum = (sum & 0xffff) + (sum >> 16);
+  sum = (sum & 0xffff) + (sum >> 16);
+  return sum + (sum >> 16);
+}
+
+// Decreases the TTL and sets the addresses. `difference` is that of the checksums of the new and the old addresses.
+INLINE long write_ipv4(struct __sk_buff *skb, __u32 at, const struct tuple *to, __u32 difference) {
+  struct iphdr *ip = header_at(skb, at, sizeof *ip);
+  if (!ip) return -1;
+  ip->ttl--;
+  ip->saddr = to->addresses[0];
+  ip->daddr = to->addresses[1];
+  ip->check = ~fold((__u64)difference + (__u16)~ip->check + (__u16)~bpf_htons(0x0100));  // RFC 1624
+  return 0;
+}
+
+INLINE long write_ipv6(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct tuple *to) {
+  struct {
+    __u16 padding;
+    __u8 protocol, ttl;
+    __u32 addresses[8];
+  } fields = {.protocol = packet->flow.protocol, .ttl = packet->ttl - 1};
+  __builtin_memcpy(fields.addresses, to->addresses, sizeof fields.addresses);
+  __u32 start = offsetof(struct ipv6hdr, nexthdr);
+  return bpf_skb_store_bytes(skb, at + start, &fields.protocol, sizeof(struct ipv6hdr) - start, BPF_F_RECOMPUTE_CSUM);
+}
+
+// Sets the ports, and adapts the checksum of TCP or UDP to them and to the addresses.
+INLINE long write_transport(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct tuple *to, __u32 difference) {
   bool is_tcp = packet->flow.protocol == IPPROTO_TCP;
   __u32 transport = at + (is_ipv4(packet) ? sizeof(struct iphdr) : sizeof(struct ipv6hdr));
   __u32 checksum = transport + (is_tcp ? sizeof(struct tcp_start) : offsetof(struct udphdr, check));
   __u64 keeps_zero = is_tcp ? 0 : BPF_F_MARK_MANGLED_0;
-  long error = is_ipv4(packet)
-                   ? bpf_skb_store_bytes(skb, at + offsetof(struct iphdr, saddr), to->addresses, 8, 0)
-                         ?: bpf_l3_csum_replace(skb, at + offsetof(struct iphdr, check), 0, difference, 0)
-                   : bpf_skb_store_bytes(skb, at + offsetof(struct ipv6hdr, saddr), to->addresses, 32, BPF_F_RECOMPUTE_CSUM);
-  error = error ?: bpf_l4_csum_replace(skb, checksum, 0, difference, keeps_zero | BPF_F_PSEUDO_HDR);
+  long error = bpf_l4_csum_replace(skb, checksum, 0, difference, keeps_zero | BPF_F_PSEUDO_HDR);
   if (error || to->ports == packet->flow.tuple.ports) return error;
   return bpf_l4_csum_replace(skb, checksum, packet->flow.tuple.ports, to->ports, keeps_zero | sizeof to->ports)
              ?: bpf_skb_store_bytes(skb, transport, &to->ports, sizeof to->ports, 0);
@@ -217,6 +235,5 @@ INLINE void address(struct envelope *envelope, const struct packet *packet) {
   __u32 sum = 0;
 #pragma unroll
   for (__u32 i = 0; i < sizeof(struct iphdr) / 2; i++) sum += words[i];
-  sum = (sum & 0xffff) + (sum >> 16);
-  envelope->ip.check = ~(sum + (sum >> 16));
+  envelope->ip.check = ~fold(sum);
 }

@@ -1,11 +1,11 @@
 /**
- * Returns the memory of garbage to the system. V8 does that by itself only after a heap has grown much, which an idle thread's
- * never does, so the garbage of a start would stay for good.
+ * Returns the memory of garbage to the system. V8 does that by itself late and in part, because the heap of an idle thread
+ * never reaches a limit.
  */
 import { flushCompileCache } from "node:module";
 
 /**
- * Compacts the heap of the calling thread and shrinks its young generation. The thread pauses for about 2 ms per MB of live
+ * Compacts the heap of the calling thread and shrinks its young generation. The thread pauses for about 5 ms per MB of live
  * heap. Does nothing without `--expose-gc`, which `cli/heddle` sets.
  */
 export function shrinkHeap(): void {

@@ -11,7 +11,7 @@ import type { DiskOptions, DiskReply, DiskRequest, ItemRow } from "./protocol.ts
 /** Rows per message while loading; limits the amount that is copied at once. */
 const loadRowsMax = 250;
 /** The thread returns the garbage of its start once, when the process no longer waits for it. Its heap is always small. */
-const shrinkAfterMs = 1000;
+const shrinkAfterMs = 3000;
 
 const options = workerData as DiskOptions;
 const port = parentPort;

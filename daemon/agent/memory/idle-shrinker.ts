@@ -2,7 +2,7 @@
  * Decides when a process returns unused memory: in the first quiet moment after its start, and later when it has grown. Even an
  * idle agent grows by 10 MB within minutes, because its periodic work makes V8 enlarge the young generation.
  *
- * Shrinking the heap pauses the main thread, for about 50 ms in an idle agent. So it never happens under load or with a large
+ * Shrinking the heap pauses the main thread, for about 0.1 s in an idle agent. So it never happens under load or with a large
  * heap, and at most once in `shrinkGapMs`.
  */
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";

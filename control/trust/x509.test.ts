@@ -107,7 +107,8 @@ describe("a request", () => {
   });
 
   test("with the public key of another client is refused, because the signature does not match", async () => {
-    const [stolen, own] = [createSigningRequest(newKey()), createSigningRequest(newKey())];
+    const stolen = createSigningRequest(newKey());
+    const own = createSigningRequest(newKey());
     const [victim, thief] = [stolen, own].map(derOf) as [Buffer, Buffer];
     const keyBytes = 65;
     const at = (der: Buffer) => der.indexOf(Buffer.from("034200", "hex")) + 3;

@@ -48,10 +48,14 @@ export class Observation {
   /** Reads the labels and the recent flows. Returns the cursor for `watch`, if asked to follow. */
   async begin(follows: boolean): Promise<string> {
     const recent = await this.#readFlows({ verdict: "allowed", ...(follows && { follow: "true" }) });
-    this.#noteGaps(await this.#readFlows({ audit: "true" }));
     this.#noteGaps(recent);
-    await this.#readLabels();
-    await this.#readRefusals();
+    // At once, because a silent node delays each request, and the other nodes end an idle follower.
+    const [audited] = await Promise.all([
+      this.#readFlows({ audit: "true" }),
+      this.#readLabels(),
+      this.#readRefusals(),
+    ]);
+    this.#noteGaps(audited);
     return recent.cursor ?? "";
   }
 
@@ -71,8 +75,7 @@ export class Observation {
         cursor = found.cursor ?? cursor;
         if (!isLast && clock.monotonicMs() < labelsDueMs) continue;
         labelsDueMs = clock.monotonicMs() + suggestLimits.labelsIntervalMs;
-        await this.#readLabels();
-        await this.#readRefusals();
+        await Promise.all([this.#readLabels(), this.#readRefusals()]);
       } catch (error) {
         if (!isFabricError(error)) throw error;
         if (isLast) this.#note(`the end of the watch is missing: ${error.message}`);

@@ -58,7 +58,9 @@ export function suggestPolicies(
 ): Suggestion {
   const contacts = contactsOf(containers, flows);
   const chosen = contacts.workloads.filter(({ members }) => members.some((each) => isChosen(each, choice)));
-  const subjects = chosen.filter(({ pod }) => !pod);
+  const isActive = (workload: Workload) =>
+    workload.members.some(({ hasEnded }) => !hasEnded) || (contacts.admitted.get(workload) ?? []).length > 0;
+  const subjects = chosen.filter((workload) => !workload.pod && isActive(workload));
   const taken = new Set<string>();
   const policies = subjects.flatMap((workload) => policiesOf(workload, contacts, choice, taken));
 

@@ -58,6 +58,15 @@ async function token(name: string): Promise<{ readonly SecretID: string; readonl
 }
 
 describe("two hosts that deny by default", () => {
+  test("report the labels of a node's containers only to a token that may read that node", async () => {
+    await policy("labels", 'operator = "read"\nnode "h1" { policy = "read" }');
+    const path = bearing("/v1/heddle/flows?labels&limit=0", (await token("labels")).SecretID);
+    const incomplete = async () => JSON.parse((await cluster.http(h1, "GET", path)).body).incomplete;
+    await expect
+      .poll(incomplete)
+      .toEqual([{ node: "h2", reason: "labels are missing: the token lacks node:read" }]);
+  });
+
   test("hide existing data, over HTTP and in DNS", async () => {
     for (const host of [h1, h2]) {
       await waitFor(`${host.name} to refuse`, async () => {

@@ -271,7 +271,7 @@ export class FlowLog {
       ownAddresses: [...known.ownAddresses, ...hostAddresses],
       namesOf: (connection) => this.#namesOf(connection),
       admittedNames: facts.namesOf ?? (() => []),
-      hasRefused: this.#refused.finder(),
+      hasRefused: this.#refused.finder(isLasting),
       node,
       nowMs: clock.wallMs(),
       addresses: this.#addresses(),
@@ -319,6 +319,11 @@ export class FlowLog {
       if (!isFabricError(error)) throw error;
     }
   }
+}
+
+/** A container without labels is refused only for a moment, and a forged packet is none of the flow's. */
+function isLasting({ refusal }: FlowRecord): boolean {
+  return refusal?.rule !== "unlabelled" && !refusal?.rule.startsWith("source:");
 }
 
 /** Another node sends these from the first address of its block, which a container may have. */

@@ -62,11 +62,11 @@ export class FlowTable {
     return [...this.#records.values()];
   }
 
-  /** Returns a function that says whether the table had such a connection at about that time, or later. */
-  finder(): (connection: Connection, atMs: number) => boolean {
+  /** Returns a function that says whether a record that counts has these ends, at about that time or later. */
+  finder(counts: (record: FlowRecord) => boolean): (connection: Connection, atMs: number) => boolean {
     let byEnds: ReadonlyMap<string, readonly FlowRecord[]> | undefined;
     return (connection, atMs) => {
-      byEnds ??= Map.groupBy(this.#records.values(), (record) => endsOf(record.connection));
+      byEnds ??= Map.groupBy(this.records().filter(counts), (record) => endsOf(record.connection));
       const records = byEnds.get(endsOf(connection)) ?? [];
       return records.some((record) => record.atMs >= atMs - flowLogLimits.sameTimeMs);
     };

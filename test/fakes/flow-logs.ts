@@ -1,3 +1,4 @@
+/** The flow logs of two nodes behind one collector, with scripted traffic. */
 import type { FlowsRequest } from "../../api/index.ts";
 import { type Ip, parseCidr, parseIp } from "../../base/addr/index.ts";
 import { answerByKind } from "../../daemon/agent/connection/questions.ts";

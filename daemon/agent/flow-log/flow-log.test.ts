@@ -2,7 +2,17 @@
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { db, dbPolicy, fabric, forgedMark, guest, labels, tcp, web } from "../../../test/fakes/flow-logs.ts";
+import {
+  db,
+  dbPolicy,
+  fabric,
+  forgedMark,
+  guest,
+  labels,
+  policyMark,
+  tcp,
+  web,
+} from "../../../test/fakes/flow-logs.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
 import { answerByKind } from "../connection/questions.ts";
 

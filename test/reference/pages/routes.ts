@@ -80,6 +80,7 @@ const server = {
   recovery: placeholder,
   fabric: placeholder,
   addresses: placeholder,
+  sets: placeholder,
 } as never;
 const operations = heddleOperations(
   { self: placeholder, clock: placeholder, local: placeholder, server },

@@ -52,7 +52,15 @@ export const egressNamesPart = agentPart({
     const sweeps = every(egressNameLimits.expirySweepMs, clock, () => loaded?.sweep());
     teardown.add("egress names", () => sweeps.cancel());
     const guard: LookupGuard = {
-      begin: async (ip, name) => (isLoopback(ip) ? ignoreAnswer : (loaded ?? (await load())).begin(ip, name)),
+      async begin(ip, name) {
+        if (isLoopback(ip)) return ignoreAnswer;
+        if (!loaded)
+          await load().catch((error: unknown) => {
+            // An upgrade may have removed the code. Without such a policy, only the history is lost.
+            if (policies.all.some(usesDomainNames)) throw error;
+          });
+        return loaded ? loaded.begin(ip, name) : ignoreAnswer;
+      },
       permits: async (ip, name) => isLoopback(ip) || (await load()).permits(ip, name),
     };
     return {

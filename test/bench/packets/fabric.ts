@@ -5,6 +5,7 @@ import { ApiClient } from "../../../api/index.ts";
 import type { Family } from "../../../base/addr/index.ts";
 import { CniRuntime } from "../../lab/cni-runtime.ts";
 import { ready, waitFor } from "../../lab/command.ts";
+import { fastPathAttached } from "../../lab/fast-path.ts";
 import type { Host } from "../../lab/host.ts";
 import { type PacketPath, serverPort } from "./driver.ts";
 import { type HostPair, openHostPair } from "./host-pair.ts";
@@ -23,6 +24,8 @@ export interface FabricSpec {
   readonly idleNetworks?: number;
 }
 
+/** Drawn at random, they might overlap those of the measured networks. */
+const defaultPools = ["10.99.0.0/18", "fd59::/64"];
 const label = { key: "app", value: "measured" };
 
 /** Returns one path per backend. */
@@ -46,13 +49,16 @@ export async function openFabric(cleanup: AsyncDisposableStack, spec: FabricSpec
       spec.isGuarded ? { ...path, address: await serviceAddress(pair, backend, path.address) } : path,
     );
   }
+  // A kernel that cannot load the programs would be measured on the normal path.
+  if (spec.hasFastPath) for (const host of pair) await fastPathAttached(host);
   return paths;
 }
 
 async function startNodes(cleanup: AsyncDisposableStack, pair: HostPair, spec: FabricSpec): Promise<void> {
   const grpc = `${pair[0].address}:8502`;
   for (const [index, host] of pair.entries()) {
-    const role = index === 0 ? ["up", "--grpc", grpc] : ["agent", "--server", grpc];
+    const role =
+      index === 0 ? ["up", "--default-pool", ...defaultPools, "--grpc", grpc] : ["agent", "--server", grpc];
     const identity = ["--node", host.name];
     const options = ["--insecure", "--no-docker", "--data-dir", host.dataDir, "--json"];
     const fastPath = spec.hasFastPath ? ["--fast-path"] : [];

@@ -20,6 +20,8 @@ export interface FlowsOptions extends RemoteOptions, Partial<Record<(typeof filt
 }
 
 export const followIntervalMs = 1000;
+/** A longer cell, such as an invented DNS name, shifts only its own line. */
+const columnCharsMax = 100;
 /** Nodes that one note names. */
 const namedNodesMax = 5;
 
@@ -101,7 +103,7 @@ export class FlowLines {
     if (found.length === 0) return [];
     const rows = [...(this.#widths ? [] : [heading]), ...found.map((flow) => cellsOf(flow).map(printable))];
     const widths = heading.map((_, i) =>
-      Math.max(this.#widths?.[i] ?? 0, ...rows.map((row) => row[i]?.length ?? 0)),
+      Math.max(this.#widths?.[i] ?? 0, ...rows.map((row) => Math.min(row[i]?.length ?? 0, columnCharsMax))),
     );
     this.#widths = widths;
     return rows.map((row) =>

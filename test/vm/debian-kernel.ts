@@ -13,9 +13,25 @@ const cache = "/var/cache/heddle-test";
 const unpackMaxMs = 600_000;
 /** Those of networks, and of the file system by which the machine reads the host's programs. */
 const moduleFolders = [
-  ...["net/9p", "fs/9p", "fs/netfs", "fs/fscache", "drivers/virtio", "lib", "crypto", "arch/x86/crypto"],
-  ...["net/netfilter", "net/ipv4", "net/ipv6", "net/bridge", "net/802", "net/llc", "net/sched"],
-  ...["drivers/net/wireguard", "drivers/net/vxlan", "drivers/net/veth.ko", "drivers/net/dummy.ko"],
+  "net/9p",
+  "fs/9p",
+  "fs/netfs",
+  "fs/fscache",
+  "drivers/virtio",
+  "lib",
+  "crypto",
+  "arch/x86/crypto",
+  "net/netfilter",
+  "net/ipv4",
+  "net/ipv6",
+  "net/bridge",
+  "net/802",
+  "net/llc",
+  "net/sched",
+  "drivers/net/wireguard",
+  "drivers/net/vxlan",
+  "drivers/net/veth.ko",
+  "drivers/net/dummy.ko",
 ];
 
 /** Takes the first of the metapackages, such as `linux-image-amd64`, that apt knows. */

@@ -33,8 +33,12 @@ export async function runInMachine(kernel: DebianKernel, programs: readonly stri
         "-virtfs",
         `local,path=${path},mount_tag=share${index},security_model=none,readonly=on,multidevs=remap`,
       ]),
-      ...["-kernel", kernel.image, "-initrd", join(directory, "initrd")],
-      ...["-append", "console=ttyS0 quiet panic=-1 no_timer_check"],
+      "-kernel",
+      kernel.image,
+      "-initrd",
+      join(directory, "initrd"),
+      "-append",
+      "console=ttyS0 quiet panic=-1 no_timer_check",
     ];
     const qemu = spawn("qemu-system-x86_64", args, {
       stdio: ["ignore", "pipe", "inherit"],

@@ -55,11 +55,14 @@ test("an idle connection to a service address keeps its entries, also after stra
   await waitFor("the first exchanges", () => connection.stdout === "idle\n");
   expect(tracked(ports.idle)).toEqual([lasting, lasting]);
 
-  // Each keepalive becomes a reset: two that are half the range apart, then those that are one below the right number.
-  const once = "limit rate 1/day burst 1 packets";
-  const strays = [`${once} tcp sequence set 7`, `${once} tcp sequence set ${2 ** 31 + 7}`, ""];
+  // Three keepalives become resets: two that are half the range apart, and one that is one below the right number.
+  const strays = ["tcp sequence set 7", `tcp sequence set ${2 ** 31 + 7}`, ""];
   // `tcp flags set` also writes the header's length, which recent kernels refuse.
-  const rules = strays.map((stray) => `tcp flags == ack ${stray} @th,104,8 set 4 counter accept;`).join("");
+  const rules = strays
+    .map(
+      (stray) => `tcp flags == ack limit rate 1/day burst 1 packets ${stray} @th,104,8 set 4 counter accept;`,
+    )
+    .join("");
   client.container.run([
     "nft",
     `table inet stray { chain out { type filter hook output priority 0; ${rules} }; }`,
@@ -67,7 +70,6 @@ test("an idle connection to a service address keeps its entries, also after stra
   await waitFor("the resets", () => !client.container.run(["nft", "list ruleset"]).includes("packets 0 "));
   expect(tracked(ports.idle)).toEqual([lasting, lasting]);
 
-  client.container.run(["nft", "delete table inet stray"]);
   connection.kill("SIGUSR2");
   await waitFor("more exchanges", () => connection.stdout === "idle\nidle\n" || !connection.running);
   expect(connection.running, connection.stderr).toBe(true);

@@ -5,7 +5,6 @@
  * the programs on each node: `HEDDLE_FAST_PATH=true npm test -- test/e2e/trace`.
  */
 import { join } from "node:path";
-import { openKernel } from "../../kernel/index.ts";
 import { waitFor } from "./command.ts";
 import type { Host } from "./host.ts";
 
@@ -19,6 +18,8 @@ export interface TrackedConnection {
 
 /** Resolves when both programs are on the host's uplink. */
 export async function fastPathAttached(host: Host): Promise<void> {
+  // Most suites never get here, and need not load it.
+  const { openKernel } = await import("../../kernel/index.ts");
   const own = openKernel();
   const kernel = await own.inside(host.netns);
   try {
@@ -26,7 +27,7 @@ export async function fastPathAttached(host: Host): Promise<void> {
     await waitFor(`the fast path's programs on ${host.name}`, async () =>
       (await kernel.links()).some(
         ({ name, index }) =>
-          !name.startsWith("h") && control?.attached(index, "ingress") && control.attached(index, "egress"),
+          name === "eth0" && control?.attached(index, "ingress") && control.attached(index, "egress"),
       ),
     );
   } finally {

@@ -119,6 +119,15 @@ async function untracked(host: Host, { to, sourcePort }: Datagram): Promise<void
   await cluster.leases(host);
 }
 
+test("a neighbouring machine cannot use the addresses and ports of a flow that is cached for the tunnel", async () => {
+  const client = await attach(h1, "vxlan", "app=friend");
+  const server = await attach(h2, "vxlan", "app=db");
+  const flow = flowTo(client, server[4]);
+  beside.run(["ip", "route", "add", server[4], "via", h2.address]);
+  await cached(flow);
+  await expectRefused({ ...flow, from: beside, source: client[4] }, flow);
+});
+
 describe.each(backends)("in a network with the backend %s, a cached flow", (network) => {
   async function openFlows() {
     const client = await attach(h1, network, "app=friend");
@@ -181,8 +190,13 @@ describe.each(backends)("in a network with the backend %s, a cached flow", (netw
     const server = await attach(h2, network, "app=open");
     const flow = flowTo(client, server[4]);
     await cached(flow);
-    const ingress = [{ ports: [{ protocol: "UDP", port: witnessPort }] }];
-    cluster.fabric.applyPolicy("isolate", { podSelector: {}, ingress }, network);
+    // In both directions: otherwise the answer to a cached datagram could open the deleted flow again.
+    const witnesses = [{ ports: [{ protocol: "UDP", port: witnessPort }] }];
+    cluster.fabric.applyPolicy(
+      "isolate",
+      { podSelector: {}, ingress: witnesses, egress: witnesses },
+      network,
+    );
     await waitFor("the policy", () => h2.run(["nft", "list ruleset"]).includes(`${network}/isolate`));
     await cached(flow);
     await expectRefused(flowTo(client, server[4]));
@@ -191,13 +205,4 @@ describe.each(backends)("in a network with the backend %s, a cached flow", (netw
     h2.run(["conntrack", "-D", "-p", "udp", "--sport", `${flow.sourcePort}`]);
     await waitFor("a refusal", () => expectRefused(flow).then(() => true));
   });
-});
-
-test("a neighbouring machine cannot use the addresses and ports of a flow that is cached for the tunnel", async () => {
-  const client = await attach(h1, "vxlan", "app=friend");
-  const server = await attach(h2, "vxlan", "app=db");
-  const flow = flowTo(client, server[4]);
-  beside.run(["ip", "route", "add", server[4], "via", h2.address]);
-  await cached(flow);
-  await expectRefused({ ...flow, from: beside, source: client[4] }, flow);
 });

@@ -20,6 +20,6 @@ export async function openSets(backends: SetBackends, context: LockOptions) {
       assertNoServiceRange(network, registry.serviceRanges, "create", registry.publicAddresses.ranges),
   });
   const lock = new SetLock(context);
-  const options = { ...context, registry, planner, lock };
-  return { sets: new Sets(options), restorer: new Restorer(options, acl), lock };
+  const options = { ...context, registry, planner, lock, acl };
+  return { sets: new Sets(options), restorer: new Restorer(options), lock };
 }

@@ -10,11 +10,14 @@ import type { Store, Write } from "../../../store/index.ts";
 
 export const reportsPrefix = `${setsPrefix}reports/`;
 
+/** Stands for the owner of a server's socket, who has all rights without a token. No token has this ID. */
+export const ownerAccessor = "owner";
+
 export interface SetRecord {
   readonly members: readonly SetMember[];
   /** Present until the apply has finished: former members, which the set owns until they are removed. */
   readonly leaving?: readonly SetMember[];
-  /** Accessor ID of the token that applied the set; "" for the anonymous token, and without ACLs. */
+  /** Accessor ID of the token that applied the set, or `ownerAccessor`; "" for the anonymous token, and without ACLs. */
   readonly accessor: string;
   readonly appliedAtMs: number;
 }

@@ -8,26 +8,24 @@
  *
  * Cost: nothing while the store does not change; otherwise one comparison of all members per `setCheckMs`.
  */
-import { type ServerAcl, type SetChange, setLimits } from "../../../api/index.ts";
+import { type SetChange, setLimits } from "../../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { someOf } from "../../../base/text/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
 import { allRights, type Rights } from "../../../registry/index.ts";
 import type { Turn } from "./lock.ts";
-import { readSets, reportWrite, type StoredSet } from "./records.ts";
+import { ownerAccessor, readSets, reportWrite, type StoredSet } from "./records.ts";
 import type { SetsOptions } from "./sets.ts";
 
 export class Restorer {
   readonly #options: SetsOptions;
-  readonly #acl: ServerAcl | undefined;
   /** Revision of the store at the last comparison that left nothing to retry. */
   #checkedIndex = 0;
   /** By set: the time before which a failed write is not repeated. */
   readonly #retryAtMs = new Map<string, number>();
 
-  constructor(options: SetsOptions, acl: ServerAcl | undefined) {
+  constructor(options: SetsOptions) {
     this.#options = options;
-    this.#acl = acl;
   }
 
   /** @throws errors of the store, SET_BUSY */
@@ -109,11 +107,12 @@ export class Restorer {
 
   /** @throws REGISTRY_TOKEN_UNKNOWN */
   #rightsOf(accessor: string): Rights {
-    if (!this.#acl) return allRights;
-    const secret = accessor === "" ? "" : this.#acl.reads.tokens.get(accessor)?.secret;
+    const { acl } = this.#options;
+    if (!acl || accessor === ownerAccessor) return allRights;
+    const secret = accessor === "" ? "" : acl.reads.tokens.get(accessor)?.secret;
     if (secret === undefined)
       throw new FabricError("REGISTRY_TOKEN_UNKNOWN", `token ${accessor} was deleted`);
-    return this.#acl.rights.of(secret);
+    return acl.rights.of(secret);
   }
 
   #problemOf({ leaving }: StoredSet, changes: readonly SetChange[]): string | undefined {
@@ -125,7 +124,7 @@ export class Restorer {
 
   /** Readers of a report need no right on keys, services and queries, so it does not name them. */
   #isPrivate({ kind }: SetChange): boolean {
-    return this.#acl !== undefined && kind.subjects !== undefined;
+    return this.#options.acl !== undefined && kind.subjects !== undefined;
   }
 
   #publicTitleOf(change: SetChange): string {

@@ -379,6 +379,14 @@ describe("with ACLs", () => {
     expect((await fabric.send("plan", { set: "a", bgpPeers: shop.bgpPeers })).status).toBe(403);
   });
 
+  test("a set that the owner of the server's socket applied is restored without a token", async () => {
+    const fabric = await guarded(operator);
+    await fabric.apply({ set: "app", keys: { "app/color": "blue" } });
+    await fabric.writer.kvPut("app/color", bytes("red"));
+    await fabric.restorer.check();
+    expect(fabric.value("app/color")).toBe("blue");
+  });
+
   test.each(["deleted", "narrowed"])("a set is not restored after its token was %s", async (loss) => {
     const fabric = await guarded(operator);
     const declaration = { set: "app", keys: { "app/a": "1" } };

@@ -11,6 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import {
   type ImportedSet,
   type Planner,
+  type ServerAcl,
   type SetBackend,
   type SetMember,
   type SetPlan,
@@ -20,17 +21,18 @@ import {
 } from "../../../api/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import type { RegistryReads, Rights } from "../../../registry/index.ts";
+import { allRights, type RegistryReads, type Rights } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { SetLock } from "./lock.ts";
-import { readSets, type StoredSet, setWrites } from "./records.ts";
+import { ownerAccessor, readSets, type StoredSet, setWrites } from "./records.ts";
 
 export interface SetsOptions {
   readonly store: Store;
   readonly registry: Pick<RegistryReads, "barrier" | "index">;
   readonly planner: Planner;
   readonly lock: SetLock;
+  readonly acl: ServerAcl | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -56,7 +58,8 @@ export class Sets implements SetBackend {
   }
 
   apply(request: SetRequest, rights: Rights): Promise<SetPlan> {
-    const { lock, clock, log } = this.#options;
+    const { lock, acl, clock, log } = this.#options;
+    const accessor = acl && rights === allRights ? ownerAccessor : rights.spec.accessor;
     return this.#counted(() =>
       lock.run(async ({ store, assertHeld }) => {
         const { plan, changes, sets, members, leaving } = await this.#plan(request, rights, "write");
@@ -64,7 +67,7 @@ export class Sets implements SetBackend {
         if (request.plan !== undefined && request.plan !== id && steps.length > 0) throw outdated(set);
         const refusal = steps.find((step) => step.refusal)?.refusal;
         if (refusal) throw new FabricError(refusal.code as FabricError["code"], refusal.message, refusal);
-        const record = { members, accessor: rights.spec.accessor, appliedAtMs: clock.wallMs() };
+        const record = { members, accessor, appliedAtMs: clock.wallMs() };
         const stored = sets.get(set);
         const isStored = stored
           ? !stored.leaving &&

@@ -1,6 +1,6 @@
 /**
  * The peer's side of a path: two hosts on one segment, each with one container behind the veth `c0`. The hosts have
- * two rules: a check of the source address, and masquerading. Unlike Heddle, they have no routing rules per pool and do
+ * two rules: a check of the source address, and masquerading. Unlike Heddle, they check no tunnel's sources and do
  * not separate networks.
  */
 import type { Container } from "../../lab/container.ts";

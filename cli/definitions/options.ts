@@ -221,7 +221,7 @@ function readFastPathVariable(command: Command): void {
   if (command.getOptionValueSource("fastPath") !== "env") return;
   const value = process.env["HEDDLE_FAST_PATH"] ?? "";
   if (!/^(true|1|false|0|)$/.test(value))
-    throw new FabricError("CLI_USAGE", "read HEDDLE_FAST_PATH: the value is no switch; use true or false");
+    throw new FabricError("CLI_USAGE", "read HEDDLE_FAST_PATH: unknown value; use true or false");
   command.setOptionValueWithSource("fastPath", value === "true" || value === "1", "env");
 }
 

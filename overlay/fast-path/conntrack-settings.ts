@@ -29,7 +29,7 @@ type Sysctls = Pick<Kernel, "sysctl" | "apply">;
 
 const pathOf = (name: string) => ["netfilter", name];
 
-/** Returns the changes that it made. Conntrack must be loaded. @throws KERNEL_REFUSED */
+/** Returns the changes that it made: all or none. Conntrack must be loaded. @throws KERNEL_REFUSED */
 export async function relaxConntrack(
   kernel: Sysctls,
   former: FormerSettings,
@@ -44,7 +44,13 @@ export async function relaxConntrack(
   if (changes.length === 0) return changes;
   // A later value may be Heddle's own, when the timeout of established flows has changed.
   former.save({ ...Object.fromEntries(changes.map(({ name, from }) => [name, from])), ...former.load() });
-  await applyChanges(kernel, changes);
+  try {
+    await applyChanges(kernel, changes);
+  } catch (error) {
+    const before = Object.fromEntries(changes.map(({ name, from }) => [name, from]));
+    await applyChanges(kernel, await changesTo(kernel, before));
+    throw error;
+  }
   return changes;
 }
 

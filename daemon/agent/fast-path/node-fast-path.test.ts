@@ -64,12 +64,14 @@ test.each<[string, Partial<TrafficControl>, string]>([
   },
 );
 
-test("the former settings survive in their file", () => {
+test("the former settings survive in their file, but count only for the same kernel", () => {
+  const kernel = new MemoryKernel();
   const dataDir = directory();
-  expect(formerSettings(dataDir).load()).toEqual({});
+  expect(formerSettings(dataDir, kernel).load()).toEqual({});
   const settings = { nf_conntrack_tcp_be_liberal: "0", nf_conntrack_tcp_timeout_unacknowledged: "300" };
-  formerSettings(dataDir).save(settings);
-  expect(formerSettings(dataDir).load()).toEqual(settings);
+  formerSettings(dataDir, kernel).save(settings);
+  expect(formerSettings(dataDir, kernel).load()).toEqual(settings);
+  expect(formerSettings(dataDir, { netnsId: `${kernel.netnsId}0` }).load()).toEqual({});
 });
 
 const idle: FastPathStatus = {

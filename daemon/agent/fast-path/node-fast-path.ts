@@ -40,13 +40,15 @@ async function turnOn(context: AgentContext, underlay: () => readonly Ip[]): Pro
     kernel,
     clock,
     underlay,
-    former: formerSettings(options.dataDir),
+    former: formerSettings(options.dataDir, kernel),
     onChanged(settings) {
       const changes = settings.map(({ name, from, to }) => `net.netfilter.${name} from ${from} to ${to}`);
       log.info({}, `the fast path changes ${changes.join(", ")}; a start without --fast-path restores them`);
     },
   });
   teardown.add("fast path", () => fastPath.stop());
+  const { state, summary } = fastPathComponent(fastPath.status);
+  if (state !== "ok") log.warn({}, `fast path: ${summary}`);
   return {
     status: () => [fastPathComponent(fastPath.status)],
     metrics: () => fastPathMetrics(fastPath.status),

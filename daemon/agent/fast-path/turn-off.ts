@@ -19,7 +19,7 @@ export async function turnOffFastPath(
 ): Promise<readonly string[]> {
   if (!(await wasFastPathOn(kernel, dataDir))) return [];
   const { removeFastPath } = await loadFastPathRemoval();
-  const steps = await removeFastPath(kernel, formerSettings(dataDir).load(), isDryRun);
+  const steps = await removeFastPath(kernel, formerSettings(dataDir, kernel).load(), isDryRun);
   const path = formerSettingsPath(dataDir);
   if (!existsSync(path)) return steps;
   if (!isDryRun) rmSync(path);

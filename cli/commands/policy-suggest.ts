@@ -1,5 +1,5 @@
 /** `heddle policy suggest`: the policies on standard output, and on standard error whatever makes them incomplete. */
-import type { ApiClient, Flows } from "../../api/index.ts";
+import type { ApiClient } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { count, formatAge } from "../../base/text/index.ts";
@@ -11,12 +11,14 @@ import { print } from "../print.ts";
 import { Observation } from "../suggest/observation.ts";
 import { type Choice, isChosen, type SuggestedPolicy, suggestPolicies } from "../suggest/suggest-policies.ts";
 import { suggestionYaml } from "../suggest/suggestion-yaml.ts";
+import { readFlows } from "./flows.ts";
 import { nameOf, policiesPath, warn } from "./policy.ts";
 
 export interface SuggestOptions extends RemoteOptions {
   readonly network?: string;
   readonly selector?: readonly string[];
   readonly for?: string;
+  readonly portless?: boolean;
 }
 
 export async function suggest(names: readonly string[], options: SuggestOptions): Promise<void> {
@@ -24,22 +26,20 @@ export async function suggest(names: readonly string[], options: SuggestOptions)
   const forMs = options.for === undefined ? undefined : duration("--for", options.for);
   const client = connect(options);
   if (choice.network !== undefined) await assertNetworkExists(client, choice.network);
-  const observation = new Observation(
-    (query) => client.json<Flows>("GET", `/v1/heddle/flows?${new URLSearchParams(query)}`),
-    choice,
-  );
+  const observation = new Observation((query) => readFlows(client, query), choice);
   const cursor = await observation.begin(forMs !== undefined);
   const period =
     forMs === undefined
       ? "the last two minutes at most; --for watches longer"
       : `a watch of ${formatAge(await watch(observation, cursor, forMs, choice))}`;
   const { containers, flows } = observation;
-  const { policies, gaps: own } = suggestPolicies(containers, flows, choice);
+  const { policies, gaps: own, notes } = suggestPolicies(containers, flows, choice);
   const missing = names.filter(
     (name) => !containers.some((each) => isChosen(each, { ...choice, names: [name] })),
   );
   const gaps = [...observation.gaps, ...own, ...missing.map((name) => `no container ${name} was found`)];
-  if (policies.length === 0) {
+  // After an incomplete observation, the containers may well exist.
+  if (policies.length === 0 && observation.gaps.length === 0 && own.length === 0) {
     warn(gaps);
     throw new FabricError(
       "CLI_NOT_FOUND",
@@ -49,7 +49,7 @@ export async function suggest(names: readonly string[], options: SuggestOptions)
   const warnings = [...gaps.map((gap) => `incomplete: ${gap}`), ...(await replacements(client, policies))];
   const heading = [`Suggested from the records of audit policies and from ${period}.`, ...warnings];
   print(options, { policies, gaps }, () => suggestionYaml(heading, policies));
-  warn(warnings);
+  warn([...warnings, ...notes, ...(policies.length === 0 ? ["no policy was written"] : [])]);
   if (gaps.length > 0) process.exitCode = 1;
 }
 
@@ -74,7 +74,7 @@ async function watch(
 }
 
 /** @throws CLI_USAGE */
-function choiceOf(names: readonly string[], { network, selector }: SuggestOptions): Choice {
+function choiceOf(names: readonly string[], { network, selector, portless }: SuggestOptions): Choice {
   const labels = keyValues(
     "--selector",
     selector?.flatMap((each) => each.split(",")),
@@ -90,13 +90,13 @@ function choiceOf(names: readonly string[], { network, selector }: SuggestOption
       "CLI_USAGE",
       "suggest policies: no container is chosen; give --network, --selector or names",
     );
-  return { network, labels, names };
+  return { network, labels, names, admitsPortless: portless };
 }
 
 /** A long watch of a misspelt network would find nothing. Without a server, the watch goes ahead. @throws IPAM_NETWORK_NOT_FOUND */
 async function assertNetworkExists(client: ApiClient, network: string): Promise<void> {
-  const networks = await orNothing(client.networks());
-  if (networks?.every(({ name }) => name !== network))
+  const networks = await orError(client.networks());
+  if (!isFabricError(networks) && networks.every(({ name }) => name !== network))
     throw new FabricError(
       "IPAM_NETWORK_NOT_FOUND",
       `suggest policies: there is no network ${JSON.stringify(network)}; see \`heddle network ls\``,
@@ -109,7 +109,10 @@ async function replacements(
   suggested: readonly SuggestedPolicy[],
 ): Promise<readonly string[]> {
   const names = new Set(suggested.map(({ policy }) => nameOf(policy)));
-  const existing = (await orNothing(client.json<readonly ListedPolicy[]>("GET", policiesPath))) ?? [];
+  if (names.size === 0) return [];
+  const existing = await orError(client.json<readonly ListedPolicy[]>("GET", policiesPath));
+  if (isFabricError(existing))
+    return [`could not check whether applying this replaces enforced policies: ${existing.message}`];
   return existing
     .filter((policy) => names.has(nameOf(policy)))
     .map(
@@ -118,9 +121,9 @@ async function replacements(
     );
 }
 
-function orNothing<T>(answer: Promise<T>): Promise<T | undefined> {
+function orError<T>(answer: Promise<T>): Promise<T | FabricError> {
   return answer.catch((error: unknown) => {
-    if (isFabricError(error)) return undefined;
+    if (isFabricError(error)) return error;
     throw error;
   });
 }

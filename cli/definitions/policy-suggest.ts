@@ -20,6 +20,10 @@ export function defineSuggest(policy: Command): void {
       (text, earlier: readonly string[] = []) => [...earlier, text],
     )
     .option("--for <duration>", "watch new connections for this time, for example 10m; Ctrl-C ends it early")
+    .option(
+      "--portless",
+      "also admit ICMP and other protocols without ports, which opens all ports to those peers",
+    )
     .addHelpText(
       "after",
       `

@@ -19,11 +19,17 @@ export interface Contacts {
   readonly admitted: ReadonlyMap<Workload, readonly Contact[]>;
   /** Flows that were refused, or that the current policies refuse. */
   readonly refused: ReadonlyMap<Workload, readonly Contact[]>;
+  /** Allowed flows that are left out, because only a rule for all ports can admit them. */
+  readonly portless: ReadonlyMap<Workload, readonly Contact[]>;
   /** Containers with an allowed flow and unknown labels. */
   readonly unknown: readonly FlowEnd[];
 }
 
-export function contactsOf(containers: readonly LabelledContainer[], flows: readonly Flow[]): Contacts {
+export function contactsOf(
+  containers: readonly LabelledContainer[],
+  flows: readonly Flow[],
+  admitsPortless = false,
+): Contacts {
   const used = new Set(flows.flatMap(({ from, to }) => [from.address, to.address]));
   const workloads = workloadsOf(
     containers.filter(({ hasEnded, addresses }) => !hasEnded || addresses.some((ip) => used.has(ip))),
@@ -36,12 +42,16 @@ export function contactsOf(containers: readonly LabelledContainer[], flows: read
     flow.via && flow.from.node !== flow.to.node && halves.has(endsOf(flow, flow.via));
   const admitted = new Map(workloads.map((workload) => [workload, [] as Contact[]]));
   const refused = new Map(workloads.map((workload) => [workload, [] as Contact[]]));
+  const portless = new Map(workloads.map((workload) => [workload, [] as Contact[]]));
+  // No rule can name port 0 either.
+  const listOf = (flow: Flow) =>
+    isRefused(flow) ? refused : flow.port || admitsPortless ? admitted : portless;
   const add = (direction: Contact["direction"], flow: Flow, own: FlowEnd, end: FlowEnd) => {
     const workload = workloadAt(own);
     if (!workload) return;
     const peer = workloadAt(end);
     const isOwnNode = end.kind === "node" && end.node === own.node;
-    (isRefused(flow) ? refused : admitted)
+    listOf(flow)
       .get(workload)
       ?.push({ direction, flow, end, isOwnNode, ...(peer && { peer }) });
   };
@@ -50,9 +60,9 @@ export function contactsOf(containers: readonly LabelledContainer[], flows: read
     if (!hasHalf(flow)) add("egress", flow, flow.from, flow.to);
   }
   const unknown = flows
-    .flatMap((flow) => (isRefused(flow) ? [] : [flow.from, flow.to]))
+    .flatMap((flow) => (listOf(flow) === admitted ? [flow.from, flow.to] : []))
     .filter((end) => end.kind === "container" && !workloadAt(end));
-  return { workloads, admitted, refused, unknown };
+  return { workloads, admitted, refused, portless, unknown };
 }
 
 /** Docker names a container after its first packets, and may rename it. So an address with one holder is enough. */
@@ -72,9 +82,11 @@ function workloadFinder(workloads: readonly Workload[]): (end: FlowEnd) => Workl
   };
 }
 
-/** Conntrack still lists a connection after a policy has closed its way. Admitting it would open that way again. */
+/** Conntrack and audit records still list a connection after a policy has closed its way. Admitting it would open that way again. */
 function refusalFinder(flows: readonly Flow[]): (flow: Flow) => boolean {
-  const byPolicy = flows.filter(({ rule }) => rule === "ingress" || rule === "egress");
+  const byPolicy = flows.filter(({ verdict, rule, reason }) =>
+    verdict === "allowed" ? reason !== undefined : rule === "ingress" || rule === "egress",
+  );
   const refusals = Map.groupBy(byPolicy, (flow) => endsOf(flow));
   return (flow) =>
     flow.verdict === "refused" ||

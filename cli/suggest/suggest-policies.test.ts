@@ -150,9 +150,22 @@ test("a connection that a policy has refused since is not admitted, and an audit
     flow(web, db, 1),
     flow(web, db, 1, { verdict: "refused", rule: "egress", atMs: 1 }),
     flow(web, db, 3, { reason: "opened before the current policies" }),
+    flow(web, db, 3, { audit }),
     flow(web, db, 5, { audit }),
   ];
   expect(yamlOf([web, db], flows).match(/port: \d+/g)).toEqual(["port: 5", "port: 5"]);
+});
+
+test("a flow without a port opens no port, unless that is asked for", () => {
+  const flows = [flow(web, db, 80), flow(web, db), flow(web, db, 0), flow(web, node(1))];
+  const { policies, gaps, notes } = suggestPolicies([web, db], flows, shop);
+  expect(policies[0]?.policy.spec.ingress).toMatchObject([{ ports: [{ protocol: "TCP", port: 80 }] }]);
+  expect(gaps).toEqual([]);
+  expect(notes).toEqual([
+    expect.stringMatching(/: icmp from web-1 to db-1, tcp port 0 from web-1 to db-1; .*--portless/),
+  ]);
+  expect(yamlOf([web, db], flows)).toContain("# Not admitted: icmp from web-1 to db-1");
+  expect(yamlOf([web, db], flows, { ...shop, admitsPortless: true })).not.toContain("ports:");
 });
 
 test("the client of another node's published port gets a rule for that node", () => {
@@ -319,7 +332,7 @@ function modelOf(
 test("every seen flow is allowed, and no rule, peer, name or port can be dropped", () => {
   fc.assert(
     fc.property(scenes, ({ containers, flows, choice }) => {
-      const policies = modelOf(containers, flows, choice);
+      const policies = modelOf(containers, flows, { ...choice, admitsPortless: true });
       const connections = connectionsOf(containers, flows);
       const admitAll = (these: readonly NetworkPolicy[]) => connections.every((each) => allows(these, each));
       expect(admitAll(policies)).toBe(true);

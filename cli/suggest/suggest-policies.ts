@@ -3,9 +3,9 @@
  *
  * - Every allowed flow of a selected container stays allowed, also when containers and names get other addresses.
  * - No rule, peer or port can be left out.
- * - No refused flow has a part in it.
+ * - No refused flow has a part in it, and a flow without a port has one only on request.
  */
-import type { Flow, LabelledContainer } from "../../api/index.ts";
+import type { Flow, FlowEnd, LabelledContainer } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
 import { type KubernetesPolicy, type Labels, policyBytesMax } from "../../policy/index.ts";
 import { type Contact, type Contacts, contactsOf } from "./contacts.ts";
@@ -19,6 +19,8 @@ export interface Choice {
   readonly labels: Labels;
   /** Empty: any name. */
   readonly names: readonly string[];
+  /** A flow without a port, such as a ping, opens all ports to its peer. */
+  readonly admitsPortless?: boolean | undefined;
 }
 
 export interface Comment {
@@ -36,6 +38,8 @@ export interface Suggestion {
   readonly policies: readonly SuggestedPolicy[];
   /** Why the policies may refuse something that the chosen containers did. */
   readonly gaps: readonly string[];
+  /** Flows that are left out on purpose, and how to admit them. */
+  readonly notes: readonly string[];
 }
 
 type DirectedRule = Rule & { readonly direction: Contact["direction"] };
@@ -56,7 +60,7 @@ export function suggestPolicies(
   flows: readonly Flow[],
   choice: Choice,
 ): Suggestion {
-  const contacts = contactsOf(containers, flows);
+  const contacts = contactsOf(containers, flows, choice.admitsPortless);
   const chosen = contacts.workloads.filter(({ members }) => members.some((each) => isChosen(each, choice)));
   const isActive = (workload: Workload) =>
     workload.members.some(({ hasEnded }) => !hasEnded) || (contacts.admitted.get(workload) ?? []).length > 0;
@@ -76,7 +80,27 @@ export function suggestPolicies(
     pods.length > 0 && `pods get no policy here, because Kubernetes owns theirs: ${listed(pods)}`,
     unknown.length > 0 && `the labels of these containers are unknown: ${listed(unknown)}`,
   ];
-  return { policies, gaps: gaps.filter((gap) => gap !== false) };
+  const portless = portlessText(subjects.flatMap((workload) => contacts.portless.get(workload) ?? []));
+  return {
+    policies,
+    gaps: gaps.filter((gap) => gap !== false),
+    notes: portless ? [`not admitted: ${portless}`] : [],
+  };
+}
+
+/** Returns false if none of the contacts needs a rule. */
+function portlessText(contacts: readonly Contact[]): string | false {
+  const nameOf = ({ container, names, address }: FlowEnd) => container ?? names?.[0] ?? address;
+  const texts = contacts
+    .filter(({ isOwnNode }) => !isOwnNode)
+    .map(({ flow: { protocol, port, from, to } }) => {
+      const kind = port === 0 ? `${protocol} port 0` : protocol.replace(/^\d/, "protocol $&");
+      return `${kind} from ${nameOf(from)} to ${nameOf(to)}`;
+    });
+  return (
+    texts.length > 0 &&
+    `${listed(texts)}; only a rule for all ports can allow that, and --portless writes one`
+  );
 }
 
 /** Policies add up, so rules that exceed the size of one continue in another. */
@@ -136,7 +160,7 @@ function policiesOf(
 
 function remarksOn(
   workload: Workload,
-  { admitted, refused, workloads }: Contacts,
+  { admitted, refused, portless, workloads }: Contacts,
   choice: Choice,
 ): readonly string[] {
   const { members, identity, network } = workload;
@@ -151,6 +175,7 @@ function remarksOn(
     ({ direction, flow: { via } }) => (direction === "egress" && via?.service) || [],
   );
   const refusals = refused.get(workload)?.length ?? 0;
+  const leftOut = portlessText(portless.get(workload) ?? []);
   const hasPods = workloads.some((each) => each.pod && each.network === network);
   const remarks = [
     `For ${listed(names(true))}.`,
@@ -158,10 +183,12 @@ function remarksOn(
       `It also selects ${listed(names(false))}, with the same stable labels; those flows are included.`,
     identity.length === 0 &&
       `Without a stable label, it also selects ${hasPods ? "the pods and " : ""}future containers of the network.`,
-    contacts.length === 0 && "No allowed flow was seen, so it admits only the container's own node.",
+    contacts.length === 0 &&
+      `No allowed flow${leftOut ? " with a port" : ""} was seen, so it admits only the container's own node.`,
     services.length > 0 &&
       `Behind the service address of ${listed(services)}, only instances like those seen are admitted.`,
     queries.length > 0 && `Looked up without a connection, and not admitted: ${listed(queries)}.`,
+    leftOut && `Not admitted: ${leftOut}.`,
     refusals > 0 && `Not admitted: ${count(refusals, "flow")} that the fabric refuses.`,
   ];
   return remarks.filter((remark) => remark !== false);

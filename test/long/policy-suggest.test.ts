@@ -115,7 +115,7 @@ test("in audit mode, only what was not seen is recorded, and nothing is refused"
   expect(work(web)).not.toContain(false);
   lookUp(web, hostileName);
   expect(flows("--audit")).toMatchObject([
-    { from: { container: "db-1" }, audit: { policies: ["shop/db", "shop/web"] } },
+    { from: { container: "db-1" }, audit: { policies: ["shop/web", "shop/db"] } },
     { to: { address: outsideServer(3)[0] }, audit: { rules: ["egress"] } },
     { query: expect.stringContaining("<img"), audit: { rules: ["dns"] } },
   ]);

@@ -10,7 +10,7 @@ describe("a flow that audit policies would refuse", () => {
     h1.tracked.push(tcp(web, db), tcp(guest, db));
     h2.refuse(tcp(web, db), auditMarks.egress);
     h1.refuse(tcp(web, db), auditMarks.ingress);
-    const audit = { policies: ["shop/db", "shop/web"], rules: ["egress", "ingress"] };
+    const audit = { policies: ["shop/web", "shop/db"], rules: ["egress", "ingress"] };
     const audited = { verdict: "allowed", from: { address: web }, count: 1, audit };
     expect(await flows({ filter: { from: "web-1" } })).toMatchObject([{ ...audited, open: 1 }]);
     expect(await flows({ filter: { verdict: "refused" } })).toEqual([]);
@@ -35,6 +35,24 @@ describe("a flow that audit policies would refuse", () => {
     expect(await flows()).toMatchObject([{ verdict: "refused" }]);
     expect(await flows({ filter: { audit: true } })).toEqual([]);
   });
+
+  test.each([
+    ["h1", "ingress", "h1"],
+    ["h1", "ingress", "h2"],
+    ["h2", "egress", "h1"],
+    ["h2", "egress", "h2"],
+  ] as const)(
+    "recorded by %s for %s is outdated once %s enforces a policy",
+    async (recorder, direction, enforcer) => {
+      const nodes = fabric();
+      const reasons = async () =>
+        (await nodes.flows({ filter: { audit: true } })).map(({ reason }) => reason);
+      nodes[recorder].refuse(tcp(web, db), auditMarks[direction]);
+      expect(await reasons()).toEqual([undefined]);
+      nodes[enforcer].policies.push({ ...dbPolicy, egress: [] });
+      expect(await reasons()).toEqual(["opened before the current policies"]);
+    },
+  );
 
   test("and that got no sample is reported as missing for an hour", async () => {
     const { clock, h1, ask } = fabric();

@@ -5,7 +5,12 @@ import { type Connection, hasPorts, type Traffic } from "../../../kernel/index.t
 import { isGateway, type PublishedPort, type ServiceAddress } from "../../../overlay/index.ts";
 import { isInternal, type ServiceRecord } from "../../../registry/index.ts";
 import { flowLogLimits } from "../../process/flows/limits.ts";
-import type { AskedEnd, EndFacts, ReportedFlow } from "../../process/flows/questions.ts";
+import {
+  type AskedEnd,
+  type EndFacts,
+  outdatedReason,
+  type ReportedFlow,
+} from "../../process/flows/questions.ts";
 import type { LocalDecisions } from "../policy/local-decisions.ts";
 import type { AddressIndex } from "./address-index.ts";
 import type { ContainerHistory } from "./container-history.ts";
@@ -67,12 +72,16 @@ export class FlowNamer {
     const to = { ...this.#end(destination, atMs, port), ...(names.length > 0 && { names: [...names] }) };
     // An enforced policy of the destination had the last word.
     if (record.refusal?.isAudit && query === undefined && hasRefused(connection, atMs)) return undefined;
-    const decisions = record.refusal
-      ? []
-      : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each, names));
+    // An enforced policy may be newer than an audit record.
+    const decisions =
+      refusal || query !== undefined
+        ? []
+        : (["ingress", "egress"] as const).map((each) => this.#decide(connection, each, names));
     const isOutdated = decisions.some(({ kind }) => kind === "refused");
     if (isOutdated && isUnreplied) return undefined;
-    const policies = [...new Set(refusal?.policies ?? decisions.flatMap(allowingPolicy))];
+    const policies = [
+      ...new Set(refusal?.policies ?? (record.refusal ? [] : decisions.flatMap(allowingPolicy))),
+    ];
     const via = this.#via(connection);
     return {
       atMs,
@@ -87,7 +96,7 @@ export class FlowNamer {
       ...(refusal && { rule: refusal.rule, reason: refusal.reason }),
       ...(record.refusal?.isAudit && { audit: auditOf(record.refusal) }),
       ...(query !== undefined && { query }),
-      ...(isOutdated && { reason: "opened before the current policies" }),
+      ...(isOutdated && { reason: outdatedReason }),
       count: Math.max(count, 1),
       ...(open > 0 && { open }),
       share,
@@ -108,16 +117,19 @@ export class FlowNamer {
         end,
         ...(end.kind === "node" && published.some(takes) && { isPublished: true }),
         ...(hasRefused(sent, nowMs - ageMs) && { isRefused: true }),
+        ...(this.#decide(sent, "ingress").kind === "refused" && { isOutdated: true }),
       };
     }
     const connection = (hasPorts(protocol) && traffic.findConnection(protocol, sent)) || sent;
     const via = this.#via(connection);
     const names = [...namesOf(connection)];
-    const [policy] = allowingPolicy(this.#decide(sent, "egress"));
+    const decision = this.#decide(sent, "egress");
+    const [policy] = allowingPolicy(decision);
     return {
       end: this.#end(from, nowMs - ageMs),
       ...(via && { via }),
       ...(policy !== undefined && { policy }),
+      ...(decision.kind === "refused" && { isOutdated: true }),
       ...(names.length > 0 && { names }),
     };
   }

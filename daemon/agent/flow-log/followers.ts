@@ -97,7 +97,10 @@ export class Followers {
       pending: new FlowBatch(interest.sieve),
       seen: new Set<number>(),
     };
-    if (round > 0) follower.answered.gaps.add("it follows only from now on; its earlier flows are missing");
+    if (round > 0)
+      follower.answered.gaps.add(
+        "its agent restarted or lost contact during the watch; earlier flows are missing",
+      );
     this.#byId.set(id, follower);
     return follower;
   }

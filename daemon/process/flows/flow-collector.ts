@@ -27,6 +27,7 @@ import {
   type FlowsAnswer,
   type FlowsQuestion,
   flowsAnswer,
+  outdatedReason,
   type ReportedFlow,
 } from "./questions.ts";
 
@@ -251,7 +252,13 @@ function completed(
   const isDuplicate = to?.isPublished && !flow.audit && !withHalves;
   if (isDuplicate || (whole.from.kind !== "container" && whole.to.kind !== "container")) return undefined;
   const policies = [...new Set([...(flow.policies ?? []), ...(from?.policy ? [from.policy] : [])])];
-  return { ...whole, ...(policies[0] !== undefined && { policy: policies[0], policies }) };
+  // The client's node judges a published port by the dialled address, and not by this destination.
+  const isOutdated = flow.audit && (to?.isOutdated || (from?.isOutdated && !flow.via));
+  return {
+    ...whole,
+    ...(policies[0] !== undefined && { policy: policies[0], policies }),
+    ...(isOutdated && { reason: outdatedReason }),
+  };
 }
 
 function withReadableServices<T extends Flow>(flow: T, mayRead: (service: string) => boolean): T {

@@ -31,8 +31,11 @@ function covers(record: ReportedFlow, flow: ReportedFlow): boolean {
 }
 
 function withRecord(flow: ReportedFlow, record: ReportedFlow): ReportedFlow {
-  const audits = [flow.audit ?? [], record.audit ?? []].flat();
-  const all = (texts: readonly string[]) => [...new Set(texts)].sort();
+  // Egress first, so that policies and reasons are in the same order.
+  const audits = [flow.audit ?? [], record.audit ?? []]
+    .flat()
+    .sort((a, b) => `${a.rules}`.localeCompare(`${b.rules}`));
+  const all = (texts: readonly string[]) => [...new Set(texts)];
   return {
     ...record,
     ...flow,
@@ -41,7 +44,7 @@ function withRecord(flow: ReportedFlow, record: ReportedFlow): ReportedFlow {
     audit: {
       policies: all(audits.flatMap(({ policies }) => policies)),
       rules: all(audits.flatMap(({ rules }) => rules)),
-      reason: all(audits.map(({ reason }) => reason)).join("; "),
+      reason: all(audits.flatMap(({ reason }) => reason.split("; "))).join("; "),
     },
   };
 }

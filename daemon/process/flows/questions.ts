@@ -44,6 +44,9 @@ const reportedFlow = flowShape.extend({
 });
 export type ReportedFlow = z.infer<typeof reportedFlow>;
 
+/** The `reason` of an allowed flow that an enforced policy would refuse now. */
+export const outdatedReason = "opened before the current policies";
+
 export const flowsAnswer = z.object({
   flows: z.array(reportedFlow),
   omitted: z.int(),
@@ -87,6 +90,8 @@ const endFacts = z.object({
   names: flowShape.shape.to.shape.names,
   /** The destination's node has refused the flow. */
   isRefused: z.literal(true).exactOptional(),
+  /** An enforced policy of this end would refuse a new connection. */
+  isOutdated: z.literal(true).exactOptional(),
   /** The destination is a published port, so this node reports the connection itself. */
   isPublished: z.literal(true).exactOptional(),
 });

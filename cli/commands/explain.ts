@@ -64,6 +64,7 @@ function pathText({ kind, forwards, ready }: Explanation["path"]): string {
     ({ name, tookMs, failed }) =>
       `${failed ? "failed to forward" : "forwarded"} ${name} (${Math.round(tookMs)} ms; 0 ms: from the cache)`,
   );
+  if (kind === "forwarded") return others.join("; ");
   const own = kind === "own" ? [ready ? "answered locally, cached response" : "answered locally"] : [kind];
   return [...own, ...others].join("; ");
 }

@@ -15,7 +15,7 @@ export function defineSnapshot(program: Command): void {
       define(
         snapshot,
         "save",
-        "save keys, history rules, network policies, prepared queries and external nodes to a file",
+        "save keys, history rules, network policies, sets, prepared queries and external nodes to a file",
         "heddle snapshot save backup.snap",
         "heddle snapshot save --all complete.snap",
       ),
@@ -37,6 +37,12 @@ export function defineSnapshot(program: Command): void {
     ),
   )
     .argument("<file>", "snapshot file")
+    .addHelpText(
+      "after",
+      `
+Replaces all keys, history rules, network policies, sets, prepared queries and external nodes: those that the file lacks
+are deleted. ACL tokens and ACL policies stay, and so do the policies of Kubernetes.`,
+    )
     .action(async (file, options) => (await import("../commands/snapshot.ts")).restore(file, options));
   define(snapshot, "inspect", "check a file and summarize its content", "heddle snapshot inspect backup.snap")
     .argument("<file>", "snapshot file")

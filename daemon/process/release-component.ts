@@ -6,20 +6,35 @@ import {
   capabilitiesInUse,
   describeShortfall,
   type FabricUse,
+  featureOf,
   findShortfalls,
   type Member,
   unknownVersion,
 } from "../../control/index.ts";
 
 export const releasesName = "releases";
+const namedPoliciesMax = 3;
 
 export function releaseComponent(use: FabricUse, members: readonly Member[]): ComponentStatus {
   const shortfalls = findShortfalls(use, members);
-  const details = { inUse: capabilitiesInUse(use) };
+  const policies = policiesByCapability(use);
+  const details = { inUse: capabilitiesInUse(use), ...(Object.keys(policies).length > 0 && { policies }) };
   if (shortfalls.length === 0)
     return { name: releasesName, state: "ok", summary: countVersions(members), details };
   const summary = `${shortfalls.map(describeShortfall).join("; ")}; upgrade, or remove what uses the feature`;
   return { name: releasesName, state: "degraded", summary, details };
+}
+
+/** Names the first policies that use each capability, for a refused rollback. */
+function policiesByCapability({ policies = [] }: FabricUse): Readonly<Record<string, string>> {
+  const uses = capabilitiesInUse({ policies }).map((capability) => {
+    const names = policies
+      .filter((policy) => featureOf(capability).isUsed?.({ policies: [policy] }))
+      .map(({ network, name }) => `${network}/${name}`);
+    const more = names.length > namedPoliciesMax ? ` and ${names.length - namedPoliciesMax} more` : "";
+    return [capability, `${names.slice(0, namedPoliciesMax).join(", ")}${more}`];
+  });
+  return Object.fromEntries(uses);
 }
 
 function countVersions(members: readonly Member[]): string {

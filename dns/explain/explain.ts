@@ -47,7 +47,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const forwards: { name: string; tookMs: number; failed: boolean }[] = [];
   const ignored = new Set<string>();
   let failure: string | undefined;
-  let isBlocked = false;
+  const verdicts = new Set<string>();
   const { clock } = parts;
   const resolver = new Resolver({
     ...parts.resolver,
@@ -59,11 +59,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     ...parts.exchange,
     resolver,
     forwarder: parts.exchange.forwarder && watched(parts.exchange.forwarder, clock, forwards),
-    guard:
-      parts.exchange.guard &&
-      dryRun(parts.exchange.guard, () => {
-        isBlocked = true;
-      }),
+    guard: parts.exchange.guard && dryRun(parts.exchange.guard, verdicts),
     cache: { mark: () => 0, offer: () => undefined },
     onReply: () => undefined,
     onFailure: (_question, error) => {
@@ -79,6 +75,10 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
   const isForwarded = forwards.length > 0 && !fullReply.authoritative;
   const since = parts.exchange.staleSinceMs();
   const hidden = await hiddenIn(lookups, parts.resolver.catalog);
+  const isBlocked = verdicts.has("refused");
+  const audited = verdicts.has("audited")
+    ? ["warning: a network policy in audit mode would refuse this query"]
+    : [];
   const facts = {
     typeName: typeName(request.type),
     parsed,
@@ -124,7 +124,7 @@ export async function explain(request: ExplainQuestion, parts: ExplainParts): Pr
     reply: {
       rcode: rcodeName(sent.rcode),
       outcome: outcomeOf(fullReply),
-      meaning: [meaningOf(fullReply, facts), ...hidden, ...ignored].join("; "),
+      meaning: [meaningOf(fullReply, facts), ...hidden, ...ignored, ...audited].join("; "),
       answers: sent.answers.map(recordText),
       authorities: sent.authorities.map(recordText),
       additionals: sent.additionals.map(recordText),
@@ -204,13 +204,13 @@ function watched(
 }
 
 /** An explanation is no lookup by the client, so it must not admit addresses or count as refused. */
-function dryRun(guard: LookupGuard, onRefused: () => void): LookupGuard {
+function dryRun(guard: LookupGuard, verdicts: Set<string>): LookupGuard {
   return {
-    permits: (client, name) => guard.permits(client, name),
+    judge: (client, name) => guard.judge(client, name),
     async begin(client, name) {
-      if (await guard.permits(client, name)) return ignoreAnswer;
-      onRefused();
-      return undefined;
+      const verdict = await guard.judge(client, name);
+      verdicts.add(verdict);
+      return verdict === "refused" ? undefined : ignoreAnswer;
     },
   };
 }

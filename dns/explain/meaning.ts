@@ -100,14 +100,17 @@ function whyAbsent({ parsed, lookups, choices }: MeaningFacts): string {
 
 /** @param own the source of the TTL of a current answer from the catalog */
 export function ttlReasonOf(reply: Message, own: string, forwarded: boolean, stale: boolean): string {
+  if (reply.answers.length + reply.authorities.length === 0)
+    return "the reply has no record that a cache could keep";
   if (forwarded) return "the remaining TTL of the upstream answer";
   if (stale) return "limited because no server is reachable";
   return reply.answers.length === 0 ? "the negative TTL, from the SOA record" : own;
 }
 
-/** TTL of the first record that a cache would store. */
+/** TTL of the first record that a cache would store; 0 without one. */
 export function ttlSeconds({ answers, authorities }: Message): number {
-  return Math.min(...(answers.length > 0 ? answers : authorities).map((each) => each.ttlSeconds), 0x7fffffff);
+  const ttls = (answers.length > 0 ? answers : authorities).map((each) => each.ttlSeconds);
+  return ttls.length === 0 ? 0 : Math.min(...ttls, 0x7fffffff);
 }
 
 /** Formats a record as in a zone file. */

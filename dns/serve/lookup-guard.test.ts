@@ -19,11 +19,14 @@ async function start(more: Partial<DnsServerOptions> = {}) {
   const outside = await upstream(answers("192.0.2.1"));
   const learned: string[] = [];
   const gate = { opened: Promise.resolve() };
-  const permits = async (_client: unknown, name: string) => name.endsWith(".allowed.example");
+  const judge: LookupGuard["judge"] = async (_client, name) => {
+    if (name === "audited.example") return "audited";
+    return name.endsWith(".allowed.example") ? "allowed" : "refused";
+  };
   const guard: LookupGuard = {
-    permits,
+    judge,
     async begin(client, name) {
-      if (!(await permits(client, name))) return undefined;
+      if ((await judge(client, name)) === "refused") return undefined;
       return (addresses) => {
         learned.push(`${name} ${addresses.map(({ ip }) => ip)}`);
         return gate.opened;
@@ -91,10 +94,16 @@ test("a refused name gets NXDOMAIN and is not forwarded, also as the host of a s
 
 test("explain() follows the guard's decision, and admits nothing", async () => {
   const { server, learned } = await start();
-  const explain = async (name: string) =>
-    (await server.explain({ name, type: 1, client: loopback, transport: "udp", ednsBytes: 0 })).reply;
-  expect(await explain("api.allowed.example")).toMatchObject({ outcome: "answer" });
-  expect((await explain("secret.example")).meaning).toContain("a network policy limits");
+  const explain = (name: string) =>
+    server.explain({ name, type: 1, client: loopback, transport: "udp", ednsBytes: 0 });
+  expect((await explain("api.allowed.example")).reply.outcome).toBe("answer");
+  expect((await explain("audited.example")).reply.meaning).toMatch(
+    /^the name exists.*audit mode would refuse/,
+  );
+  expect(await explain("secret.example")).toMatchObject({
+    reply: { meaning: expect.stringContaining("a network policy limits") },
+    ttl: { seconds: 0, reason: expect.stringContaining("no record") },
+  });
   expect(learned).toEqual([]);
 });
 

@@ -18,8 +18,8 @@ export type AnswerListener = (addresses: readonly AnsweredAddress[]) => Promise<
 export interface LookupGuard {
   /** Resolves to undefined if the client must not ask for the name. */
   begin(client: Ip, name: string): Promise<AnswerListener | undefined>;
-  /** Returns the same decision, without counting or recording anything. */
-  permits(client: Ip, name: string): Promise<boolean>;
+  /** Returns the same decision, without counting or recording anything. `audited`: only audit policies lack the name. */
+  judge(client: Ip, name: string): Promise<"allowed" | "audited" | "refused">;
 }
 
 export const ignoreAnswer: AnswerListener = async () => undefined;

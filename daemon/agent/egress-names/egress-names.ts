@@ -81,8 +81,10 @@ export class EgressNames implements LookupGuard {
     );
   }
 
-  async permits(ip: Ip, name: string): Promise<boolean> {
-    return this.#refusal(ip, name)?.isAudit !== false;
+  async judge(ip: Ip, name: string): ReturnType<LookupGuard["judge"]> {
+    const refusal = this.#refusal(ip, name);
+    if (!refusal) return "allowed";
+    return refusal.isAudit ? "audited" : "refused";
   }
 
   async begin(ip: Ip, name: string): Promise<AnswerListener | undefined> {

@@ -61,7 +61,7 @@ export const egressNamesPart = agentPart({
           });
         return loaded ? loaded.begin(ip, name) : ignoreAnswer;
       },
-      permits: async (ip, name) => isLoopback(ip) || (await load()).permits(ip, name),
+      judge: async (ip, name) => (isLoopback(ip) ? "allowed" : (await load()).judge(ip, name)),
     };
     return {
       value: {

@@ -19,3 +19,9 @@ test("a rollback is refused only if the earlier release lacks a feature in use",
 test("a rollback is refused while the features in use are unknown", () => {
   expect(() => assertMayRollBack("0.2.0", undefined)).toThrow("start it, or add --force");
 });
+
+test("a refused rollback names the policies that use the feature", () => {
+  const plain = { network: "shop", name: "db", endpoints: [] };
+  const status = statusWith({ policies: [plain, { ...plain, name: "web", isAudit: true }] });
+  expect(() => assertMayRollBack("0.4.0", status)).toThrow("policies in audit mode (shop/web),");
+});

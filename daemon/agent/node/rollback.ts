@@ -19,7 +19,7 @@ import type { PurgeOptions } from "./purge.ts";
  * @throws CONTROL_CAPABILITY_MISSING if the target lacks a feature in use, or if that is unknown
  */
 export function assertMayRollBack(target: RollbackTarget, status: ProcessStatus | undefined): void {
-  const inUse = status?.components.find(({ name }) => name === releasesName)?.details?.["inUse"];
+  const { inUse, policies } = status?.components.find(({ name }) => name === releasesName)?.details ?? {};
   if (!Array.isArray(inUse)) {
     throw new FabricError(
       "CONTROL_CAPABILITY_MISSING",
@@ -29,7 +29,12 @@ export function assertMayRollBack(target: RollbackTarget, status: ProcessStatus 
   const offered = capabilitiesOfVersion(target);
   const lost = (inUse as Capability[]).filter((capability) => !offered.includes(capability));
   if (lost.length === 0) return;
-  const titles = lost.map((capability) => featureOf(capability).title).join(", ");
+  const users: Partial<Record<Capability, string>> = Object(policies);
+  const titles = lost
+    .map(
+      (capability) => `${featureOf(capability).title}${users[capability] ? ` (${users[capability]})` : ""}`,
+    )
+    .join(", ");
   throw new FabricError(
     "CONTROL_CAPABILITY_MISSING",
     `roll back to ${target}: that release lacks ${titles}, which the fabric uses; end that use first, or add --force`,

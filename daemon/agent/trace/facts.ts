@@ -58,6 +58,8 @@ export interface PathFacts extends Omit<EntryPath, "kind"> {
 
 export interface NameFacts {
   readonly name: string;
+  /** The address for which the name was looked up. */
+  readonly client?: Ip;
   /** The meaning of the DNS answer. */
   readonly meaning: string;
   readonly addresses: readonly Ip[];

@@ -22,7 +22,7 @@ export async function readName(
       return fields.includes(type) && isIp(value) ? [parseIp(value)] : [];
     });
     const instances = choices.flatMap((choice) => choice.instances);
-    const found = { name, meaning: reply.meaning, addresses, instances, hidden };
+    const found = { name, client, meaning: reply.meaning, addresses, instances, hidden };
     if (addresses.length > 0) return found;
     first ??= found;
   }

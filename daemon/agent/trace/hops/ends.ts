@@ -1,7 +1,7 @@
 /** Hops at the ends of a connection: the container's interface, its name, the health behind the name, the policies. */
 import { count } from "../../../../base/text/index.ts";
 import type { ExplainedInstance } from "../../../../dns/index.ts";
-import type { TraceEnd } from "../facts.ts";
+import type { NameFacts, TraceEnd } from "../facts.ts";
 import { failed, type HopKind, passed, unchecked, warning } from "../hop.ts";
 
 export const server: HopKind = {
@@ -46,6 +46,11 @@ export const interfaceHop: HopKind = {
   },
 };
 
+/** Policies and proximity make the answer depend on the client. */
+function seeExplain({ name: dnsName, client }: NameFacts): string {
+  return `see \`heddle explain ${dnsName}${client === undefined ? "" : ` --client ${client}`}\``;
+}
+
 export const name: HopKind = {
   hop: "name",
   judge: ({ name: facts }) => {
@@ -59,7 +64,7 @@ export const name: HopKind = {
     }
     if (addresses.length > 0) return passed(`${dnsName} is ${addresses.join(", ")}`);
     if (instances.length > 0) return passed(`${dnsName} has ${count(instances.length, "instance")}`);
-    return failed(`${dnsName}: ${meaning}`, `see \`heddle explain ${dnsName}\``);
+    return failed(`${dnsName}: ${meaning}`, seeExplain(facts));
   },
 };
 
@@ -82,7 +87,7 @@ export const health: HopKind = {
     const { name: dnsName, addresses, instances } = facts;
     const [worst] = instances.filter(({ verdict }) => verdict in fixes);
     if (addresses.length === 0 && !worst)
-      return failed(`no instance of ${dnsName} has an IP address`, `see \`heddle explain ${dnsName}\``);
+      return failed(`no instance of ${dnsName} has an IP address`, seeExplain(facts));
     if (addresses.length > 0 || !worst) {
       const named = instances.filter(({ verdict }) => !(verdict in fixes));
       return passed(`${named.length} of ${count(instances.length, "instance")} available`);
@@ -90,7 +95,7 @@ export const health: HopKind = {
     const checks = worst.failing.map(({ name: check, status }) => `check "${check}" is ${status}`).join(", ");
     return failed(
       `no instance of ${dnsName} is available: ${worst.id} on ${worst.node} (${checks || worst.verdict})`,
-      fixes[worst.verdict] ?? `see \`heddle explain ${dnsName}\``,
+      fixes[worst.verdict] ?? seeExplain(facts),
     );
   },
 };

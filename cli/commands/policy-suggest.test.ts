@@ -34,7 +34,7 @@ async function stderrOf(answer: Partial<Flows> | Error): Promise<string> {
   });
   vi.spyOn(process.stdout, "write").mockReturnValue(true);
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await suggest(["web1"], { http: "http://127.0.0.1:1" });
+  await suggest(["web1"], { runDir: "/nonexistent" });
   return stderr.mock.calls.join("");
 }
 

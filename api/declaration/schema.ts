@@ -37,6 +37,12 @@ const service = z.strictObject({
   taggedAddresses: z.record(text, z.strictObject({ address: text, port: z.int() })).exactOptional(),
 });
 
+const pool = z.union(
+  [text.max(64).transform((cidr) => ({ cidr })), networkSpec.shape.pools.element],
+  "expected a range such as 10.40.0.0/16, or the field cidr",
+);
+const network = networkSpec.extend({ pools: z.array(pool).min(1).max(8) });
+
 const peer = peerSpec
   .omit({ password: true })
   .extend({ passwordFile: path("File with the password of the sessions.").exactOptional() });
@@ -83,7 +89,7 @@ export const declarationShape = z.strictObject({
     .string("expected the name of the set; start the file with `set: NAME`")
     .regex(/^[a-z0-9][a-z0-9_.-]{0,62}$/, "expected up to 63 lower-case letters, digits, dots and hyphens")
     .describe("Name of the set that owns everything in this file."),
-  networks: z.array(networkSpec).exactOptional(),
+  networks: z.array(network).exactOptional(),
   keys: z.record(text, keyValue).exactOptional().describe("Values of the key/value store, by key."),
   services: z.array(service).exactOptional().describe("Services that run outside the fabric."),
   policies: z.array(policyShape).exactOptional().describe("The namespace of a policy is its network."),

@@ -14,7 +14,7 @@ import { printableJsonText } from "../../base/files/index.ts";
 import { ago, count } from "../../base/text/index.ts";
 import { poolWarnings } from "../../daemon/index.ts";
 import { defineNetwork } from "../../ipam/index.ts";
-import { policyWarnings } from "../../policy/index.ts";
+import type { ListedPolicy } from "../../policy/index.ts";
 import { connect } from "../connection.ts";
 import { planText } from "../declaration/plan-text.ts";
 import { isModule, readDeclaration } from "../declaration/read-declaration.ts";
@@ -22,7 +22,7 @@ import { invocation } from "../invocation.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
-import { warn } from "./policy.ts";
+import { applyWarnings, policiesPath, warn } from "./policy.ts";
 
 /** An apply may wait for another one, and then writes its members one by one. */
 const applyTimeoutMs = 600_000;
@@ -57,6 +57,11 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
 }
 
 export async function apply(path: string, options: ApplyOptions): Promise<void> {
+  if (options.plan !== undefined && !/^[0-9a-f]{12}$/.test(options.plan))
+    throw new FabricError(
+      "CLI_USAGE",
+      "read --plan: an ID has 12 hexadecimal digits; copy it from `heddle plan`",
+    );
   const { found } = await submit("apply", path, options);
   print(options, found, () => planText(found, "done"));
 }
@@ -85,12 +90,17 @@ export async function remove(
   name: string,
   options: RemoteOptions & { readonly keep?: boolean; readonly dryRun?: boolean },
 ): Promise<void> {
-  if (!(await ask<readonly SetSummary[]>(options, "GET", "sets")).some((set) => set.name === name))
+  const set = (await ask<readonly SetSummary[]>(options, "GET", "sets")).find((each) => each.name === name);
+  if (!set)
     throw new FabricError("SET_NOT_FOUND", `remove set "${name}": no such set; see \`heddle set ls\``);
   const request = { declaration: { set: name } };
   if (options.dryRun) return showPlan(await ask(options, "POST", "plan", request), options);
   if (options.keep) {
     await connect({ ...options, timeoutMs: applyTimeoutMs }).send("DELETE", `/v1/heddle/sets/${name}`);
+    if (set.members["keys"])
+      warn([
+        "keys that came from files are no longer marked as secrets; plans and imports can show their values",
+      ]);
     return print(options, { removed: name }, () => `deleted set ${name}; its members stay`);
   }
   const done = await ask<SetPlan>(options, "POST", "apply", request);
@@ -101,11 +111,27 @@ async function submit(route: "plan" | "apply", path: string, options: ApplyOptio
   const { declaration, files, locate } = await readDeclaration(path);
   const { adopt = false, plan: id } = options;
   const request = { declaration, files, adopt, ...(id !== undefined && { plan: id }) };
-  const existing = await connect(options).networks();
+  const client = connect(options);
+  const existing = await client.networks();
+  const listed = declaration.policies ? await client.json<readonly ListedPolicy[]>("GET", policiesPath) : [];
   const found = await ask<SetPlan>(options, "POST", route, request).catch((error: unknown) => {
     throw locate(error);
   });
-  warn(warningsOf(declaration, existing, options.http === undefined));
+  const removed = new Set(
+    found.steps.flatMap(({ kind, action, name }) => (kind === "policy" && action === "remove" ? name : [])),
+  );
+  const kept = listed.filter(
+    ({ origin, metadata }) => origin || !removed.has(`${metadata.namespace}/${metadata.name}`),
+  );
+  warn(
+    warningsOf(
+      declaration,
+      existing,
+      kept,
+      route === "plan" ? "planned" : "done",
+      options.http === undefined,
+    ),
+  );
   return { found, locate };
 }
 
@@ -113,6 +139,8 @@ async function submit(route: "plan" | "apply", path: string, options: ApplyOptio
 function warningsOf(
   { networks = [], policies = [] }: Declaration,
   existing: readonly ReturnType<typeof defineNetwork>[],
+  listed: readonly ListedPolicy[],
+  tense: "planned" | "done",
   isLocal: boolean,
 ): readonly string[] {
   const declared = networks.map((network) => defineNetwork(network, 0));
@@ -120,10 +148,7 @@ function warningsOf(
   const poolsOf = (of: typeof existing) => of.flatMap(({ pools }) => pools.map(({ cidr }) => cidr));
   const known = new Set(poolsOf(existing));
   const added = poolsOf(declared).filter((cidr) => !known.has(cidr));
-  return [
-    ...(isLocal ? poolWarnings(added) : []),
-    ...policies.flatMap((policy) => policyWarnings(policy, all)),
-  ];
+  return [...(isLocal ? poolWarnings(added) : []), ...applyWarnings(policies, listed, all, tense)];
 }
 
 /** Prints the whole plan. @throws its first refusal */
@@ -162,7 +187,13 @@ async function importFabric(path: string | undefined, options: PlanOptions): Pro
   }
   const { namedFiles } = await loadDeclarations();
   const files = new Set(namedFiles(declaration as Declaration).map((file) => file.path));
-  if (files.size > 0) warn([`secrets are not imported; provide these files: ${[...files].join(", ")}`]);
+  if (files.size > 0) warn([`the declaration names files that you must provide: ${[...files].join(", ")}`]);
+  const { keys = {} } = declaration as Declaration;
+  const { length } = Object.values(keys).filter((value) => typeof value !== "object" || "base64" in value);
+  if (length > 0)
+    warn([
+      `imported the values of ${count(length, "key")} in clear text; replace any secret with secretFile`,
+    ]);
   if (leftOut > 0)
     warn([`left out ${count(leftOut, "entry")}: temporary, of another set, or not declarable`]);
 }

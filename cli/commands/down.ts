@@ -10,7 +10,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
-import { formatDuration } from "../../base/text/index.ts";
+import { formatDuration, someOf } from "../../base/text/index.ts";
 import {
   assertMayRollBack,
   planPurge,
@@ -21,6 +21,7 @@ import {
 } from "../../daemon/index.ts";
 import type { RollbackTarget } from "../../overlay/index.ts";
 import { connect } from "../connection.ts";
+import { storedSetNames } from "../declaration/stored-sets.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
 import { startingUnits, stopUnit, unitOf } from "../service-manager.ts";
@@ -41,6 +42,11 @@ export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
   if (flags.rollback && !flags.force)
     assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
+  const sets = flags.rollback && running.length > 0 ? await storedSetNames(flags) : [];
+  if (sets.length > 0)
+    process.stderr.write(
+      `heddle: servers of ${flags.rollback} do not restore sets (${someOf(sets)}), and refuse snapshots with sets; see \`heddle set rm --keep\`\n`,
+    );
   const units = new Set([
     ...running.flatMap(({ pid }) => unitOf(pid) ?? []),
     ...(flags.runDir === packagedRunDir ? startingUnits() : []),

@@ -45,13 +45,7 @@ export async function apply(paths: readonly string[], options: ApplyOptions): Pr
   assertNetworksExist(policies, networks, ofClusters);
   await send(agent, policies);
   warn(skipped);
-  warn(modeWarnings(policies, listed));
-  warn(
-    policies.flatMap((policy) => [
-      ...namesakeWarnings(policy, ofClusters),
-      ...policyWarnings(policy, networks),
-    ]),
-  );
+  warn(applyWarnings(policies, listed, networks, "done"));
   const audited = policies.filter(isAudit).map(nameOf);
   print(options, { applied: policies.map(nameOf), ...(audited.length > 0 && { audited }) }, () =>
     policies
@@ -132,9 +126,27 @@ export function warn(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`heddle: ${printable(warning)}\n`);
 }
 
+/** `before` are the stored policies before the apply. */
+export function applyWarnings(
+  applied: readonly KubernetesPolicy[],
+  before: readonly ListedPolicy[],
+  networks: Parameters<typeof policyWarnings>[1],
+  tense: "planned" | "done",
+): readonly string[] {
+  const ofClusters = before.filter(({ origin }) => origin);
+  return [
+    ...modeWarnings(applied, before, tense),
+    ...applied.flatMap((policy) => [
+      ...namesakeWarnings(policy, ofClusters),
+      ...policyWarnings(policy, networks),
+    ]),
+  ];
+}
+
 function modeWarnings(
   applied: readonly KubernetesPolicy[],
   before: readonly ListedPolicy[],
+  tense: "planned" | "done",
 ): readonly string[] {
   const audited = applied.filter(isAudit);
   if (audited.length === 0) return [];
@@ -142,10 +154,12 @@ function modeWarnings(
   const all = [
     ...new Map([...before, ...applied].map((policy) => [nameOf(policy), policyOf(policy)])).values(),
   ];
+  const loss =
+    tense === "done"
+      ? "is no longer enforced; apply it without audit mode to enforce it again"
+      : "would no longer be enforced; remove its audit mode to keep it enforced";
   return audited.flatMap((policy) => [
-    ...(enforced.has(nameOf(policy))
-      ? [`policy ${nameOf(policy)} is no longer enforced; apply it without audit mode to enforce it again`]
-      : []),
+    ...(enforced.has(nameOf(policy)) ? [`policy ${nameOf(policy)} ${loss}`] : []),
     ...auditWarnings(policyOf(policy), all),
   ]);
 }

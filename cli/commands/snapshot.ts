@@ -6,11 +6,12 @@ import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { systemReason } from "../../base/files/index.ts";
-import { count, formatNumber } from "../../base/text/index.ts";
+import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
-import { Registry } from "../../registry/index.ts";
+import { declaredSetsPrefix, Registry } from "../../registry/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { connect, connectServer } from "../connection.ts";
+import { storedSetNames } from "../declaration/stored-sets.ts";
 import { type RemoteOptions, type StoreFlags, storeAccess } from "../options.ts";
 import { writeBeside } from "../partial-file.ts";
 import { print } from "../print.ts";
@@ -74,15 +75,22 @@ async function restoreFile(file: string, options: RestoreOptions, progress: Prog
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
   }
+  const deletedSets = (isCompleteStore ? [] : await storedSetNames(options)).filter(
+    (name) => !records.some(({ key }) => key === declaredSetsPrefix + name),
+  );
   progress.step("restoring");
   if (options.store === undefined)
     await connect(options).upload("PUT", "/v1/snapshot", progress.counted(createReadStream(file)));
   else
     await withStore(options.store, options, (store) => restoreFullBackup(store, systemClock, records), "new");
   const next = isCompleteStore ? "\nStart the servers, then run `heddle recover status`." : "";
+  const lost =
+    deletedSets.length > 0
+      ? `\nDeleted the sets that the snapshot lacks: ${someOf(deletedSets)}. To keep one, run \`heddle apply FILE --adopt\`.`
+      : "";
   return {
-    facts: { file, ...head, records: records.length },
-    text: `restored ${file}: ${count(records.length, "record")} of revision ${head.revision}${next}`,
+    facts: { file, ...head, records: records.length, ...(deletedSets.length > 0 && { deletedSets }) },
+    text: `restored ${file}: ${count(records.length, "record")} of revision ${head.revision}${next}${lost}`,
   };
 }
 

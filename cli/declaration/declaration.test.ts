@@ -36,7 +36,14 @@ describe("readDeclaration()", () => {
     expect(file.declaration.keys).toEqual({ a: "1.10", b: "007", "1.0": "True", c: "1.10" });
   });
 
+  test("accepts a pool as plain text", async () => {
+    const file = await read("set: a\nnetworks:\n  - { name: a, pools: [10.9.0.0/16] }\n");
+    expect(file.declaration.networks).toEqual([{ name: "a", pools: [{ cidr: "10.9.0.0/16" }] }]);
+  });
+
   test.each([
+    ["set: a\nnetworks:\n  - { name: a, pools: [10] }", "line 3: networks[0].pools[0]: expected a range"],
+    ["set: a\nnetworks:\n  - { name: a, pools: [{ range: x }] }", 'line 3: pools has no field "range"'],
     ["", "line 1: set: expected the name of the set"],
     ["set: a\nnetwork: []", 'line 2: a declaration has no field "network"'],
     ["set: a\nkeys:\n  a: 1\n  b:\n", "line 4: keys.b: expected text"],

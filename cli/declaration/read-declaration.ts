@@ -4,6 +4,7 @@
  */
 import { dirname, resolve } from "node:path";
 import * as yaml from "yaml";
+import type * as z from "zod";
 import { type Declaration, loadDeclarations, type SetRequest, setLimits } from "../../api/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { checkBounded, parseYaml, readBytes } from "../../base/files/index.ts";
@@ -37,7 +38,8 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
   const { data: declaration, issues } = checkBounded(declarationShape, withoutAbsent(value));
   if (!declaration) {
     // A misspelt field also makes the right one missing.
-    const issue = issues.find(({ code }) => code === "unrecognized_keys") ?? issues[0];
+    const causes = issues.flatMap(causesOf);
+    const issue = causes.find(({ code }) => code === "unrecognized_keys") ?? causes[0];
     const [place, why] = issue ? explainIssue(issue, "a declaration") : [[], ""];
     const line = lineOf(place);
     // An indentation of special spaces becomes part of a field's name.
@@ -73,6 +75,15 @@ export async function readDeclaration(path: string): Promise<DeclarationFile> {
   return { declaration, files, locate };
 }
 
+/** If only one alternative of a union has the value's type, returns the issues of that one. */
+function causesOf(issue: z.core.$ZodIssue): readonly z.core.$ZodIssue[] {
+  if (issue.code !== "invalid_union") return [issue];
+  const [meant, other] = issue.errors.filter((issues) =>
+    issues.every(({ code, path }) => path.length > 0 || code === "unrecognized_keys"),
+  );
+  return meant && !other ? meant.map((each) => ({ ...each, path: [...issue.path, ...each.path] })) : [issue];
+}
+
 /** A field without a value counts as absent. A key without one is refused, because absent would remove it. */
 function withoutAbsent(value: unknown): unknown {
   const { keys } = (value ?? {}) as { readonly keys?: unknown };
@@ -102,6 +113,7 @@ async function parseText(name: string, text: string): Promise<Parsed> {
 
 async function runModule(path: string, text: string): Promise<Parsed> {
   const { importModule } = await import("../../render/index.ts");
+  hideExperimentalWarnings();
   const outcome = await importModule(resolve(path), new Map());
   if (!("exported" in outcome)) {
     const [, file = path, line] = /^(.*):(\d+)$/.exec(outcome.at ?? "") ?? [];
@@ -111,6 +123,14 @@ async function runModule(path: string, text: string): Promise<Parsed> {
     throw invalid(path, undefined, "its default export is no object; add `export default { set: … }`");
   const value = outcome.exported;
   return { value, lineOf: (place) => lineInModule(text, value, place) };
+}
+
+/** The search for a syntax error uses an experimental function of Node, which is of no concern to the operator. */
+function hideExperimentalWarnings(): void {
+  const listeners = process.listeners("warning");
+  process.removeAllListeners("warning").on("warning", (warning) => {
+    if (warning.name !== "ExperimentalWarning") for (const listener of listeners) listener(warning);
+  });
 }
 
 /**

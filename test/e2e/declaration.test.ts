@@ -105,6 +105,33 @@ test("a module is planned like a file, and its mistakes have lines", () => {
   );
 });
 
+test("a syntax error and a malformed ID get one line each", () => {
+  expect(heddle("plan", save("bad.ts", "export default { a: 1 b: 2 };")).stderr).toMatch(
+    /^heddle: .*line 1.*\n$/,
+  );
+  expect(heddle("apply", save("shop.yaml", changed), "--plan", "nonsense").stderr).toContain(
+    "12 hexadecimal digits",
+  );
+});
+
+test("commands warn before a policy, a secret or a set loses its effect", () => {
+  const audited = changed.replace(
+    "namespace: back",
+    "namespace: back, annotations: { heddle.io/mode: audit }",
+  );
+  expect(heddle("plan", save("audit.yaml", audited)).stderr).toContain(
+    "back/closed would no longer be enforced",
+  );
+  expect(heddle("down", "--rollback", "0.4.0", "--dry-run").stderr).toContain("do not restore sets (shop)");
+  const snapshot = join(h2.dataDir, "shop.snap");
+  heddle("snapshot", "save", snapshot);
+  heddle("apply", save("late.yaml", "set: late\nkeys: { late: { secretFile: password.txt } }"));
+  expect(heddle("set", "rm", "late", "--keep").stderr).toContain("no longer marked as secrets");
+  expect(heddle("plan", "--import", "--prefix", "late").stderr).toContain("1 key in clear text");
+  heddle("apply", join(h2.dataDir, "late.yaml"), "--adopt");
+  expect(heddle("snapshot", "restore", snapshot).stdout).toContain("the snapshot lacks: late.");
+});
+
 test("the types accept a module, and find its mistakes", () => {
   save("heddle.d.ts", heddle("plan", "--types").stdout);
   const files = [save("good.ts", module), save("bad.ts", module.replace("1400", '"1400"'))];

@@ -11,7 +11,7 @@ import { backendsPart } from "../parts/backends.ts";
 import { storePart } from "../parts/state.ts";
 import { serverPart } from "../server-part.ts";
 import type { openSets } from "./open-sets.ts";
-import type { SetReport } from "./records.ts";
+import { currentReport } from "./records.ts";
 
 export const setsPart = serverPart({
   name: "sets",
@@ -55,11 +55,9 @@ export const setsPart = serverPart({
 
 /** `records` are those of records.ts, by their key after `sets/`. */
 function setsComponent(records: ReadonlyMap<string, string>, nowMs: number): readonly ComponentStatus[] {
-  const sets = [...records.keys()].flatMap((key) => {
+  const sets = [...records].flatMap(([key, text]) => {
     const [kind, name = ""] = key.split("/");
-    return kind === "declared"
-      ? [{ name, ...(JSON.parse(records.get(`reports/${name}`) ?? "{}") as SetReport) }]
-      : [];
+    return kind === "declared" ? [{ name, ...currentReport(text, records.get(`reports/${name}`)) }] : [];
   });
   if (sets.length === 0) return [];
   const problems = sets.flatMap(({ name, problem }) => (problem ? `set ${name}: ${problem}` : []));

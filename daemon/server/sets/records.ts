@@ -24,8 +24,19 @@ export interface SetRecord {
 
 export type SetReport = Pick<SetSummary, "restored" | "problem">;
 
+/** An apply runs, or has died and no server has reported that yet. */
+const pending: SetReport = { problem: "its apply is in progress or was interrupted" };
+
+/** Returns the report of a set, from the texts of its two records. It does not parse the members, which may be large. */
+export function currentReport(declared: string, report = "{}"): SetReport {
+  // Quotes in a value are escaped, and no member has a list of this name.
+  return { ...(declared.includes('"leaving":[') && pending), ...JSON.parse(report) };
+}
+
 export interface StoredSet extends SetRecord {
+  /** As stored. */
   readonly report: SetReport;
+  readonly currentReport: SetReport;
 }
 
 /** Returns all sets by name, in order. @throws STORE_UNAVAILABLE */
@@ -36,7 +47,12 @@ export async function readSets(store: Store): Promise<ReadonlyMap<string, Stored
   for (const [key, text] of texts) {
     if (!key.startsWith(declaredSetsPrefix)) continue;
     const name = key.slice(declaredSetsPrefix.length);
-    sets.set(name, { ...JSON.parse(text), report: JSON.parse(texts.get(reportsPrefix + name) ?? "{}") });
+    const report = texts.get(reportsPrefix + name) ?? "{}";
+    sets.set(name, {
+      ...JSON.parse(text),
+      report: JSON.parse(report),
+      currentReport: currentReport(text, report),
+    });
   }
   return sets;
 }

@@ -10,7 +10,7 @@
  */
 import { type SetChange, setLimits } from "../../../api/index.ts";
 import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
-import { someOf } from "../../../base/text/index.ts";
+import { count, someOf } from "../../../base/text/index.ts";
 import { isGathering } from "../../../ipam/index.ts";
 import { allRights, type Rights } from "../../../registry/index.ts";
 import type { Turn } from "./lock.ts";
@@ -51,7 +51,13 @@ export class Restorer {
     const set = (await readSets(store)).get(name);
     if (!set) return;
     const changes = await this.#differences(set);
-    for (const change of changes.filter(({ refusal }) => !refusal)) {
+    const work = changes.filter(({ refusal }) => !refusal);
+    // Many writes take seconds, for example after a snapshot. The status must not be ok meanwhile.
+    if (work.length > 1 && set.report.problem === undefined && !set.leaving) {
+      const problem = `restoring ${count(work.length, "member")}`;
+      await store.txn({ success: [reportWrite(name, { ...set.report, problem })] });
+    }
+    for (const change of work) {
       const { kind, member, before, action } = change;
       assertHeld();
       try {

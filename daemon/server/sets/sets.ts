@@ -46,11 +46,13 @@ export class Sets implements SetBackend {
   }
 
   async list(): Promise<readonly SetSummary[]> {
-    return [...(await readSets(this.#options.store))].map(([name, { members, appliedAtMs, report }]) => {
-      const sections = [...Map.groupBy(members, ({ section }) => section)];
-      const counts = Object.fromEntries(sections.map(([section, { length }]) => [section, length]));
-      return { name, members: counts, appliedAtMs, ...report };
-    });
+    return [...(await readSets(this.#options.store))].map(
+      ([name, { members, appliedAtMs, currentReport }]) => {
+        const sections = [...Map.groupBy(members, ({ section }) => section)];
+        const counts = Object.fromEntries(sections.map(([section, { length }]) => [section, length]));
+        return { name, members: counts, appliedAtMs, ...currentReport };
+      },
+    );
   }
 
   plan(request: SetRequest, rights: Rights): Promise<SetPlan> {

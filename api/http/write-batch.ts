@@ -2,7 +2,8 @@
  * Writes the answers of one turn of the event loop one after the other. Each write to a sleeping client wakes it, which
  * costs the server more than building a small answer. In a batch, the first write wakes a client for all of its connections.
  *
- * Cost: an answer waits for the other requests of its turn. With 16 connections, a read of a key takes a quarter less CPU time.
+ * Cost: an answer waits for the other requests of its turn. With 16 connections on a busy machine, a read of a key takes a
+ * quarter less CPU time; on an idle one, where waking is cheap, it takes the same.
  */
 
 /** A full batch is written at once, so that a thousand requests of one turn do not delay the first. */

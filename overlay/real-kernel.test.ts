@@ -268,7 +268,10 @@ describe("a packet from a pool to an unassigned pool address", () => {
     for (const unassigned of ["ip daddr { 10.1.77.7 , 10.1.1.9 }", "ip6 daddr fd00:1:77::7"])
       inside("router", `nft add rule bridge leaks ports iifname h1 ${unassigned} counter`);
   });
-  afterAll(() => void run("ip -n h1 -6 route del default"));
+  afterAll(() => {
+    run("ip -n h1 -6 route del default");
+    run("ip -n h1 route flush table 9");
+  });
 
   async function isRefused(): Promise<void> {
     await hosts[0]?.reconciler.reconcileNow();

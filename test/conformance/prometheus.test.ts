@@ -25,7 +25,8 @@ const server = `${http.host}:${http.port}`;
 let node: OneNode;
 
 beforeAll(async () => {
-  node = await OneNode.start("--dns", "127.0.0.1:53");
+  // Some metrics exist only with the fast path.
+  node = await OneNode.start("--dns", "127.0.0.1:53", "--fast-path");
 });
 afterAll(() => node?.dispose());
 

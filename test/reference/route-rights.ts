@@ -124,7 +124,7 @@ const rows = `
 /v1/heddle/history-rules | GET | - | key:read | empty part empty
 /v1/heddle/history-rules/* | PUT DELETE | key:write | - | no yes no
 /v1/heddle/history/* | GET | key:read | - | no yes no
-/v1/heddle/flows | GET | operator:read | service:read node:read | no no yes
+/v1/heddle/flows | GET | operator:read | node:read service:read | no no yes
 /v1/heddle/ipam | GET | operator:read | - | no no yes
 /v1/heddle/kv/* | GET | key:read | - | no yes no
 /v1/heddle/kv/* | PUT DELETE | key:write | - | no yes no

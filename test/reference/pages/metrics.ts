@@ -13,6 +13,8 @@ const labels: readonly (readonly [name: RegExp, labels: string])[] = [
   [/^heddle_(node|pool)_addresses/, "network pool"],
   [/^heddle_paths_failing/, "cause"],
   [/^heddle_policy_(refused|audited)_packets/, "direction policy"],
+  [/^heddle_egress_names_missed/, "reason"],
+  [/^heddle_egress_names_limited/, "verdict"],
   [/^heddle_filter_refused/, "rule"],
   [/^heddle_public_addresses_announced/, "by"],
   [/^heddle_public_addresses_free/, "family"],

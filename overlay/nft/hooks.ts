@@ -63,7 +63,11 @@ function inputChain(input: HookInput): NftObject[] {
   const name = "input";
   const opensFromContainer = [link("iifname", "==", `${hostPrefix}*`), opensConnection];
   const sources = sourceRules("input", input);
-  const isolation = (target: string) => isolationInputRules(target, input.networks);
+  // As in `forward`, a source rule names the cause of a refusal before the isolation does.
+  const isolation = (target: string) => {
+    const rules = isolationInputRules(target, input.networks);
+    return rules.length === 0 ? [] : [...branch(target, [], "sources_input", sources.dispatch), ...rules];
+  };
   return [
     ...sources.chains,
     chain(name, "filter", name, priorities.input),

@@ -47,7 +47,7 @@ export const flowLogPart = agentPart({
       try {
         traffic.followPacketLog(
           refusalLogGroup,
-          (packet) => void open().then((log) => log.refused(packet)),
+          (packet) => record((log) => log.refused(packet)),
           stopping.signal,
         );
         listenProblem = undefined;
@@ -86,7 +86,9 @@ export const flowLogPart = agentPart({
     };
     let opened: Promise<FlowLog> | undefined;
     const open = () => (opened ??= import("./flow-log.ts").then((module) => new module.FlowLog(options)));
-    const unsubscribe = lookups.onRefusedQuery((query) => void open().then((log) => log.refusedQuery(query)));
+    // If an upgrade has removed the code, `heddle flows` reports that.
+    const record = (add: (log: FlowLog) => void): void => void open().then(add, () => undefined);
+    const unsubscribe = lookups.onRefusedQuery((query) => record((log) => log.refusedQuery(query)));
     teardown.add("flow log", async () => {
       unsubscribe();
       stopping.abort();

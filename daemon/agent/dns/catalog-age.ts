@@ -4,6 +4,8 @@
  * server and gets the missed changes. For this there is always a short grace period, even if the loss was detected
  * late. There is none for content from an earlier run, which may have any age: it is reported as soon as such a name is
  * queried.
+ *
+ * Names stay out of date after a new contact until the server has sent the missed changes.
  */
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 
@@ -24,20 +26,28 @@ export interface ServerContact {
 /** Grace period for finding the next server, as a fraction of `staleAfterMs`. */
 const graceOfStaleAfter = 1 / 5;
 
+const catchUpCheckMs = 20;
+
+export interface AgedViews {
+  /** Whether a view is at least this old. */
+  hasOlder(ageMs: number): boolean;
+  /** Called after each change of `sinceMs`. */
+  onTurn(): void;
+}
+
 export class CatalogAge {
   readonly #clock: Clock;
   readonly #staleAfterMs: number;
-  readonly #onTurn: () => void;
+  readonly #views: AgedViews;
   readonly #unsubscribe: () => void;
   #lastContactAtMs: number | undefined;
   #stale = false;
   #timer: Timer | undefined;
 
-  /** @param onTurn called after each change of `sinceMs` */
-  constructor(contact: ServerContact, clock: Clock, staleAfterMs: number, onTurn: () => void) {
+  constructor(contact: ServerContact, clock: Clock, staleAfterMs: number, views: AgedViews) {
     this.#clock = clock;
     this.#staleAfterMs = staleAfterMs;
-    this.#onTurn = onTurn;
+    this.#views = views;
     this.#unsubscribe = contact.onState((state) => this.#applySummary(state));
     this.#applySummary(contact.state);
   }
@@ -68,6 +78,7 @@ export class CatalogAge {
   }
 
   #lost(silentMs: number): void {
+    if (this.#stale) this.#timer?.cancel();
     if (this.#lastContactAtMs !== undefined) return;
     this.#lastContactAtMs = this.#clock.wallMs() - silentMs;
     const delayMs = Math.max(this.#staleAfterMs - silentMs, this.#staleAfterMs * graceOfStaleAfter);
@@ -77,14 +88,19 @@ export class CatalogAge {
   #tell(): void {
     this.#timer?.cancel();
     this.#stale = true;
-    this.#onTurn();
+    this.#views.onTurn();
   }
 
-  #found(): void {
+  /** The wait has an end, because the server may refuse a view for good. */
+  #found(waitMaxMs = this.#staleAfterMs): void {
     this.#timer?.cancel();
+    if (this.#stale && waitMaxMs > 0 && this.#views.hasOlder(this.#staleAfterMs)) {
+      this.#timer = this.#clock.setTimer(catchUpCheckMs, () => this.#found(waitMaxMs - catchUpCheckMs));
+      return;
+    }
     this.#lastContactAtMs = undefined;
     if (!this.#stale) return;
     this.#stale = false;
-    this.#onTurn();
+    this.#views.onTurn();
   }
 }

@@ -150,6 +150,24 @@ test("names count as out of date after 5 s without a server, from the time of th
   expect(announced).toEqual([{ kind: "all" }, { kind: "all" }]);
 });
 
+test.each([
+  ["its views have caught up", 0, 20],
+  ["5 s, if a view never does", 60_000, 4000],
+])("names stay out of date after the server's return until %s", async (_, ageMs, waitMs) => {
+  catalog = new ViewCatalog(views, clock, "dc1");
+  views.contents.set("service/web", new Map());
+  await catalog.service("web");
+  views.setConnected(false);
+  await clock.advance(20_000);
+  views.ageMs = 20_000;
+  views.setConnected(true);
+  await clock.advance(1000);
+  expect(catalog.staleSinceMs()).toBeDefined();
+  views.ageMs = ageMs;
+  await clock.advance(waitMs);
+  expect(catalog.staleSinceMs()).toBeUndefined();
+});
+
 test("a short loss of the server is not reported", async () => {
   views.setConnected(false);
   await clock.advance(3000);

@@ -97,9 +97,10 @@ export class ViewCatalog implements CatalogReader {
     this.#clock = clock;
     this.#datacenter = datacenter.toLowerCase();
     this.#limits = { ...viewCatalogLimits, ...limits };
-    this.#age = new CatalogAge(opener, clock, this.#limits.staleAfterMs, () =>
-      this.#announce({ kind: "all" }),
-    );
+    this.#age = new CatalogAge(opener, clock, this.#limits.staleAfterMs, {
+      hasOlder: (ageMs) => this.#views.values().some(({ handle }) => handle.ready && handle.ageMs() >= ageMs),
+      onTurn: () => this.#announce({ kind: "all" }),
+    });
     this.#links = isFederated
       ? new FederatedViews({
           list: opener.subscribe(datacenterViews.list),

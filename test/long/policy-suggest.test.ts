@@ -115,7 +115,7 @@ test("in audit mode, only what was not seen is recorded, and nothing is refused"
   expect(work(web)).not.toContain(false);
   lookUp(web, hostileName);
   expect(flows("--audit")).toMatchObject([
-    { from: { container: "db-1" }, audit: { policies: ["shop/web", "shop/db"] } },
+    { from: { container: "db-1" }, audit: { policies: ["shop/db", "shop/web"] } },
     { to: { address: outsideServer(3)[0] }, audit: { rules: ["egress"] } },
     { query: expect.stringContaining("<img"), audit: { rules: ["dns"] } },
   ]);
@@ -160,14 +160,15 @@ test("a check from a second address of the container's node is the node's own", 
 });
 
 test("a node that is away makes the suggestion incomplete, and a wrong choice fails at once", async () => {
-  await cluster.fabric.agent(h2).stop();
   const suggest = (...args: readonly string[]) => h1.tryRun(h1.heddle("policy", "suggest", ...args));
+  expect(suggest("nobody")).toMatchObject({ status: 4, stdout: "" });
+  await cluster.fabric.agent(h2).stop();
   expect(suggest("db-1")).toMatchObject({
     status: 1,
     stdout: expect.stringMatching(/^# incomplete: not observed: h2.*name: db$/ms),
     stderr: expect.stringContaining("incomplete: not observed: h2"),
   });
   expect(suggest("--network", "shpo", "--for", "1h")).toMatchObject({ status: 4, stdout: "" });
-  expect(suggest("nobody")).toMatchObject({ status: 4, stdout: "" });
+  expect(suggest("nobody").status, "it may be on h2").toBe(1);
   expect(suggest().status).toBe(2);
 });

@@ -50,8 +50,9 @@ afterAll(async () => {
 test("npm installs it without a warning, and with three packages", () => {
   expect(installed).not.toMatch(/warn/i);
   expect(installed).toMatch(/^added 3 packages/m);
-  const sources = run(["find", join(directory, "node_modules/heddle"), "-name", "*.ts"]);
-  expect(sources).toBe("");
+  const root = join(directory, "node_modules/heddle");
+  const typeScript = run(["find", root, "-name", "*.ts"]);
+  expect(typeScript, "the exported types, and no source").toBe(`${root}/dist/release/declaration.d.ts\n`);
 });
 
 test("it runs, answers for a service, and gives a container an address", async () => {

@@ -5,6 +5,7 @@
  * Cost: workloads × workloads with the same identity. Pure.
  */
 import type { LabelledContainer } from "../../api/index.ts";
+import { someOf } from "../../base/text/index.ts";
 import { type KubernetesPolicy, type Labels, scopeOf } from "../../policy/index.ts";
 
 export type Selector = NonNullable<KubernetesPolicy["spec"]["podSelector"]>;
@@ -75,7 +76,5 @@ const listedMax = 5;
 
 /** Returns the first few of the names, for a comment. */
 export function listed(names: readonly string[]): string {
-  const distinct = [...new Set(names)].sort();
-  const more = distinct.length - listedMax;
-  return `${distinct.slice(0, listedMax).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return someOf([...new Set(names)].sort(), listedMax);
 }

@@ -31,7 +31,7 @@ export interface Member {
 export interface Change {
   readonly member: Member;
   readonly kind: Kind;
-  /** What the fabric has; absent if it has nothing of that name. */
+  /** The member's current state; absent if the fabric has no member of that name. */
   readonly before: object | undefined;
   action: PlanStep["action"] | "keep";
   refusal?: FabricError;

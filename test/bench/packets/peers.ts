@@ -16,7 +16,7 @@ const plans = {
 } as const;
 
 /**
- * What flannel's VXLAN backend and the plugin `bridge` set up, by hand: a bridge whose frames pass netfilter, a VXLAN
+ * Imitates flannel's VXLAN backend with the plugin `bridge`: a bridge whose frames pass netfilter, a VXLAN
  * device with static entries, and iptables rules for forwarding and masquerading. It checks no source address.
  * The tunnel runs over IPv4 for both families, as Heddle's does.
  */

@@ -52,7 +52,10 @@ export class FilterRig {
       const link = bridgePort ?? `${isRemote ? "up" : "hd"}${name}`;
       // Without ARP both ends need the same address.
       const withoutArp = "address 02:00:00:00:00:01 arp off";
-      sh(`ip netns add ${name}; ip link add ${link} netns ${node} type veth peer name eth0 netns ${name}
+      sh(`ip netns add ${name}`);
+      // A bridge would forward the router solicitations of the member's kernel, and policies would count them.
+      if (bridgePort) sh(`ip netns exec ${name} sysctl -qw net.ipv6.conf.default.disable_ipv6=1`);
+      sh(`ip link add ${link} netns ${node} type veth peer name eth0 netns ${name}
         ip -n ${node} link set ${link} ${bridgePort ? `master ${bridge}` : withoutArp} up
         ip -n ${name} link set eth0 ${bridgePort ? "" : withoutArp} up`);
       for (const ip of ips) {

@@ -8,7 +8,7 @@ import { bridgeOf } from "../backends/index.ts";
 import { hostPrefix, vxlanDevice } from "../entry/index.ts";
 import { refuse } from "./refusals.ts";
 import { type SourceInput, type SourceScope, type Stage, sourceScopes } from "./source-scope.ts";
-import { underlayShortcuts } from "./source-shortcuts.ts";
+import { isNoTunnel, sourceShortcuts } from "./source-shortcuts.ts";
 import { type IngressPath, type SourceRow, sourceTable } from "./source-table.ts";
 import { type Alternatives, both } from "./source-terms.ts";
 import {
@@ -36,8 +36,6 @@ const preroutingStages = [
   ["raw", -300],
   ["translated", -90],
 ] as const;
-
-const isNoTunnel = link("iifname", "!=", tunnelLinks);
 
 /** The first kind that matches takes the packet. */
 const linkKinds: readonly { name: string; paths: readonly IngressPath[]; isOfKind: NftObject }[] = [
@@ -118,8 +116,8 @@ export function sourceRules(stage: Stage, input: SourceInput, detours: readonly 
     const byDetour = detours.map(({ name, matches }) =>
       rule(inChain, ...matches, { goto: { target: name } }),
     );
-    const shortcuts = underlayShortcuts(scopes).map((isSure) => rule(inChain, isSure, isNoTunnel, pass));
-    return byLink.toSpliced(1, 0, ...shortcuts, ...byDetour);
+    const shortcuts = sourceShortcuts(scopes).map((matches) => rule(inChain, ...matches, pass));
+    return [...shortcuts, ...byLink.toSpliced(1, 0, ...byDetour)];
   };
   return { chains, dispatch };
 }

@@ -4,10 +4,12 @@ import { parseCidr, parseIp } from "../../base/addr/index.ts";
 import { dualStackNetwork } from "../../test/fixtures/overlay-nodes.ts";
 import { backendNames } from "../backends/index.ts";
 import type { FabricNetwork } from "../desired.ts";
+import { hostPrefix } from "../entry/index.ts";
 import { nodeTable } from "./ruleset.ts";
 import { type Stage, sourceScopes } from "./source-scope.ts";
-import { underlayShortcuts } from "./source-shortcuts.ts";
-import { sourceTable } from "./source-table.ts";
+import { nearby } from "./source-shortcuts.ts";
+import { type IngressPath, sourceTable } from "./source-table.ts";
+import { tunnelLinks } from "./syntax.ts";
 
 test("SECURITY.md prints the source table", () => {
   const page = readFileSync(new URL("../../SECURITY.md", import.meta.url), "utf8");
@@ -42,9 +44,12 @@ test("each row with a stage has rules in a fabric that uses every feature", () =
   expect(withRules).toEqual(sourceTable.filter(({ stages }) => stages.length > 0));
 });
 
-test("the shortcuts for the underlay skip no row that refuses their packets", () => {
-  const rowsOf = (stage: Stage) =>
-    sourceTable.filter(({ stages, paths }) => stages.includes(stage) && paths.includes("underlay"));
+test("the shortcuts skip no row that refuses their packets", () => {
+  const rowsOf = (stage: Stage, path: IngressPath = "underlay") =>
+    sourceTable.filter(({ stages, paths }) => stages.includes(stage) && paths.includes(path));
+  expect(rowsOf("forward", "WireGuard").map(({ name }) => name)).toEqual(["probe-address", "own-address"]);
+  expect([rowsOf("translated", "container link"), rowsOf("translated", "bridge")]).toEqual([[], []]);
+  expect(tunnelLinks[0]).toBe(hostPrefix[0]);
   expect(rowsOf("input").map(({ name }) => name)).toEqual(["pool-port"]);
   expect(rowsOf("translated")[0]).toMatchObject({ name: "outside", verdict: "pass" });
 });
@@ -55,7 +60,7 @@ test.each([
 ])("the sources that take the shortcut of a node at %s are in no pool", (ip, blocks) => {
   const self = { underlay: [parseIp(ip)], vxlanPort: 4789 };
   const networks = [{ ...dualStackNetwork, pools: [parseCidr("10.100.0.0/16")] }];
-  expect(underlayShortcuts(sourceScopes({ self, networks }, "translated"))).toMatchObject(
+  expect(nearby(sourceScopes({ self, networks }, "translated"), "saddr")).toMatchObject(
     blocks.map((right) => ({ match: { right } })),
   );
 });

@@ -12,7 +12,8 @@ import { encryptedPools } from "../backends/index.ts";
 import { hostPrefix } from "../entry/index.ts";
 import { wireguardPrefix } from "../wireguard/index.ts";
 import { refuse } from "./refusals.ts";
-import type { SourceInput } from "./source-scope.ts";
+import { type SourceInput, sourceScopes } from "./source-scope.ts";
+import { nearby } from "./source-shortcuts.ts";
 import {
   accept,
   addressSet,
@@ -33,7 +34,7 @@ const wireguard = `${wireguardPrefix}*`;
 const containers = `${hostPrefix}*`;
 const leaves = link("oifname", "==", wireguard);
 
-/** Names of links come first, so that packets of the tunnel cost no look-up in a set. */
+/** Matches stand in the order of their cost: fields of the packet, names of links, sets. */
 export function wireguardForwardRules(inChain: string, { self, networks }: SourceInput): NftObject[] {
   const clamp = {
     mangle: { key: { "tcp option": { name: "maxseg", field: "size" } }, value: { rt: { key: "mtu" } } },
@@ -52,22 +53,25 @@ export function wireguardForwardRules(inChain: string, { self, networks }: Sourc
     ...(encryptedPools(networks).length > 0
       ? branch(inChain, leavesPlain, "encrypted_forward", refusals)
       : []),
-    ...(self.wireguard ? [rule(inChain, leaves, match("in", field("tcp", "flags"), "syn"), clamp)] : []),
+    ...(self.wireguard ? [rule(inChain, match("in", field("tcp", "flags"), "syn"), leaves, clamp)] : []),
   ];
 }
 
 export function wireguardOutputRules(inChain: string, { self }: SourceInput): NftObject[] {
-  return self.wireguard ? [rule(inChain, leaves, match("==", field("icmp", "type"), "redirect"), drop)] : [];
+  return self.wireguard ? [rule(inChain, match("==", field("icmp", "type"), "redirect"), leaves, drop)] : [];
 }
 
 /** The host itself has peers in a shared pool, so its own packets to that pool pass. */
-export function encryptedOutputChain({ networks, sharedPools = [] }: SourceInput): NftObject[] {
+export function encryptedOutputChain(input: SourceInput): NftObject[] {
+  const { networks, sharedPools = [] } = input;
   const pools = encryptedPools(networks);
   if (pools.length === 0) return [];
   const exclusive = pools.filter((pool) => !sharedPools.includes(pool));
   const name = "encrypted_output";
   return [
     chain(name, "filter", "postrouting", filterPriority),
+    // Most packets here are the tunnel's outer ones.
+    ...nearby(sourceScopes(input, "forward"), "daddr").map((isInNoPool) => rule(name, isInNoPool, accept)),
     ...[wireguard, containers, "lo"].map((each) => rule(name, link("oifname", "==", each), accept)),
     ...protocols.flatMap(([family]) => [
       addressSet(`exclusive${family}`, family, exclusive),

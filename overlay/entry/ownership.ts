@@ -30,7 +30,7 @@ export const poolTable = 7272;
 /** Table with the blocks that BIRD announces. No rule uses it, so it does not affect packets. */
 export const announcedTable = 7072;
 /** Priorities of the two rules of each pool; plan/pool-entries.ts explains how they work together. */
-export const poolRulePriority = { claimed: 7272, unclaimed: 7273 } as const;
+export const poolRulePriority = { claimedHere: 7271, claimed: 7272, unclaimed: 7273 } as const;
 /** Routes up to this metric take precedence over those that BIRD has learned. */
 export const hostMetricMax = 4999;
 

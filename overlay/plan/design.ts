@@ -70,7 +70,7 @@ export function designNode(desired: NodeDesired, observed: TablesObserved): Desi
     put("service addresses", entry);
   const guards = poolGuards(desired, observed);
   const ruled = guards.flatMap(({ kind, pools }) => (kind === "rules" ? pools : []));
-  for (const entry of ruled.flatMap(poolEntries)) put("pools", entry);
+  for (const entry of ruled.flatMap((pool) => poolEntries(pool, desired.self.blocks))) put("pools", entry);
   const remotes = designRemotes(desired, observed, put, problems);
   for (const entry of announcedEntries(desired, observed, remotes.devices)) put("BGP", entry);
   return { entries, endpoints, ...remotes, poolGuards: guards, problems };

@@ -172,6 +172,19 @@ describe("planNode", () => {
     expect(await planOn(kernel, nodeWith({ networks: [] }))).toEqual([]);
   });
 
+  test("moves the rule of a pool to the front with the node's first block, without a gap", async () => {
+    const kernel = await host();
+    await done(kernel, [{ op: "rule.put", rule: { family: 4, priority: 9000, table: 9, protocol: 3 } }]);
+    const node = nodeWith({});
+    await done(kernel, await planOn(kernel, node));
+    const self = { ...node.self, blocks: [parseCidr("10.1.1.0/26")] };
+    const lines = await words(kernel, await planOn(kernel, { ...node, self }));
+    expect(lines.flatMap((line) => line.match(/rule \w+ priority \d+ from all to \S+/) ?? [])).toEqual([
+      "rule add priority 7271 from all to 10.1.0.0/16",
+      "rule del priority 7272 from all to 10.1.0.0/16",
+    ]);
+  });
+
   test("plans nothing the second time", async () => {
     const kernel = await host();
     const desired = nodeWith({

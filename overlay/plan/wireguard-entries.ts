@@ -18,7 +18,7 @@ import {
 } from "../entry/index.ts";
 import { encryptedTable, probeRange } from "../wireguard/index.ts";
 
-const rulePriority = { own: poolRulePriority.claimed - 2, encrypted: poolRulePriority.claimed - 1 };
+const rulePriority = { own: poolRulePriority.claimedHere - 2, encrypted: poolRulePriority.claimedHere - 1 };
 
 type Context = Pick<BackendContext, "self" | "wireguardLink">;
 

@@ -307,7 +307,7 @@ describe("Reconciler", () => {
 
 test("Reconciler removes the rules of an earlier release only after its table has taken over", async () => {
   const { kernel } = await bench();
-  const entries = desired.networks.flatMap(({ pools }) => pools.flatMap(poolEntries));
+  const entries = desired.networks.flatMap(({ pools }) => pools.flatMap((pool) => poolEntries(pool)));
   await kernel.apply(entries.map((entry) => entryOperation("put", entry)));
   const left = async () =>
     [...(await kernel.rules(4)), ...(await kernel.routes({ table: 7272, family: 4 }))].filter(

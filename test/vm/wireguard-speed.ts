@@ -9,7 +9,8 @@ import { wireguard } from "../bench/path/wireguard.ts";
 import { benchRow } from "../bench/result.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
 
-const rounds = 3;
+/** A turn of requests is so short that the periodic work of an agent can spoil it. */
+const rounds = { stream: 3, requests: 15 } as const;
 const works = { stream: "gbit", requests: "requests" } as const;
 
 const cleanup = new AsyncDisposableStack();
@@ -21,7 +22,7 @@ assert.equal(tryRun(["pgrep", "-x", "wireguard-go"]).status, 1, "the kernel has 
 const driver = compileDriver(tmpdir(), "CLOCK_MONOTONIC");
 const paths = sides.map(({ sender, receiver, address }) => ({ client: sender, server: receiver, address }));
 for (const work of ["stream", "requests"] as const) {
-  const [heddle = [], byHand = []] = driver(work, rounds, paths);
+  const [heddle = [], byHand = []] = driver(work, rounds[work], paths);
   const row = benchRow({
     metric: `wireguard_${works[work]}_per_billion_instructions`,
     heddle,

@@ -32,8 +32,11 @@ export function sourceShortcuts(scopes: readonly SourceScope[]): Alternatives {
       const links = [link("iifname", "==", `${wireguardPrefix}*`), link("oifname", "==", `${hostPrefix}*`)];
       return scope.hasWireguard ? [[...links, match("==", { meta: { key: "nfproto" } }, "ipv4")]] : [];
     }
-    default:
+    case "raw":
+    case "opening":
       return [];
+    default:
+      return scope.stage satisfies never;
   }
 }
 

@@ -25,7 +25,7 @@ afterEach(async () => {
   await fabric.dispose();
 });
 
-/** Starts a fabric with one network per backend, named after it, and a stream per network and family. */
+/** Starts a fabric with one network per backend or "encrypted", named after it, and a stream per network and family. */
 async function start(
   release: Release,
   backends: readonly string[],
@@ -36,7 +36,8 @@ async function start(
   await fabric.startServers();
   for (const [i, backend] of backends.entries()) {
     const pools = [`10.${90 + i}.0.0/16`, ...(options.ipv4Only ? [] : [`fd9${i}::/64`])];
-    fabric.heddle("s1", "network", "create", backend, "--backend", backend, "--pool", ...pools);
+    const kind = backend === "encrypted" ? ["--encrypt"] : ["--backend", backend];
+    fabric.heddle("s1", "network", "create", backend, ...kind, "--pool", ...pools);
   }
   if (backends.includes("bgp")) fabric.heddle("s1", "bgp", "peer", "add", "mesh", "--mesh");
   fabric.heddle("s1", "kv", "put", "shop/colour", "green");
@@ -161,6 +162,19 @@ describe("an upgrade and its rollback lose no packet", () => {
     for (const release of [current, previous]) {
       await fabric.install("h2", release, ...(release === previous ? ["--rollback", previous.version] : []));
       await expect.poll(() => routing().includes("7272 proto 72")).toBe(release === previous);
+      await expectUndisturbed(`h2 to ${release.version}`);
+    }
+    expect(await fabric.purge("h2", previous)).toEqual([]);
+  });
+
+  test("from 0.4.0 with an encrypted network, whose policy rules have other priorities", async () => {
+    const { previous } = earlierReleases;
+    await start(previous, ["vxlan", "encrypted"]);
+    const rule = () =>
+      /^(\d+):\tfrom 10\.91\.0\.0\/16 lookup 7372/m.exec(fabric.host("h2").run(["ip", "rule"]));
+    for (const release of [current, previous]) {
+      await fabric.install("h2", release, ...(release === previous ? ["--rollback", previous.version] : []));
+      await expect.poll(() => rule()?.[1]).toBe(release === previous ? "7271" : "7270");
       await expectUndisturbed(`h2 to ${release.version}`);
     }
     expect(await fabric.purge("h2", previous)).toEqual([]);

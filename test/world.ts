@@ -67,7 +67,8 @@ function settle(): void {
 function run(program: string, args: readonly string[], env: Record<string, string> = {}): number {
   const result = spawnSync(program, args, {
     stdio: "inherit",
-    env: { ...process.env, ...env, [marker]: "1" },
+    // A first-level bash whose input is a socket runs the user's ~/.bashrc, also where rpm starts it.
+    env: { ...process.env, ...env, SHLVL: "1", [marker]: "1" },
   });
   if (result.error) throw result.error;
   if (result.signal) return 128 + constants.signals[result.signal];

@@ -31,8 +31,6 @@ describe("completion", () => {
     bash: (...words: readonly string[]) =>
       run([
         "bash",
-        // With a socket as its input, bash would run the user's ~/.bashrc.
-        "--norc",
         "-c",
         `source ${file("bash")}; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _heddle; printf '%s\\n' "\${COMPREPLY[@]}"`,
         "bash",

@@ -56,7 +56,7 @@ async function underFlood(rounds: number, change: () => Promise<void>) {
   const counts = () =>
     [...sh("nft list table ip tally").matchAll(/packets (\d+)/g)].map(([, n]) => Number(n));
   const loop = `exec 3>/dev/udp/${db}/80 4>/dev/udp/${db}/81; while ((SECONDS < 300)); do echo >&3; echo >&4; done`;
-  const flood = new Background(["nsenter", "--net=/run/netns/web", "bash", "--norc", "-c", loop]);
+  const flood = new Background(["nsenter", "--net=/run/netns/web", "bash", "-c", loop]);
   try {
     await vi.waitFor(() => expect(counts()[1]).toBeGreaterThan(0));
     for (let round = 0; round < rounds; round++) await change();

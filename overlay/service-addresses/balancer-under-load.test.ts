@@ -49,7 +49,7 @@ async function missedDuring(change: () => Promise<void>): Promise<number> {
   const counts = () =>
     [...sh("nft list table ip tally").matchAll(/packets (\d+)/g)].map(([, n]) => Number(n));
   const loop = `exec 3>/dev/udp/${web}/80; while ((SECONDS < 300)); do echo >&3; done`;
-  const flood = new Background(["nsenter", "--net=/run/netns/client", "bash", "--norc", "-c", loop]);
+  const flood = new Background(["nsenter", "--net=/run/netns/client", "bash", "-c", loop]);
   try {
     await vi.waitFor(() => expect(counts()[1]).toBeGreaterThan(0));
     await change();

@@ -60,7 +60,7 @@ async function connect(from: Workload, to: Workload): Promise<() => Promise<unkn
   const lines = "for i in $(seq 3000); do echo $i; sleep 0.3; done";
   to.container.start(["busybox", "nc", "-l", "-p", `${++port}`, "-e", "sh", "-c", lines]);
   await waitFor("the listener", () => to.container.run(["ss", "-ltn"]).includes(`:${port}`));
-  const client = from.container.start(["bash", "--norc", "-c", `exec cat < /dev/tcp/${to.ipv4}/${port}`]);
+  const client = from.container.start(["bash", "-c", `exec cat < /dev/tcp/${to.ipv4}/${port}`]);
   const flows = () => {
     const { length } = client.stdout;
     return waitFor("data on the connection", () => client.stdout.length > length, healingMs);
@@ -157,7 +157,7 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     await waitFor("the status to name it", () => narrow.test(fabric.component(a2, "paths")?.summary ?? ""));
     on(b1).container.start(["busybox", "nc", "-l", "-p", "8999", "-e", "head", "-c", "100000", "/dev/zero"]);
     await waitFor("the listener", () => on(b1).container.run(["ss", "-ltn"]).includes(":8999"));
-    const client = on(a2).container.start(["bash", "--norc", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);
+    const client = on(a2).container.start(["bash", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);
     await waitFor("the transfer", () => client.stdout.trim() === "100000");
     fabric.clouds.internet.run(["nft", "delete table ip narrow"]);
   });

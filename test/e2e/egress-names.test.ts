@@ -78,7 +78,6 @@ function connects(from: Container, server: number, seconds: number, port = 80): 
         "timeout",
         `${seconds}`,
         "bash",
-        "--norc",
         "-c",
         `exec 3<>/dev/tcp/${ip}/${port}`,
       ]);

@@ -20,7 +20,7 @@ interface Workload {
 /** Opens one TCP connection and closes it. Returns false if it was not accepted within the time. */
 function connects({ container }: Workload, address = "", port = 5432, seconds = 0.3): boolean {
   return (
-    container.tryRun(["timeout", `${seconds}`, "bash", "--norc", "-c", `exec 3<>/dev/tcp/${address}/${port}`])
+    container.tryRun(["timeout", `${seconds}`, "bash", "-c", `exec 3<>/dev/tcp/${address}/${port}`])
       .status === 0
   );
 }

@@ -62,14 +62,7 @@ const startPod = (host: Host, key: string, app: string) => attach(host, key, cre
 function reaches(from: Sandbox, to: Sandbox, port = 5432, seconds = 0.4): Promise<boolean[]> {
   return Promise.all(
     to.addresses.map(async (address) => {
-      const connect = [
-        "timeout",
-        `${seconds}`,
-        "bash",
-        "--norc",
-        "-c",
-        `exec 3<>/dev/tcp/${address}/${port}`,
-      ];
+      const connect = ["timeout", `${seconds}`, "bash", "-c", `exec 3<>/dev/tcp/${address}/${port}`];
       const { status, stderr } = await from.container.runAsync(["env", "LC_ALL=C", ...connect]);
       return status === 0 || stderr.includes("Connection refused");
     }),

@@ -36,8 +36,7 @@ function ingressOf(key: string): string[] {
 
 /** Returns the pod's name and the address that it saw, or nothing. */
 async function ask(address: string): Promise<string> {
-  return (await client.runAsync(["timeout", "1", "bash", "--norc", "-c", `cat </dev/tcp/${address}/80`]))
-    .stdout;
+  return (await client.runAsync(["timeout", "1", "bash", "-c", `cat </dev/tcp/${address}/80`])).stdout;
 }
 
 function serverRow(name: string) {

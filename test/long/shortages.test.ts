@@ -90,7 +90,7 @@ test.each(["agent", "server"])("a lack of file descriptors in the %s is reported
   run(["prlimit", `--pid=${program.pid}`, "--nofile=100:"]);
   const port = role === "agent" ? 8500 : 8510;
   const idle = `for i in {1..150}; do exec {fd}<>/dev/tcp/127.0.0.1/${port}; done; exec sleep 100`;
-  const clients = host.start(["bash", "--norc", "-c", idle]);
+  const clients = host.start(["bash", "-c", idle]);
   await waitFor("the log", () => program.stderr.includes("DAEMON_NO_DESCRIPTORS"));
   if (role === "agent") {
     const { stdout, stderr } = host.tryRun(host.heddle("status"));

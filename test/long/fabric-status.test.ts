@@ -87,7 +87,9 @@ test("a lost machine is named everywhere, and the node stays ready", async () =>
     { kind: "store", subject: etcd.addresses[2], ...since },
     { kind: "server", subject: "127.0.0.1:7401", ...since },
   ];
-  await until("agent", { state: "degraded", problems });
+  // The agent's probe names the server some seconds before its lease ends. The metrics share the cache of this answer.
+  const servers = [{ state: "present" }, { state: "missing" }];
+  await until("agent", { state: "degraded", problems, servers });
   expect(await runAsync(command("agent", "status", "--fabric"))).toMatchObject({ status: 1 });
   const row = /redundancy +degraded +1 of 2 servers, 2 of 3 etcd members/;
   for (const name of ["s1", "agent"] as const)

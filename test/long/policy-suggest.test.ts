@@ -114,7 +114,9 @@ test("in audit mode, only what was not seen is recorded, and nothing is refused"
   });
   expect(work(web)).not.toContain(false);
   lookUp(web, hostileName);
-  expect(flows("--audit")).toMatchObject([
+  // A record has the time at which its agent read the sample, so those of two nodes come in any order.
+  const byKind = ({ protocol, from }: Flows["flows"][number]) => `${protocol} ${from.container}`;
+  expect(flows("--audit").toSorted((a, b) => byKind(a).localeCompare(byKind(b)))).toMatchObject([
     { from: { container: "db-1" }, audit: { policies: ["shop/db", "shop/web"] } },
     { to: { address: outsideServer(3)[0] }, audit: { rules: ["egress"] } },
     { query: expect.stringContaining("<img"), audit: { rules: ["dns"] } },

@@ -208,6 +208,19 @@ describe("a policy in audit mode", () => {
     expect(unsampled()).toBeGreaterThan(0);
   });
 
+  test("is known by its mark before the kernel logs a packet, in a new table and in a changed one", async () => {
+    const nftApply = kernel.nftApply.bind(kernel);
+    const known: boolean[] = [];
+    vi.spyOn(kernel, "nftApply").mockImplementation((script, options) => {
+      for (const [, mark] of String(script).matchAll(/log prefix "mark (\d+)"/g))
+        known.push(filter.refusals.has(Number(mark)));
+      return nftApply(script, options);
+    });
+    await start(trial);
+    await apply([{ ...trial, name: "second" }]);
+    expect(known).toEqual([true, true]);
+  });
+
   test("closes no container that is unknown or lacks its labels", async () => {
     await start(trial);
     const [own, ...others] = input.endpoints;

@@ -198,8 +198,10 @@ export class PolicyFilter {
       const table = this.#designer.design(facts);
       const before = this.#isStale ? undefined : this.#applied;
       this.#isStale = false;
-      await this.#load(before, table, facts.learned);
+      const changed = await this.#load(before, table, facts.learned);
+      // Samples can arrive before the nft that starts them has ended, and only `refusals` explains their marks.
       this.#applied = { table };
+      if (table) await this.#record(table, changed);
       this.#problem = undefined;
     } catch (error) {
       this.#isStale = true;
@@ -242,31 +244,32 @@ export class PolicyFilter {
     }
   }
 
+  /** Returns the previous table if it was changed in place. */
   async #load(
     before: Applied | undefined,
     table: FilterTable | undefined,
     learned: FilterInput["learned"],
-  ): Promise<void> {
+  ): Promise<FilterTable | undefined> {
     const isChange =
       before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join();
     const { additions, removals } = this.#learned.follow(table?.named ?? new Map(), learned, !isChange);
-    if (!table && (before ? !before.table : await this.#isAbsent())) return;
+    if (!table && (before ? !before.table : await this.#isAbsent())) return undefined;
     if (isChange) {
       await this.#applyEach([additions, ...changeFilter(before.table, table), removals]);
-      return this.#recordAudits(table, before.table);
+      return before.table;
     }
     if (!table || this.#applied || !(await this.#refill(table, additions)))
       await this.#replace(before, table, additions);
-    if (!table) return;
-    const { kernel } = this.#options;
-    this.#recordingProblem =
-      (await startRecording(kernel, packetTable)) ??
-      (table.segments && (await startRecording(kernel, frameTable)));
-    await this.#recordAudits(table);
+    return undefined;
   }
 
-  /** Fills the chains of the causes that `before` lacks. */
-  async #recordAudits({ refusals }: FilterTable, before?: FilterTable): Promise<void> {
+  /** Fills the chains for counts and samples that `before` lacks. */
+  async #record({ segments, refusals }: FilterTable, before: FilterTable | undefined): Promise<void> {
+    const { kernel } = this.#options;
+    if (!before)
+      this.#recordingProblem =
+        (await startRecording(kernel, packetTable)) ??
+        (segments && (await startRecording(kernel, frameTable)));
     const marks: number[] = [];
     for (const [mark, { isAudit }] of refusals) if (isAudit && !before?.refusals.has(mark)) marks.push(mark);
     if (marks.length === 0) return;

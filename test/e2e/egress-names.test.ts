@@ -159,7 +159,8 @@ test("no name admits an address of the fabric, of a node, or of a link-local or 
 
 test("addresses survive a repair of the table, and kill -9 right after the answer", async () => {
   h1.run(["nft", "delete", "table", "inet", "heddle_policy"]);
-  await waitFor("the repair", learned);
+  // Its last step: an answer waits for a repair for only a second.
+  await waitFor("the repair", () => h1.run(["nft", "list table inet heddle_policy"]).includes("log group"));
   await Promise.all([isOpen(web, 1), isClosed(web, 2)]);
   resolve(twin, "git.corp.example");
   await cluster.fabric.agent(h1).killHard();
@@ -203,7 +204,7 @@ test("with limited queries, no other name reaches the upstream server, and the f
   expect(dig(web, "+short", "h1.node.consul")).toContain(h1.address);
   expect(rcode(web, "-x", h1.address)).toBe("NOERROR");
   expect(rcode(guest, "last.example.org")).toBe("NXDOMAIN");
-  await expect.poll(askedSince, poll).toEqual(["last.example.org"]);
+  await expect.poll(() => new Set(askedSince()), poll).toEqual(new Set(["last.example.org"]));
   expect(resolve(web, "api.example.org")).toEqual(outsideServer(1));
   await isOpen(web, 1);
 });

@@ -51,7 +51,9 @@ test("two applies at once end with one of the two files", async () => {
   ]);
   for (const { stdout } of outcomes) expect(stdout).toContain(`set app: ${keyCount} changed`);
   expect(new Set(values()).size).toBe(1);
-  expect(fabric.component("s1", "sets")).toMatchObject({ state: "ok", summary: "1 set as declared" });
+  await expect
+    .poll(() => fabric.component("s1", "sets"))
+    .toMatchObject({ state: "ok", summary: "1 set as declared" });
 });
 
 test("a server of the previous release refuses sets, and the other server restores them", async () => {

@@ -197,7 +197,10 @@ describe.each(backends)("in a network with the backend %s, a cached flow", (netw
       { podSelector: {}, ingress: witnesses, egress: witnesses },
       network,
     );
-    await waitFor("the policy", () => h2.run(["nft", "list ruleset"]).includes(`${network}/isolate`));
+    // The verdict comes last, in a transaction after the chains.
+    await waitFor("the policy", () =>
+      h2.run(["nft", "list map inet heddle_policy ingress4"]).includes(`${server[4]} : jump`),
+    );
     await cached(flow);
     await expectRefused(flowTo(client, server[4]));
 

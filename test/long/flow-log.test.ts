@@ -121,9 +121,9 @@ describe("on two hosts", () => {
   });
 
   test("a connection that the other node refuses shows as refused only, in both families", async () => {
-    // Long enough for a second SYN.
-    expect(connects(guest, serviceAddress, 5432, 1.5)).toBe(false);
-    expect(connects(guest, db.addresses[1])).toBe(false);
+    // Long enough for a second SYN, and for a client that starts late.
+    expect(connects(guest, serviceAddress, 5432, 3)).toBe(false);
+    expect(connects(guest, db.addresses[1], 5432, 3)).toBe(false);
     const refused = { verdict: "refused", node: "h1", rule: "ingress", policy: "demo/db", count: 1 };
     await expect
       .poll(() => flows("--from", "guest-1"))
@@ -180,7 +180,7 @@ describe("on two hosts", () => {
     const other = await attach(h1, "lan-guest", "guest", "lan");
     await serve(target);
     await waitFor("the segment", () => connects(client, target.addresses[0]));
-    expect(connects(other, target.addresses[0])).toBe(false);
+    expect(connects(other, target.addresses[0], 5432, 3)).toBe(false);
     await expect
       .poll(() => flows("--from", "lan-guest"))
       .toMatchObject([{ verdict: "refused", policy: "lan/lan-db" }]);

@@ -118,6 +118,8 @@ test("a policy admits the pods of its own namespace by label, at a named port", 
   ];
   const spec = { podSelector: labelled({ app: "db" }), ingress: [{ from, ports: [{ port: "sql" }] }] };
   api.request("POST", policies, { metadata: { name: "db", finalizers: ["example.org/keep"] }, spec });
+  // A client that is paused would look like one that is refused.
+  await waitFor("the policy", () => h1.run(["nft", "list", "ruleset"]).includes("shop/db"), poll.timeout);
   await closes(guest, db);
   await opens(web, db);
   expect(await reaches(web, db, 80)).toEqual(closed);

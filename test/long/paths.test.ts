@@ -121,6 +121,8 @@ test("both nodes name a path that loses the packets of one direction", async () 
   expect(h1.run(h1.heddle("node", "ls"))).toMatch(
     /^far .* \(failing\) +the VXLAN path to node far is silent$/m,
   );
+  // Each agent counts its own turns, so h2 can be a turn later than the others.
+  await names(h2, ["h1 direct silent", "h1 bgp silent"]);
   const { body } = await cluster.http(h2, "GET", "/v1/agent/metrics?format=prometheus");
   expect(body).toMatch(/^heddle_paths_failing\{.*cause="silent".*\} [1-9]/m);
   cluster.lab.router.run(["nft", "delete table ip cut; delete table bridge cut"]);

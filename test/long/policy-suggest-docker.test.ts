@@ -55,11 +55,14 @@ test("clients of a published port still reach it, from another node and from out
     lab.lab.router.tryRun(["curl", "-s", "--noproxy", "*", "-m20", `http://${published}/`]).status === 0,
   ];
   await waitFor("the web server", () => work("job").every(Boolean));
+  const isLabelled = (host: Host, name: string) =>
+    waitFor(`the labels of ${name}`, () => host.run(host.heddle("network", "show", "demo")).includes(name));
+  await Promise.all([isLabelled(h1, "web"), isLabelled(h1, "plain"), isLabelled(h2, "job")]);
   const watch = h1.start(h1.heddle("policy", "suggest", "--network", "demo", "--for", "1h"));
   await waitFor("the watch", () => watch.stderr.includes("watching 3 containers"));
   expect(work("job")).not.toContain(false);
   lab.run(h2, "demo", "once", "-l", "app=once");
-  await waitFor("its labels", () => h2.run(h2.heddle("network", "show", "demo")).includes("once"));
+  await isLabelled(h2, "once");
   expect(fetches(h2, "once", web)).toBe(true);
   await waitFor("its flow", () => h2.run(h2.heddle("flows", "--from", "once")).includes("web"));
   lab.docker(h2, "rm", "-f", "job", "once");

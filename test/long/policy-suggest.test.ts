@@ -43,7 +43,16 @@ async function attach(host: Host, name: string, app: string, network = "shop"): 
   const args = `K8S_POD_NAME=${name};app=${app};config-hash=4f2a9c1be07d`;
   const { ips = [] } = await cluster.cniWith(host, conf).add({ ...container.attachment, args });
   container.serveHttp(80, cluster.lab.directory);
+  await waitFor("the web server", () => container.run(["ss", "-Hltn"]).includes(":80 "));
   return { container, addresses: ips.map(({ address }) => address.split("/")[0] ?? "") };
+}
+
+/** Peers on other nodes reach the packet filter a moment after their policy. */
+async function hasPeers(host: Host, addresses: readonly string[]): Promise<void> {
+  await waitFor(`the peers of ${host.name}`, () => {
+    const table = host.run(["nft", "list table inet heddle_policy"]);
+    return addresses.every((address) => table.includes(`${address} . `));
+  });
 }
 
 /** Everything that the application does. Returns a result per connection. */
@@ -112,6 +121,8 @@ test("in audit mode, only what was not seen is recorded, and nothing is refused"
     for (const connects of stray) expect(connects()).toBe(true);
     return flows("--audit").flatMap(({ audit }) => audit?.rules ?? []).length === 3;
   });
+  await hasPeers(h1, [...web.addresses, ...report.addresses]);
+  await hasPeers(h2, [...db.addresses, h1.address]);
   expect(work(web)).not.toContain(false);
   lookUp(web, hostileName);
   // A record has the time at which its agent read the sample, so those of two nodes come in any order.

@@ -132,6 +132,7 @@ test("a binary value is created from a file, and edited as Base64", async () => 
   const page = await open("#/keys/blob");
   const file = { name: "blob", mimeType: "application/octet-stream", buffer: Buffer.from([0, 255, 13]) };
   await page.getByLabel("Load a file").setInputFiles(file);
+  await see(page, "binary, as Base64");
   await press(page, "Save");
   await see(page, "3 bytes");
   expect(await page.getByRole("textbox").inputValue()).toBe("AP8N");

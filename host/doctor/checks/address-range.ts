@@ -3,7 +3,7 @@
  * (daemon/agent/host/range-watch.ts). The host keeps them, so it cannot reach containers there. The fix is another range that is
  * free on this host.
  */
-import { randomBytes, randomInt } from "node:crypto";
+import { hash } from "node:crypto";
 import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
 import { drawPool, type UsedRange, usesOf } from "../../../ipam/index.ts";
 import { drawServiceRanges } from "../../../registry/index.ts";
@@ -62,10 +62,14 @@ function serviceRange(sharedRanges: readonly SharedRange[], used: readonly UsedR
   };
 }
 
-/** Returns a free pool, or the same one if routes cover every private range. */
+/**
+ * Returns a free pool, or the same one if routes cover every private range. Each examination names the same pool,
+ * because the agent logs a problem with another fix as a new one.
+ */
 function freePool(taken: Cidr, used: readonly UsedRange[]): Cidr {
-  if (cidrFamily(taken) === 6) return uniqueLocalBlock(randomBytes(5));
-  return drawPool(used, (count) => randomInt(count)) ?? taken;
+  const seed = hash("sha256", taken, "buffer");
+  if (cidrFamily(taken) === 6) return uniqueLocalBlock(seed);
+  return drawPool(used, (count) => seed.readUInt32BE() % count) ?? taken;
 }
 
 /** Returns free ranges of both families, for a fabric whose ranges a host uses itself. */

@@ -215,6 +215,16 @@ describe("the checks", () => {
     expect(await problems({ outputs, files, uses: { isRunning: true, pids: [7] } })).toEqual([]);
   });
 
+  test.each([pool, parseCidr("fd72::/64")])("name the same free pool for %s each time", async (cidr) => {
+    const network = "default";
+    const sharedRanges = [{ pool: cidr, network, cidr, kind: "route" as const, use: "a route" }];
+    const uses = { pools: [{ network, cidr }], sharedRanges };
+    const first = await problems({ uses });
+    expect(first).toEqual([expect.stringContaining("--pool")]);
+    expect(first[0]).not.toContain(`--pool ${cidr}`);
+    expect(await problems({ uses })).toEqual(first);
+  });
+
   test("name the package to install when ports cannot be checked", async () => {
     const reports = await inspect(
       hostOf({ more: { run: async () => undefined } }),

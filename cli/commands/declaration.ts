@@ -49,8 +49,9 @@ export async function plan(path: string | undefined, options: PlanOptions): Prom
     );
     return;
   }
-  if (path === undefined || options.set !== undefined || options.prefix !== undefined)
-    throw new FabricError("CLI_USAGE", "plan: give a file, or --import; --set and --prefix need --import");
+  if (options.set !== undefined || options.prefix !== undefined)
+    throw new FabricError("CLI_USAGE", "plan: --set and --prefix need --import; a file names its own set");
+  if (path === undefined) throw new FabricError("CLI_USAGE", "plan: give a file, or --import");
   const { found, locate } = await submit("plan", path, options);
   const command = `${invocation()} apply ${path}${options.adopt ? " --adopt" : ""} --plan ${found.id}`;
   showPlan(found, options, `\n\nTo apply exactly this plan: ${command}`, locate);

@@ -8,7 +8,7 @@ import { type FlowRecord, FlowTable } from "./flow-table.ts";
 
 const causes = {
   flood: "too many flows that audit policies would refuse; some of the last hour are missing",
-  restart: "its agent has restarted within the last hour, and lost the earlier records of audit policies",
+  restart: "an agent's restart within the last hour has lost the earlier records of audit policies",
 } as const;
 
 export class AuditLog {

@@ -63,6 +63,8 @@ export class PolicyFilter {
   readonly #learned: LearnedSets;
   readonly #stopped = new AbortController();
   #applied: Applied | undefined;
+  /** Set before `#applied`, because samples can arrive before the nft that starts them has ended. */
+  #refusals: FilterTable["refusals"] | undefined;
   /** The kernel's tables may differ from `#applied`. */
   #isStale = false;
   #running: Promise<void> = Promise.resolve();
@@ -87,7 +89,7 @@ export class PolicyFilter {
 
   /** The policies that refuse packets, by the mark of those packets. */
   get refusals(): ReadonlyMap<number, PolicyRefusal> {
-    return this.#applied?.table?.refusals ?? new Map();
+    return this.#refusals ?? new Map();
   }
 
   /** Whether the kernel's table restricts an address of this node. */
@@ -199,9 +201,9 @@ export class PolicyFilter {
       const before = this.#isStale ? undefined : this.#applied;
       this.#isStale = false;
       const changed = await this.#load(before, table, facts.learned);
-      // Samples can arrive before the nft that starts them has ended, and only `refusals` explains their marks.
-      this.#applied = { table };
+      this.#refusals = table?.refusals;
       if (table) await this.#record(table, changed);
+      this.#applied = { table };
       this.#problem = undefined;
     } catch (error) {
       this.#isStale = true;

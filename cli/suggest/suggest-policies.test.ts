@@ -97,7 +97,7 @@ test("a policy names its peers by labels, nodes and DNS names, and explains an a
     "---
     # For web-1.
     # Behind the service address of db, only instances like those seen are admitted.
-    # Left out: 1 refused flow; see \`heddle flows --dropped\`.
+    # Left out: 1 flow that the fabric refused, or would refuse now.
     apiVersion: networking.k8s.io/v1
     kind: NetworkPolicy
     metadata:

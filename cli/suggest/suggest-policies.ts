@@ -189,7 +189,7 @@ function remarksOn(
       `Behind the service address of ${listed(services)}, only instances like those seen are admitted.`,
     queries.length > 0 && `Looked up without a connection, and not admitted: ${listed(queries)}.`,
     leftOut && `Not admitted: ${leftOut}.`,
-    refusals > 0 && `Left out: ${count(refusals, "refused flow")}; see \`heddle flows --dropped\`.`,
+    refusals > 0 && `Left out: ${count(refusals, "flow")} that the fabric refused, or would refuse now.`,
   ];
   return remarks.filter((remark) => remark !== false);
 }

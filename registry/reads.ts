@@ -31,6 +31,13 @@ export interface RegistryChange {
   readonly topics: ReadonlySet<string>;
 }
 
+export interface NodeLiveness {
+  /** Lease of the store that keeps the node alive. */
+  readonly lease?: string;
+  /** Revision since which it has been alive without a break. */
+  readonly revision: number;
+}
+
 export interface StoreContact {
   /** Whether the registry follows the store; false while it reconnects, or the store is lost. */
   readonly following: boolean;
@@ -98,8 +105,8 @@ export interface RegistryReads {
   /** Finds a node by name or id. */
   node(nameOrId: string): NodeEntry | undefined;
   isLive(node: string): boolean;
-  /** Lease of the store that keeps the node alive; undefined if the node is not alive. */
-  liveLease(node: string): string | undefined;
+  /** Undefined if the node is not alive. */
+  liveness(node: string): NodeLiveness | undefined;
   /** Service name → sorted union of the tags of its instances, sorted by name. */
   serviceNames(): ReadonlyMap<string, readonly string[]>;
   /** Sorted by node and id. Omits instances whose node is unknown. */

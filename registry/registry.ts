@@ -31,7 +31,7 @@ import type {
   ServiceInstance,
   SessionEntry,
 } from "./model.ts";
-import type { RegistryChange, RegistryReads, RegistryStatus, StoreContact } from "./reads.ts";
+import type { NodeLiveness, RegistryChange, RegistryReads, RegistryStatus, StoreContact } from "./reads.ts";
 import { RegistryState } from "./registry-state.ts";
 import type { ServerEntry } from "./servers/server-record.ts";
 import { follow, loadFrom } from "./wait/feed.ts";
@@ -198,8 +198,8 @@ export class Registry implements RegistryReads {
     return this.#state.catalog.liveness.get(fold(node))?.alive ?? false;
   }
 
-  liveLease(node: string): string | undefined {
-    return this.#state.catalog.liveness.get(fold(node))?.lease;
+  liveness(node: string): NodeLiveness | undefined {
+    return this.isLive(node) ? this.#state.catalog.liveness.get(fold(node)) : undefined;
   }
 
   serviceNames(): ReadonlyMap<string, readonly string[]> {

@@ -103,8 +103,8 @@ export class GuardedReads implements ContentReads {
     return this.#registry.isLive(node);
   }
 
-  liveLease(node: string): string | undefined {
-    return this.#registry.liveLease(node);
+  liveness(node: string): ReturnType<RegistryReads["liveness"]> {
+    return this.#registry.liveness(node);
   }
 
   serviceNames(): ReadonlyMap<string, readonly string[]> {

@@ -18,6 +18,8 @@ export const reportLimits = {
   reportEveryMs: 2000,
   /** Delay of a report after a part announced a change; further changes are merged. */
   reportDelayMs: 200,
+  /** Time after which a connected agent without a report is a problem, unless its node was down before: then at once. */
+  firstReportMs: 10_000,
   /** Interval at which agents probe the servers that they would fail over to. */
   standbyTurnMs: 1500,
   /** Such probes per server and turn, by all agents together. */

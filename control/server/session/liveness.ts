@@ -19,7 +19,7 @@ import type { Store } from "../../../store/index.ts";
 export interface LivenessOptions {
   readonly store: Pick<Store, "grantLease" | "keepAlive" | "revokeLease">;
   readonly writer: Pick<RegistryWrites, "setLive">;
-  readonly registry: Pick<RegistryReads, "liveLease">;
+  readonly registry: Pick<RegistryReads, "liveness">;
   readonly clock: Clock;
   readonly ttlMs: number;
   /** Checks that the node lease is still valid; called after each write of the key. @throws IPAM_STALE_EPOCH */
@@ -88,7 +88,7 @@ export class Liveness {
   }
 
   #hasForeignLease(): boolean {
-    const lease = this.#options.registry.liveLease(this.#node);
+    const lease = this.#options.registry.liveness(this.#node)?.lease;
     return lease !== undefined && lease !== this.#lease;
   }
 
@@ -99,7 +99,7 @@ export class Liveness {
       if (this.#lease === undefined) return;
       await store.keepAlive(this.#lease);
       this.#renewedAtMs = atMs;
-      if (registry.liveLease(this.#node) !== this.#lease) await this.#write(writer, this.#lease);
+      if (registry.liveness(this.#node)?.lease !== this.#lease) await this.#write(writer, this.#lease);
     } catch (error) {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;
       await this.start();

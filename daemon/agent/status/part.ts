@@ -21,9 +21,13 @@ export const statusPart = agentPart({
     const { client, trust } = connection;
     const watch = new RowWatch();
     let share: NodeStatus | undefined;
+    let readings = 0;
     const read = async () => {
       const rows = (await parts.status("report")).filter(({ name }) => !ofServers.includes(name));
-      share = nodeStatus(rows, watch.update(rows, clock.wallMs()), trust?.untilMs);
+      const failing = watch.update(rows, clock.wallMs());
+      // A row counts from its second reading. A report before that would call a node well that is not.
+      if (++readings === 1 && rows.some(({ state }) => state === "degraded" || state === "failed")) return;
+      share = nodeStatus(rows, failing, trust?.untilMs);
       connection.reportChanged();
     };
     const fabricStatus: ApiHandler = async (request) => {

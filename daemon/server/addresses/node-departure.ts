@@ -6,7 +6,7 @@ import type { Store } from "../../../store/index.ts";
 
 export interface DepartureParts {
   readonly store: Pick<Store, "revokeLease">;
-  readonly registry: Pick<RegistryReads, "barrier" | "node" | "liveLease">;
+  readonly registry: Pick<RegistryReads, "barrier" | "node" | "liveness">;
   readonly fabric: Pick<FabricBackend, "forgetNode">;
 }
 
@@ -26,7 +26,7 @@ export async function removeLeavingNode(
       `remove node "${name}": it has joined again from another data directory; run \`heddle node leave\` there`,
     );
   // The end of the session revokes it too, but may still be on its way.
-  const lease = registry.liveLease(name);
+  const lease = registry.liveness(name)?.lease;
   if (lease !== undefined)
     await store.revokeLease(lease).catch((error: unknown) => {
       if (!isFabricError(error, "STORE_LEASE_NOT_FOUND")) throw error;

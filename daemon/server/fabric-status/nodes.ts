@@ -1,4 +1,4 @@
-/** Examines the nodes: those that are down, and the rows that the others report. Pure. */
+/** Examines the nodes: those that are down or have not reported, and the rows that the others report. Pure. */
 import type { FabricProblem, FabricStatus } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
@@ -13,9 +13,11 @@ export interface NodeFacts {
   readonly version: string;
   readonly isLive: boolean;
   readonly isInMaintenance: boolean;
+  /** It is live, but its first report is overdue (node-absences.ts). */
+  readonly isOverdue: boolean;
   /** False if its release sends no reports. */
   readonly canReport: boolean;
-  /** The time at which it went down. */
+  /** The time at which it stopped serving. */
   readonly sinceMs?: number;
   /** Undefined unless its current session has sent one. */
   readonly status: NodeStatus | undefined;
@@ -24,13 +26,21 @@ export interface NodeFacts {
 /** @param isCurrent false while the store is lost */
 export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): Findings<"nodes"> {
   const down = nodes.filter(({ isLive, isInMaintenance }) => !isLive && !isInMaintenance);
+  const overdue = nodes.filter(({ isOverdue, isInMaintenance }) => isOverdue && !isInMaintenance);
   const unreported = nodes.filter(({ isLive, status }) => isLive && !status);
   return {
     nodes: nodes.map((node) => {
       const { name, address, version, status } = node;
-      return { name, address, version, state: stateOf(node, isCurrent), ...earliest(status?.rows ?? [node]) };
+      const state = stateOf(node, isCurrent);
+      return {
+        name,
+        address,
+        version,
+        state,
+        ...(state !== "unobserved" && earliest(status?.rows ?? [node])),
+      };
     }),
-    problems: [...down.map(downProblem), ...rowProblems(nodes)],
+    problems: [...down.map(downProblem), ...overdue.map(overdueProblem), ...rowProblems(nodes)],
     unobserved: [
       ...unobserved(unreported, false, "an earlier release reports nothing; upgrade the agent"),
       ...unobserved(unreported, true, "no report yet, or its server runs an earlier release"),
@@ -39,9 +49,10 @@ export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): F
 }
 
 function stateOf(node: NodeFacts, isCurrent: boolean): FabricStatus["nodes"][number]["state"] {
-  const { isLive, isInMaintenance, status } = node;
+  const { isLive, isOverdue, isInMaintenance, status } = node;
   if (isInMaintenance) return "maintenance";
   if (!isLive) return "down";
+  if (isOverdue) return "degraded";
   if (!status || !isCurrent) return "unobserved";
   return status.rows.length > 0 || status.paths?.failing.length ? "degraded" : "ok";
 }
@@ -55,6 +66,14 @@ function downProblem(node: NodeFacts): FabricProblem {
     summary: `node ${name} (${address}) is down: its agent reaches no server, so DNS leaves out its services`,
     fix: `start its host or agent, or run \`heddle status\` there; if it is gone, run \`heddle node forget ${name}\``,
     ...earliest([node]),
+  };
+}
+
+function overdueProblem(node: NodeFacts): FabricProblem {
+  return {
+    ...downProblem(node),
+    summary: `node ${node.name} (${node.address}) is connected, but has not reported yet; its agent may still be starting`,
+    fix: "if this lasts, run `heddle status` there and read the agent's log",
   };
 }
 

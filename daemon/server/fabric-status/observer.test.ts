@@ -1,5 +1,5 @@
 /** Each fault becomes one problem with its cause, and a healthy fabric has none. */
-import { expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr } from "../../../base/addr/index.ts";
 import { nodeMaintenanceCheck, Rights } from "../../../registry/index.ts";
 import { failingPaths, observedFabric } from "../../../test/fixtures/observed-fabric.ts";
@@ -46,6 +46,59 @@ test("a node that is down is the only problem, not its checks, paths and BGP ses
   const { problems, nodes } = await fabric.read();
   expect(problems).toMatchObject([{ kind: "node", subject: "h2", sinceMs: fabric.clock.wallMs() }]);
   expect(nodes.map(({ state }) => state)).toEqual(["ok", "down", "ok"]);
+});
+
+describe("a node with a session and no report", () => {
+  const starting = [
+    { kind: "node", subject: "h1", summary: expect.stringContaining("has not reported yet") },
+  ];
+
+  test("stays a problem if it was down, until it reports", async () => {
+    const fabric = await start("h1");
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    await fabric.stop("h1");
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    const sinceMs = fabric.clock.wallMs();
+    await fabric.connect("h1");
+    expect(await fabric.read()).toMatchObject({
+      problems: starting,
+      nodes: [{ state: "degraded", sinceMs }],
+    });
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    expect(await fabric.problems()).toMatchObject([{ sinceMs }]);
+    fabric.report("h1", {});
+    expect(await fabric.read()).toMatchObject({ state: "ok", nodes: [{ state: "ok" }] });
+  });
+
+  test("is a problem also if it was down only between two passes of the server", async () => {
+    const fabric = await start("h1");
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    await fabric.stop("h1");
+    await fabric.connect("h1");
+    expect(await fabric.problems()).toMatchObject(starting);
+  });
+
+  test("is no problem after a change of its session, unless that lasts", async () => {
+    const fabric = await start("h1");
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    await fabric.connect("h1");
+    await fabric.clock.advance(reportLimits.firstReportMs);
+    expect(await fabric.read()).toMatchObject({ state: "ok", nodes: [{ state: "unobserved" }] });
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    expect(await fabric.problems()).toMatchObject(starting);
+  });
+
+  test.each(["node", "server"])("is no problem if its %s runs an earlier release", async (which) => {
+    const fabric = await start();
+    await fabric.join("h1", which === "node" ? undefined : {});
+    if (which === "server") await fabric.joinEarlierServer();
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    await fabric.stop("h1");
+    await fabric.clock.advance(reportLimits.reportEveryMs);
+    await fabric.connect("h1");
+    await fabric.clock.advance(2 * reportLimits.firstReportMs);
+    expect(await fabric.problems()).toEqual([]);
+  });
 });
 
 test("maintenance is listed, and covers the node's checks and its reboot", async () => {

@@ -156,10 +156,12 @@ export class FabricObserver {
 
   #nodes(): NodeFacts[] {
     const { registry, reports, watch } = this.#options;
+    const overdue = watch.overdueNodes();
     return registry.nodes().flatMap(({ name, address, fabric }) => {
       if (!fabric) return [];
       const release = releaseOfNode(fabric);
       const share = reports.share(name, statusShare, nodeStatusShape);
+      const status = share?.isCurrent ? share.value : undefined;
       const isLive = registry.isLive(name);
       return {
         name,
@@ -168,9 +170,10 @@ export class FabricObserver {
         version: release.version,
         isLive,
         isInMaintenance: registry.checkOfNode(name, nodeMaintenanceCheck) !== undefined,
+        isOverdue: overdue.has(name),
         canReport: offers(release, "reports"),
-        ...(!isLive && watch.downNodes.of(name)),
-        status: share?.isCurrent ? share.value : undefined,
+        ...(!status && watch.absences.since(name)),
+        status,
       };
     });
   }

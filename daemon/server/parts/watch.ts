@@ -3,14 +3,14 @@ import { MemberWatch } from "../reports/member-watch.ts";
 import { ServerRoster } from "../reports/server-roster.ts";
 import { ServerWatch } from "../reports/server-watch.ts";
 import { serverPart } from "../server-part.ts";
-import { registryPart, storePart } from "./state.ts";
+import { nodeReportsPart, registryPart, storePart } from "./state.ts";
 
 export const serverWatchPart = serverPart({
   name: "redundancy",
-  needs: { storage: storePart, catalog: registryPart },
+  needs: { storage: storePart, catalog: registryPart, reports: nodeReportsPart },
   async open(
     { options, clock, teardown, parts },
-    { storage: { store, shared, probeMembers }, catalog: { registry } },
+    { storage: { store, shared, probeMembers }, catalog: { registry }, reports },
   ) {
     const roster = await ServerRoster.open({ store: shared ? store : undefined, registry, clock });
     teardown.add("server roster", () => roster.close());
@@ -20,6 +20,7 @@ export const serverWatchPart = serverPart({
       engine: options.store.replace(/:.*/s, ""),
       registry,
       roster,
+      reports,
       members,
       clock,
       rows: () => parts.status("report"),

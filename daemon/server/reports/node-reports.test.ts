@@ -15,7 +15,7 @@ async function twoServers() {
   const leases = new Map<string, string | undefined>();
   const registry = {
     node: (name: string) => (leases.has(name.toLowerCase()) ? { name } : undefined),
-    liveLease: (name: string) => leases.get(name.toLowerCase()),
+    liveness: (name: string) => ({ lease: leases.get(name.toLowerCase()) }),
     contact: () => ({ following: true, lastContactMs: 0 }),
   } as NodeReportsOptions["registry"];
   const open = async () => {

@@ -21,7 +21,7 @@ const prefix = "reports/nodes/";
 export interface NodeReportsOptions {
   /** Undefined if no other server uses the store. Agents report again after a restart of the server. */
   readonly store: Store | undefined;
-  readonly registry: Pick<RegistryReads, "node" | "liveLease" | "contact">;
+  readonly registry: Pick<RegistryReads, "node" | "liveness" | "contact">;
   readonly clock: Clock;
 }
 
@@ -87,7 +87,7 @@ export class NodeReports {
   }
 
   #latest(node: string): { readonly json: string; readonly isCurrent: boolean } | undefined {
-    const lease = this.#registry.liveLease(node);
+    const lease = this.#registry.liveness(node)?.lease;
     const received = this.#received.get(node);
     if (received && lease !== undefined && received.liveness.lease === lease)
       return { json: received.json, isCurrent: true };
@@ -118,7 +118,7 @@ export class NodeReports {
   /** Returns `<lease> <json>`, or undefined if the report's session no longer keeps the node alive. */
   #recordOf(report: Received): string | undefined {
     const { lease } = report.liveness;
-    if (lease === undefined || lease !== this.#registry.liveLease(report.node)) return undefined;
+    if (lease === undefined || lease !== this.#registry.liveness(report.node)?.lease) return undefined;
     if (report.record?.lease !== lease) report.record = { lease, text: `${lease} ${report.json}` };
     return report.record.text;
   }

@@ -9,6 +9,10 @@ export class Onsets {
     this.#sinceMs = new Map(keys.map((key) => [key, !before || before.has(key) ? before?.get(key) : nowMs]));
   }
 
+  has(key: string): boolean {
+    return this.#sinceMs?.has(key) ?? false;
+  }
+
   /** Returns the optional field `sinceMs`. */
   of(key: string): { readonly sinceMs?: number } {
     const sinceMs = this.#sinceMs?.get(key);

@@ -1,25 +1,30 @@
 /**
  * The facts that a server must collect all the time, because they have a beginning: its own rows, the other servers, the
- * members of the store, and the nodes that are down. It also tells its agents about the redundancy.
+ * members of the store, and the nodes that do not serve. It also tells its agents about the redundancy.
  *
- * Cost: one pass over the nodes every `reportEveryMs`.
+ * Cost: one pass over the nodes every `reportEveryMs`, which parses the reports that have changed.
  */
+import * as z from "zod";
 import type { ComponentStatus, FabricStatus } from "../../../api/index.ts";
 import { type Clock, every, type Timer } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
-import { releaseOfServer } from "../../../control/index.ts";
+import { offers, releaseOfNode, releaseOfServer } from "../../../control/index.ts";
 import type { RegistryReads, ServerRecord } from "../../../registry/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { RowWatch } from "../../process/status/row-watch.ts";
-import { publicAddressesRow, type ServerReport } from "../../process/status/shares.ts";
+import { publicAddressesRow, type ServerReport, statusShare } from "../../process/status/shares.ts";
 import { isLost, type MemberWatch } from "./member-watch.ts";
-import { Onsets } from "./onsets.ts";
+import { NodeAbsences, type NodePresence } from "./node-absences.ts";
+import type { NodeReports } from "./node-reports.ts";
 import type { ServerRoster } from "./server-roster.ts";
+
+const anyContent = z.object({});
 
 export interface ServerWatchOptions {
   readonly engine: string;
-  readonly registry: Pick<RegistryReads, "nodes" | "isLive" | "servers" | "contact">;
+  readonly registry: Pick<RegistryReads, "nodes" | "liveness" | "servers" | "contact">;
   readonly roster: ServerRoster;
+  readonly reports: Pick<NodeReports, "share">;
   /** Undefined for an embedded store. */
   readonly members: MemberWatch | undefined;
   readonly rows: () => Promise<readonly ComponentStatus[]>;
@@ -29,8 +34,7 @@ export interface ServerWatchOptions {
 
 export class ServerWatch {
   readonly roster: ServerRoster;
-  /** By node name. */
-  readonly downNodes = new Onsets();
+  readonly absences: NodeAbsences;
   readonly #options: ServerWatchOptions;
   readonly #rows = new RowWatch();
   #publicAddresses: Pick<ComponentStatus, "state" | "summary"> | undefined;
@@ -40,10 +44,11 @@ export class ServerWatch {
   constructor(options: ServerWatchOptions) {
     this.#options = options;
     this.roster = options.roster;
+    this.absences = new NodeAbsences(options.members === undefined);
   }
 
   start(): void {
-    this.#noteDownNodes();
+    this.#noteAbsences();
     this.#timer = every(reportLimits.reportEveryMs, this.#options.clock, () => this.#update());
   }
 
@@ -51,6 +56,13 @@ export class ServerWatch {
   async join(self: ServerRecord): Promise<void> {
     await this.roster.join(self);
     this.#reportToAgents();
+  }
+
+  /** Returns the live nodes whose first report is overdue. */
+  overdueNodes(): ReadonlySet<string> {
+    const nowMs = this.#options.clock.wallMs();
+    const overdue = this.#presences().filter((node) => this.absences.isOverdue(node, nowMs));
+    return new Set(overdue.map(({ name }) => name));
   }
 
   store(): FabricStatus["store"] {
@@ -83,7 +95,7 @@ export class ServerWatch {
 
   async #update(): Promise<void> {
     const { rows, clock } = this.#options;
-    this.#noteDownNodes();
+    this.#noteAbsences();
     const own = (await rows()).filter(({ name }) => name !== "redundancy");
     const row = own.find(({ name }) => name === publicAddressesRow);
     this.#publicAddresses = row && { state: row.state, summary: row.summary };
@@ -95,13 +107,22 @@ export class ServerWatch {
     this.#reportToAgents();
   }
 
-  #noteDownNodes(): void {
-    const { registry, clock } = this.#options;
-    const down = registry.nodes().filter(({ name, fabric }) => fabric && !registry.isLive(name));
-    this.downNodes.update(
-      down.map(({ name }) => name),
-      clock.wallMs(),
-    );
+  #noteAbsences(): void {
+    this.absences.update(this.#presences(), this.#options.clock.wallMs());
+  }
+
+  #presences(): NodePresence[] {
+    const { registry, reports } = this.#options;
+    // Otherwise a node may have sent a report that this server cannot know.
+    const getsReports =
+      registry.contact().following &&
+      registry.servers().every((server) => offers(releaseOfServer(server), "reports"));
+    return registry.nodes().flatMap(({ name, fabric }) => {
+      if (!fabric) return [];
+      const hasReported = reports.share(name, statusShare, anyContent)?.isCurrent;
+      const owesReport = !hasReported && getsReports && offers(releaseOfNode(fabric), "reports");
+      return { name, liveSince: registry.liveness(name)?.revision, owesReport };
+    });
   }
 
   #reportToAgents(): void {

@@ -1,0 +1,61 @@
+/**
+ * Follows the nodes that do not serve: those that are down, and those whose agent has a session but has not reported. An
+ * agent connects early in its start, and reports only when it serves.
+ *
+ * Each new session is without a report for a moment. That counts only if the node was down before, or if it lasts.
+ */
+import { reportLimits } from "../../process/limits.ts";
+import { Onsets } from "./onsets.ts";
+
+export interface NodePresence {
+  readonly name: string;
+  /** The revision since which it is live; undefined if it is down. */
+  readonly liveSince: number | undefined;
+  /** Its release and those of the servers send reports, but its current session has none. */
+  readonly owesReport: boolean;
+}
+
+/** Precedes every revision. */
+const beforeStart = 0;
+
+export class NodeAbsences {
+  readonly #onsets = new Onsets();
+  /** By node: its `liveSince` when it last served, so that no time down is missed between two updates. */
+  #served: ReadonlyMap<string, number> | undefined;
+  #startedMs = 0;
+  readonly #isAlone: boolean;
+
+  /** @param isAlone there is no other server, so at its start all nodes are down without a fault of their own */
+  constructor(isAlone: boolean) {
+    this.#isAlone = isAlone;
+  }
+
+  update(nodes: readonly NodePresence[], nowMs: number): void {
+    const before = this.#served;
+    if (!before) this.#startedMs = nowMs;
+    const served = new Map<string, number>();
+    const absent: string[] = [];
+    for (const { name, liveSince, owesReport } of nodes) {
+      const serves = liveSince !== undefined && !owesReport;
+      const isFoundDown = !before && !this.#isAlone && liveSince === undefined;
+      const last = serves ? liveSince : isFoundDown ? beforeStart : before?.get(name);
+      if (last !== undefined) served.set(name, last);
+      if (!serves) absent.push(name);
+    }
+    this.#served = served;
+    this.#onsets.update(absent, nowMs);
+  }
+
+  /** Returns the optional field `sinceMs`. */
+  since(name: string): { readonly sinceMs?: number } {
+    return this.#onsets.of(name);
+  }
+
+  /** Returns true if the lack of this node's report is a problem. */
+  isOverdue({ name, liveSince, owesReport }: NodePresence, nowMs: number): boolean {
+    if (liveSince === undefined || !owesReport) return false;
+    const wasDown = (this.#served?.get(name) ?? liveSince) !== liveSince;
+    const { sinceMs = this.#onsets.has(name) ? this.#startedMs : nowMs } = this.since(name);
+    return wasDown || nowMs - sinceMs >= reportLimits.firstReportMs;
+  }
+}

@@ -32,6 +32,7 @@ export {
   aliasMark,
   announcedTable,
   containerMac,
+  endpointOfAlias,
   gateway4,
   gatewayOf,
   gatewaysMax,

@@ -27,6 +27,7 @@ const fabricRows = [
   "relay",
 ];
 const workloadRows = [
+  "containers",
   "cni",
   "service addresses",
   "public addresses",

@@ -7,6 +7,7 @@ export {
   containerMac,
   deviceAlias,
   endpointAlias,
+  endpointOfAlias,
   gateway4,
   gateway6,
   gatewayOf,

@@ -91,6 +91,12 @@ export function endpointAlias(containerId: string, ifname: string): string {
   return `${aliasMark}${containerId.slice(0, aliasMax - aliasMark.length - ifname.length - 1)}/${ifname}`;
 }
 
+/** The reverse of `endpointAlias`. A very long id is cut. */
+export function endpointOfAlias(alias = ""): { readonly containerId: string; readonly ifname: string } {
+  const slash = alias.lastIndexOf("/");
+  return { containerId: alias.slice(aliasMark.length, slash), ifname: alias.slice(slash + 1) };
+}
+
 export function isOurs(link: Link): boolean {
   return link.alias?.startsWith(aliasMark) === true;
 }

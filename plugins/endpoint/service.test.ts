@@ -239,6 +239,31 @@ describe("detach", () => {
   });
 });
 
+describe("an endpoint that loses its lease", () => {
+  async function cutOff(parts: RigParts = { netnsExists: () => true }): Promise<EndpointRig> {
+    const rig = await endpointRig(parts);
+    await rig.endpoints.attach(request);
+    await rig.addresses.release(undefined, request);
+    expect(await rig.endpoints.detachVoid()).toEqual([]);
+    return rig;
+  }
+
+  test.each(["attach", "detach"] as const)("is cut off until its runtime calls %s", async (call) => {
+    const { endpoints } = await cutOff();
+    await endpoints.detach({ ...request, containerId: "other" });
+    expect(endpoints.cutOff.names()).toEqual(["c1/eth0"]);
+    await endpoints[call](request);
+    expect(endpoints.cutOff.names()).toEqual([]);
+  });
+
+  test("is no longer cut off when its namespace is gone", async () => {
+    let exists = true;
+    const { endpoints } = await cutOff({ netnsExists: () => exists });
+    exists = false;
+    expect(endpoints.cutOff.names()).toEqual([]);
+  });
+});
+
 describe("check", () => {
   test("detects missing kernel entries", async () => {
     const rig = await endpointRig();

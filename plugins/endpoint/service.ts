@@ -10,6 +10,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { Listeners } from "../../base/listeners/index.ts";
 import type { AttachedEndpoint, PublishedPort } from "../../overlay/index.ts";
 import { Attacher } from "./attacher.ts";
+import { CutOffEndpoints } from "./cut-off.ts";
 import { Detacher } from "./detacher.ts";
 import {
   type AttachRequest,
@@ -33,6 +34,7 @@ import { publishedPorts } from "./published-ports.ts";
 const detachConcurrency = 8;
 
 export class EndpointService {
+  readonly cutOff: CutOffEndpoints;
   readonly #options: EndpointServiceOptions;
   readonly #journal: EndpointJournal;
   readonly #operations: OperationQueue;
@@ -43,6 +45,7 @@ export class EndpointService {
   private constructor(options: EndpointServiceOptions, limits: EndpointLimits, journal: EndpointJournal) {
     this.#options = options;
     this.#journal = journal;
+    this.cutOff = new CutOffEndpoints(options);
     this.#operations = new OperationQueue(options.clock, limits);
     const notify = (change: EndpointChange) => this.#listeners.notify(change);
     this.#detacher = new Detacher(options, journal, notify, (ref, task) => this.#inTurn("detach", ref, task));
@@ -67,7 +70,11 @@ export class EndpointService {
    * @throws what `ipam` and `overlay` throw, after leases and kernel entries are undone
    */
   attach(request: AttachRequest): Promise<CompleteEndpoint> {
-    return this.#inTurn("attach", request, () => this.#attacher.attach(request));
+    return this.#inTurn("attach", request, async () => {
+      const endpoint = await this.#attacher.attach(request);
+      this.cutOff.delete(request);
+      return endpoint;
+    });
   }
 
   /**
@@ -76,7 +83,10 @@ export class EndpointService {
    * @throws ENDPOINT_BUSY, ENDPOINT_DEADLINE, and what `overlay` and `ipam` throw; then detach again
    */
   detach(ref: EndpointRef): Promise<void> {
-    return this.#inTurn("detach", ref, () => this.#detacher.detach(ref));
+    return this.#inTurn("detach", ref, () => {
+      this.cutOff.delete(ref);
+      return this.#detacher.detach(ref);
+    });
   }
 
   /**
@@ -89,7 +99,10 @@ export class EndpointService {
     return this.#forEach(refs, ({ request }) =>
       this.#inTurn("detach", request, async () => {
         const now = this.#journal.get(request);
-        if (now && isVoid(now)) await this.#detacher.detach(request);
+        if (!now || !isVoid(now)) return;
+        if (now.phase === "attached" && now.link)
+          this.cutOff.add(now.link.hostIfname, request, now.link.netns);
+        await this.#detacher.detach(request);
       }),
     );
   }

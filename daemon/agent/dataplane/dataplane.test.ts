@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
+import { hostInterfaceName } from "../../../overlay/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
@@ -26,13 +27,24 @@ const fabric: ViewHandle = {
   forget: () => undefined,
 };
 
-test("a node whose node lease expired leaves the fabric, and returns as soon as a server renews it", async () => {
+const nodeLease = { epoch: 1, reclaimAfterMs };
+const welcome = {
+  server: "s",
+  version: "t",
+  datacenter: "dc1",
+  storeId: "s1",
+  revision: 1,
+  takenOver: false,
+  capabilities: [],
+};
+
+async function start(kernel = new MemoryKernel(), journal = new MemoryStore()) {
   const clock = new ManualClock();
   const teardown = new Teardown();
   const dataplane = await Dataplane.open(
     {
-      kernel: new MemoryKernel(),
-      journal: new MemoryStore({ clock }),
+      kernel,
+      journal,
       clock,
       self: {
         name: "n1",
@@ -52,23 +64,44 @@ test("a node whose node lease expired leaves the fabric, and returns as soon as 
     teardown,
   );
   dataplane.start(teardown);
+  return { dataplane, clock, teardown };
+}
+
+test("a node whose node lease expired leaves the fabric, and returns as soon as a server renews it", async () => {
+  const { dataplane, clock, teardown } = await start();
   const desired = vi.spyOn(dataplane.reconciler, "setDesired");
   const peers = () => desired.mock.lastCall?.[0].remotes.map(({ name }) => name);
-  const nodeLease = { epoch: 1, reclaimAfterMs };
-  const welcome = {
-    server: "s",
-    version: "t",
-    datacenter: "dc1",
-    storeId: "s1",
-    revision: 1,
-    takenOver: false,
-    capabilities: [],
-  };
   await dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
   expect(peers()).toEqual(["n2"]);
   await clock.advance(23 * 3600_000 + 5000);
   expect(peers()).toEqual([]);
   await dataplane.renewed({ ...nodeLease, sentAtMs: clock.monotonicMs() });
   expect(peers()).toEqual(["n2"]);
+  await teardown.run();
+});
+
+test.each([
+  ["names its container if the journal is new", false, ["0123456789ab/eth0"]],
+  ["was to be deleted if the journal is older", true, undefined],
+])("a link that the journal does not know %s", async (_, hasJoined, endpoints) => {
+  const kernel = new MemoryKernel();
+  const journal = new MemoryStore();
+  if (hasJoined) {
+    const earlier = await start(kernel, journal);
+    await earlier.dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
+    await earlier.teardown.run();
+  }
+  const ref = { containerId: "0123456789abcdef", ifname: "eth0" };
+  const name = hostInterfaceName(ref.containerId, ref.ifname);
+  const alias = `heddle:${ref.containerId}/eth0`;
+  await kernel.apply([{ op: "link.create", link: { kind: "veth", name, alias, peer: { name: "peer0" } } }]);
+  const { dataplane, teardown } = await start(kernel, journal);
+  await dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
+  await dataplane.settle();
+  const row = () => dataplane.components().find((each) => each.name === "containers");
+  expect(await kernel.link(name)).toBeUndefined();
+  expect(row()?.details?.["endpoints"]).toEqual(endpoints);
+  await dataplane.endpoints.detach(ref);
+  expect(row()).toBeUndefined();
   await teardown.run();
 });

@@ -22,7 +22,13 @@ import {
   systemBootClock,
 } from "../../../ipam/index.ts";
 import type { Kernel } from "../../../kernel/index.ts";
-import { type FabricSelf, type MeshPath, type NodeDesired, Reconciler } from "../../../overlay/index.ts";
+import {
+  endpointOfAlias,
+  type FabricSelf,
+  type MeshPath,
+  type NodeDesired,
+  Reconciler,
+} from "../../../overlay/index.ts";
 import { delegatedPools, type EndpointService, hasLeases } from "../../../plugins/index.ts";
 import { type AgentState, nodeMaintenanceCheck } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -31,6 +37,7 @@ import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { hostStateJournal, leasesPrefix } from "../node/agent-journal.ts";
 import { NodeLeaseHolder } from "../node/node-lease-holder.ts";
+import { cutOffComponents } from "./cut-off-component.ts";
 import { desiredOf, FabricPosition, type FabricView } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
@@ -73,6 +80,8 @@ export class Dataplane {
   readonly networks: Pick<BlockSource, "network">;
   readonly #options: DataplaneOptions;
   readonly #position: FabricPosition;
+  /** The journal has never held a node lease, so it knows no container that may be on this host. */
+  readonly #hasNewJournal: boolean;
   #delegated: { readonly pools: readonly Cidr[]; applied?: Promise<void> } = { pools: [] };
   #isRunning = false;
   #isMember = false;
@@ -141,6 +150,7 @@ export class Dataplane {
     this.ipam = members.ipam;
     this.endpoints = members.endpoints;
     this.nodeLease = members.nodeLease;
+    this.#hasNewJournal = members.ipam.epoch() === undefined;
     this.reconciler = members.reconciler;
     this.nodeAddress = members.nodeAddress;
     this.nodeAddress.onChange(() => this.apply());
@@ -178,7 +188,9 @@ export class Dataplane {
     if (this.#options.fabric.ready) await this.reconciler.reconcileNow();
     await this.nodeLease.clear();
     await this.#forgetLeftovers();
-    await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
+    const deleted = await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
+    if (!this.#hasNewJournal) return;
+    for (const { name, alias } of deleted) if (alias) this.endpoints.cutOff.add(name, endpointOfAlias(alias));
   }
 
   /** Hands the current desired state to the reconciler; for `isApplied` see there. Does nothing before `start`. */
@@ -270,6 +282,7 @@ export class Dataplane {
         endpoints: this.endpoints.links().length,
         nodesWithBlocks: this.view.prefixes.size,
       }),
+      ...cutOffComponents(this.endpoints.cutOff.names()),
     ];
   }
 

@@ -5,7 +5,7 @@
  *
  * It also deletes host links without an endpoint.
  */
-import type { Kernel } from "../../../kernel/index.ts";
+import type { Kernel, Link } from "../../../kernel/index.ts";
 import { hostInterfaceName, isHostEnd } from "../../../overlay/index.ts";
 import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
@@ -38,18 +38,19 @@ function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: Ho
 }
 
 /**
- * Deletes host interfaces that are not in the journal. An endpoint is journaled before its interface is created, so
- * these were to be deleted.
+ * Deletes the host interfaces that are not in the journal, and returns them. An endpoint is journaled before its
+ * interface is created, so these were to be deleted, unless the journal was lost.
  */
 export async function deleteUnusedLinks(
   kernel: Kernel,
   endpoints: readonly Endpoint[],
   log: Pick<Log, "warn">,
-): Promise<void> {
+): Promise<readonly Link[]> {
   const named = new Set(
     endpoints.map(({ request }) => hostInterfaceName(request.containerId, request.ifname)),
   );
   const unused = (await kernel.links()).filter((link) => isHostEnd(link) && !named.has(link.name));
   const errors = await kernel.apply(unused.map(({ index }) => ({ op: "link.delete", link: index })));
   for (const error of errors) if (error) log.warn({ error }, "delete an unused link");
+  return unused.filter((_, index) => !errors[index]);
 }

@@ -16,7 +16,7 @@ const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
 
 /** Summaries and errors read `<cause>; <what to do>`, and the second part begins with a verb. */
 const advice =
-  /; (?=(?:add|allow|check|choose|close|correct|delete|free|give|grant|install|let|make|raise|register|remove|replace|restore|run|see|set|start|stop|upgrade|use) )/;
+  /; (?=(?:add|allow|check|choose|close|correct|delete|free|give|grant|install|let|make|raise|recreate|register|remove|replace|restore|run|see|set|start|stop|upgrade|use) )/;
 
 /** @param where completes "… on", for example `node h1` */
 export function rowProblem(row: FailingRow, where: string, node?: string): FabricProblem {

@@ -17,6 +17,8 @@ import { wait } from "./wait.ts";
 const conf = JSON.stringify({ cniVersion: "1.1.0", name: network, type: "heddle", network });
 /** Pause between attempts of an ADD or DEL, during the faults and after recovery. */
 const retryMs = 250;
+/** Time for which a DEL is still repeated after the end. */
+const lastDelMs = 30_000;
 
 /** One container from ADD to DEL. Its namespace may be reused. */
 interface Life {
@@ -49,6 +51,7 @@ export class Containers {
   readonly #open = new Set<Life>();
   #lives = 0;
   #ending = false;
+  #giveUpMs = Number.POSITIVE_INFINITY;
 
   constructor(rig: Rig) {
     this.#rig = rig;
@@ -74,6 +77,7 @@ export class Containers {
 
   end(): void {
     this.#ending = true;
+    this.#giveUpMs = performance.now() + lastDelMs;
   }
 
   /** Deletes every remaining container and waits for the responses. */
@@ -91,7 +95,8 @@ export class Containers {
       await wait(random(1500));
       // Keep some containers alive at the end, to compare them with the leases.
       if (this.#ending) return;
-      while (!(await this.#del(life))) if (this.#ending) return;
+      // A ghost is a problem in the status until its DEL, so a begun DEL is finished.
+      while (!(await this.#del(life))) if (performance.now() > this.#giveUpMs) return;
       await wait(random(500));
     }
   }

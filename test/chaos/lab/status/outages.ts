@@ -2,12 +2,13 @@
  * Faults that last until the status has been judged: every planned kind on every kind of target, and those that need no
  * load. The faults of one round are independent, so each loses a probe that no other one affects.
  */
+import type { FabricStatus } from "../../../../api/index.ts";
 import { BgpRouter } from "../../../lab/bgp-router.ts";
 import { CniCallError } from "../../../lab/cni-runtime.ts";
 import { waitFor } from "../../../lab/command.ts";
 import type { Host } from "../../../lab/host.ts";
 import { dropping } from "../../status/drop.ts";
-import type { Cause, Expectation, Probe } from "../../status/judge.ts";
+import { type Cause, type Expectation, isNamed, type Probe } from "../../status/judge.ts";
 import { resolves } from "../../status/probes.ts";
 import type { Outage, StatusWatch } from "../../status/watch.ts";
 import type { Targets } from "../faults/inflict.ts";
@@ -100,12 +101,17 @@ class Outages {
     return { ...effect, ...expectationOf(this.#rig, kind, target) };
   }
 
-  /** The containers of a lost disk stay cut off, so the healing replaces them. */
+  /** The agent cuts off the containers that it does not know. They are recreated when the status has named them. */
   #wipe(host: Host): Outage {
     const wipe = this.#planned("wipe", host.name);
     const end = async () => {
       await wipe.end();
-      await waitFor(`a container on ${host.name}`, () => this.#residents.attach(host).then(() => true));
+      const api = this.#rig.api(this.#rig.firstHost);
+      await waitFor(`the status to name the containers of ${host.name}`, async () => {
+        const { problems } = await api.json<FabricStatus>("GET", "/v1/heddle/status/fabric");
+        return problems.some((problem) => isNamed(["component", "containers", host.name], problem));
+      });
+      await this.#residents.recreate(host);
     };
     return { ...wipe, end };
   }

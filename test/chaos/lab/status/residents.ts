@@ -1,13 +1,13 @@
 /** Containers that stay on their hosts, and the probes between them. */
-import { CniRuntime } from "../../../lab/cni-runtime.ts";
+import { type Attachment, CniRuntime } from "../../../lab/cni-runtime.ts";
+import { waitFor } from "../../../lab/command.ts";
 import type { Container } from "../../../lab/container.ts";
 import type { Host } from "../../../lab/host.ts";
 import { pairsOf, pings, resolves } from "../../status/probes.ts";
 import type { LiveProbe } from "../../status/watch.ts";
 import { steadyName } from "./rig-watch.ts";
 
-interface Resident {
-  readonly netns: string;
+interface Resident extends Attachment {
   readonly ips: readonly string[];
   readonly mtu: number;
 }
@@ -28,7 +28,20 @@ export class Residents {
     const { ips = [] } = await this.#runtime(host).add(container.attachment);
     const [{ mtu }] = JSON.parse(container.run(["ip", "-j", "link", "show", "eth0"])) as [{ mtu: number }];
     const addresses = ips.map(({ address }) => address.replace(/\/.*/, "")).toSorted();
-    this.#living.set(host, { netns: container.netns, ips: addresses, mtu });
+    this.#living.set(host, { ...container.attachment, ips: addresses, mtu });
+  }
+
+  /** Attaches a new container, and deletes the previous one when the new one works. */
+  async recreate(host: Host): Promise<void> {
+    const previous = this.#on(host);
+    await waitFor(`a container on ${host.name}`, () => this.attach(host).then(() => true));
+    for (const { kind, ends, works } of this.probes)
+      if (ends.includes(host.name)) await waitFor(`${kind} (${ends.join(", ")})`, works);
+    await waitFor(`a DEL on ${host.name}`, () =>
+      this.#runtime(host)
+        .del(previous)
+        .then(() => true),
+    );
   }
 
   /** Small packets in each family and large ones between all pairs, and a name in each container. */

@@ -208,7 +208,9 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
     );
     await pathBecomes(a2, c2, { relay: allowed.name });
     await flows();
-    expect(fabric.component(refused, "relay")?.summary).toContain("heddle node relays --only");
+    await expect
+      .poll(() => fabric.component(refused, "relay")?.summary)
+      .toContain("heddle node relays --only");
     expect(a1.run(a1.heddle("node", "relays", "--any"))).toContain("relays:  b1 c1");
   });
 

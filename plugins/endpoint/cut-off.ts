@@ -5,6 +5,7 @@
  * Kept in memory, until the runtime attaches or detaches the interface, or its namespace is gone.
  */
 import { existsSync } from "node:fs";
+import { Listeners } from "../../base/listeners/index.ts";
 import { hostInterfaceName } from "../../overlay/index.ts";
 import { type EndpointRef, showEndpoint } from "./endpoint.ts";
 import type { EndpointServiceOptions } from "./options.ts";
@@ -13,19 +14,27 @@ export class CutOffEndpoints {
   /** By host interface. */
   readonly #lost = new Map<string, { readonly name: string; readonly netns: string | undefined }>();
   readonly #netnsExists: (path: string) => boolean;
-  readonly #onCutOff: EndpointServiceOptions["onCutOff"];
+  readonly #listeners = new Listeners<[EndpointRef]>();
 
-  constructor({ netnsExists = existsSync, onCutOff }: EndpointServiceOptions) {
+  constructor({ netnsExists = existsSync }: EndpointServiceOptions) {
     this.#netnsExists = netnsExists;
-    this.#onCutOff = onCutOff;
   }
 
   /** @param netns unknown after a lost journal */
-  add(hostIfname: string, ref: EndpointRef, netns?: string): void {
+  add(hostIfname: string, { containerId, ifname }: EndpointRef, netns?: string): void {
     if (!this.#mayRun(netns)) return;
-    const name = showEndpoint(ref);
-    this.#lost.set(hostIfname, { name, netns });
-    this.#onCutOff?.(name);
+    const ref = { containerId, ifname };
+    this.#lost.set(hostIfname, { name: showEndpoint(ref), netns });
+    this.#listeners.notify(ref);
+  }
+
+  /** Returns a function that unsubscribes. */
+  onAdded(listener: (ref: EndpointRef) => void): () => void {
+    return this.#listeners.add(listener);
+  }
+
+  has({ containerId, ifname }: EndpointRef): boolean {
+    return this.#lost.size > 0 && this.#lost.has(hostInterfaceName(containerId, ifname));
   }
 
   delete({ containerId, ifname }: EndpointRef): void {

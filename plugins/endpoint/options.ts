@@ -35,8 +35,6 @@ export interface EndpointServiceOptions {
   readonly segment?: (network: string) => Promise<Segment | undefined>;
   /** Resolves when the ports of `published()` are active. */
   readonly onPublished?: () => Promise<void>;
-  /** Called with the name of each endpoint that becomes cut off (cut-off.ts). */
-  readonly onCutOff?: (name: string) => void;
   /** Host ports published by other plugins. */
   readonly publishedElsewhere?: () => readonly PublishedPort[];
   /** Returns true for a UDP port on which the node receives tunnels or probes. */

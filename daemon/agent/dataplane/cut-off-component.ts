@@ -2,9 +2,13 @@
 import type { ComponentStatus } from "../../../api/index.ts";
 import { count, someOf } from "../../../base/text/index.ts";
 
+const cause = "as the node lost its data directory or its node lease";
+
+export const cutOffWarning = `removed the interface of a running container, ${cause}; recreate the container`;
+
 export function cutOffComponents(endpoints: readonly string[]): ComponentStatus[] {
   if (endpoints.length === 0) return [];
-  const removed = `removed ${count(endpoints.length, "interface")} of running containers (${someOf(endpoints)})`;
-  const summary = `${removed}, as the node lost its data directory or its node lease; recreate those containers`;
+  const removed = `removed ${count(endpoints.length, "interface")} (${someOf(endpoints)})`;
+  const summary = `${removed}, ${cause}; recreate each container that \`heddle status --json\` lists`;
   return [{ name: "containers", state: "degraded", summary, details: { endpoints } }];
 }

@@ -37,7 +37,7 @@ import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { hostStateJournal, leasesPrefix } from "../node/agent-journal.ts";
 import { NodeLeaseHolder } from "../node/node-lease-holder.ts";
-import { cutOffComponents } from "./cut-off-component.ts";
+import { cutOffComponents, cutOffWarning } from "./cut-off-component.ts";
 import { desiredOf, FabricPosition, type FabricView } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
@@ -130,6 +130,7 @@ export class Dataplane {
     };
     const endpoints = await openEndpoints({ ...options, position, ipam, reconciler, onPublished });
     teardown.add("endpoints", () => endpoints.idle());
+    endpoints.cutOff.onAdded((ref) => log.warn(ref, cutOffWarning));
     const nodeLease = await NodeLeaseHolder.open({ journal, clock, ipam, endpoints, relinquish, log });
     const dataplane = new Dataplane(options, position, {
       ipam,

@@ -16,7 +16,6 @@ import {
 import { EndpointService } from "../../../plugins/index.ts";
 import type { Store } from "../../../store/index.ts";
 import type { ProcessLimits } from "../../process/limits.ts";
-import type { Log } from "../../process/log.ts";
 import { desiredOf, type FabricPosition } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 
@@ -32,7 +31,6 @@ interface NodeEndpointsOptions {
   readonly reconciler: Reconciler;
   readonly hooks: readonly DataplaneHooks[];
   readonly onPublished: () => Promise<void>;
-  readonly log: Pick<Log, "warn">;
 }
 
 type Addresses = Pick<NodeIpam, "allocate" | "release" | "leasesOf" | "leaseAt" | "assertCanAllocate">;
@@ -77,11 +75,6 @@ export async function openEndpoints(options: NodeEndpointsOptions): Promise<Endp
     },
     pools: (network) => source.network(network)?.pools.map(({ cidr }) => cidr),
     onPublished,
-    onCutOff: (endpoint) =>
-      options.log.warn(
-        { endpoint },
-        "a running container loses its interface, as the node no longer leases the address",
-      ),
     publishedElsewhere: () => hooks.flatMap((part) => part.published?.() ?? []),
     isTunnelPort: (port) => reconciler.ownsUdpPort(port),
   });

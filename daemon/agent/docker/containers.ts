@@ -9,7 +9,7 @@ import type { Ip } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { count } from "../../../base/text/index.ts";
 import type { NodeIpam } from "../../../ipam/index.ts";
-import { type EngineClient, Registrar } from "../../../plugins/index.ts";
+import { type EndpointService, type EngineClient, endpointRef, Registrar } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import type { ContainerNames } from "../containers/container-names.ts";
@@ -21,6 +21,7 @@ export interface ContainersOptions {
   readonly nodeAddress: () => Ip;
   readonly registry: AgentBackend;
   readonly ipam: NodeIpam;
+  readonly cutOff: EndpointService["cutOff"];
   readonly clock: Clock;
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
@@ -30,7 +31,7 @@ export interface ContainersOptions {
 
 /** Returns the function that reports its state in `status`. */
 export async function followContainers(
-  { engine, node, nodeAddress, registry, ipam, clock, labels, names, log }: ContainersOptions,
+  { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, log }: ContainersOptions,
   teardown: Teardown,
 ): Promise<() => ComponentStatus> {
   const registrar = new Registrar({
@@ -42,6 +43,7 @@ export async function followContainers(
       setCheck: (id, status, output) => registry.setCheck(id, status, output),
     },
     networkOf: (ip) => ipam.leaseAt(ip)?.network,
+    isCutOff: (id) => cutOff.has(endpointRef(id)),
     node,
     get nodeAddress() {
       return nodeAddress();
@@ -54,6 +56,10 @@ export async function followContainers(
     log: (level, message, details) => log[level](details, `docker: ${message}`),
   });
   teardown.add("containers", () => registrar.stop());
+  teardown.add(
+    "cut-off containers",
+    cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
+  );
   await registrar.start();
   return () => containersComponent(registrar);
 }

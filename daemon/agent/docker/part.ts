@@ -35,6 +35,7 @@ export const containersPart = agentPart({
         nodeAddress: () => underlay.addresses[0],
         registry: registrations.backend,
         ipam: dataplane.ipam,
+        cutOff: dataplane.endpoints.cutOff,
         clock,
         labels,
         names,

@@ -5,4 +5,5 @@ export { type DockerPluginLimits, dockerPluginLimits } from "./docker-plugin.ts"
 export type { FabricPlan } from "./fabric-plan.ts";
 export { installDocker, specPath, uninstallDocker } from "./install.ts";
 export { DockerJournal, type DockerJournalLimits, dockerJournalLimits } from "./journal.ts";
+export { endpointRef } from "./network-driver.ts";
 export { type PluginServerLimits, pluginServerLimits } from "./plugin-server.ts";

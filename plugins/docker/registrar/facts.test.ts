@@ -40,6 +40,7 @@ describe("an inspection", () => {
     expect(readFacts(inspection, inShop, limits)).toEqual({
       id: inspection.Id,
       name: "Web-1",
+      endpointIds: [],
       image: "nginx:1",
       paused: false,
       startedMs: Date.parse("2026-01-02T03:04:05.678Z"),

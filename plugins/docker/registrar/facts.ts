@@ -50,6 +50,10 @@ export interface ContainerFacts {
   readonly published: readonly PublishedPort[];
   readonly onHostNetwork: boolean;
   readonly attachments: readonly Attachment[];
+  /** Of all its networks, also those without a lease of this node. */
+  readonly endpointIds?: readonly string[];
+  /** The agent has removed an interface. Docker does not know that, and still shows its addresses. */
+  readonly isCutOff?: true;
 }
 
 export interface FactLimits {
@@ -159,6 +163,7 @@ export function readFacts(
     ),
     onHostNetwork: HostConfig.NetworkMode === "host",
     attachments,
+    endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };
 }
 

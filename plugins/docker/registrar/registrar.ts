@@ -28,6 +28,8 @@ export interface RegistrarOptions {
   readonly registry: ServiceRegistry;
   /** Returns the fabric's network that leased an address of this node. */
   readonly networkOf: (ip: Ip) => string | undefined;
+  /** Returns true if the agent has removed this endpoint's interface without the engine. */
+  readonly isCutOff: (endpointId: string) => boolean;
   readonly node: string;
   readonly nodeAddress: Ip;
   readonly clock: Clock;
@@ -105,6 +107,13 @@ export class Registrar {
     await this.#loop;
     await this.#inspections.idle();
     await this.#effects.idle();
+  }
+
+  /** Withdraws the container of an endpoint that was just cut off. The engine sends no event for that. */
+  noteCutOff(endpointId: string): void {
+    for (const [id, { facts }] of this.#state.containers)
+      if (facts?.endpointIds?.includes(endpointId))
+        this.#dispatch({ kind: "inspected", id, facts: cutOff(facts) });
   }
 
   status(): RegistrarStatus {
@@ -194,7 +203,9 @@ export class Registrar {
   }
 
   #inspected(id: string, inspection: unknown): void {
-    const facts = readFacts(inspection, this.#options.networkOf, this.#limits);
+    const { networkOf, isCutOff } = this.#options;
+    const read = readFacts(inspection, networkOf, this.#limits);
+    const facts = read?.endpointIds?.some(isCutOff) ? cutOff(read) : read;
     if (facts) this.#options.onFacts?.(facts);
     const mark = facts && markProcess(facts.pid, id);
     if (mark) this.#processes.set(id, mark);
@@ -271,4 +282,9 @@ export class Registrar {
       }
     for (const key of this.#reported) if (!now.has(key)) this.#reported.delete(key);
   }
+}
+
+/** Another container may hold its addresses by now. */
+function cutOff(facts: ContainerFacts): ContainerFacts {
+  return { ...facts, attachments: [], isCutOff: true };
 }

@@ -106,6 +106,7 @@ export function step(state: RegistrarState, event: RegistrarEvent, options: Step
   return draft.finish();
 }
 
+const cutOff = "its interface was removed; recreate the container";
 const never = Number.NEGATIVE_INFINITY;
 const unknown: Tracked = { facts: undefined, stoppingMs: never, endedMs: never, problems: [] };
 
@@ -235,6 +236,7 @@ class Draft {
 
   #desired({ facts, stoppingMs }: Tracked): ReturnType<typeof planContainer> {
     if (!facts) return { registrations: [], problems: [] };
+    if (facts.isCutOff) return { registrations: [], problems: [cutOff] };
     const plan = planContainer(facts, this.#options);
     if (!facts.paused && stoppingMs < facts.startedMs) return plan;
     return { ...plan, registrations: plan.registrations.filter(({ kind }) => kind === "name") };

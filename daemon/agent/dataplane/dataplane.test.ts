@@ -1,6 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
+import { parseCidr, parseIp, parseMac, parseVni } from "../../../base/addr/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
+import { applyAll } from "../../../kernel/index.ts";
 import { hostInterfaceName } from "../../../overlay/index.ts";
 import { MemoryStore } from "../../../store/index.ts";
 import { MemoryKernel } from "../../../test/fakes/kernel/memory-kernel.ts";
@@ -81,9 +82,10 @@ test("a node whose node lease expired leaves the fabric, and returns as soon as 
 });
 
 test.each([
-  ["names its container if the journal is new", false, ["0123456789ab/eth0"]],
-  ["was to be deleted if the journal is older", true, undefined],
-])("a link that the journal does not know %s", async (_, hasJoined, endpoints) => {
+  ["names its container if the journal is new", { hasJoined: false, isRouted: true }, ["0123456789ab/eth0"]],
+  ["was detached if it has no route", { hasJoined: false, isRouted: false }, undefined],
+  ["was to be deleted if the journal is older", { hasJoined: true, isRouted: true }, undefined],
+])("a link that the journal does not know %s", async (_, { hasJoined, isRouted }, endpoints) => {
   const kernel = new MemoryKernel();
   const journal = new MemoryStore();
   if (hasJoined) {
@@ -94,7 +96,18 @@ test.each([
   const ref = { containerId: "0123456789abcdef", ifname: "eth0" };
   const name = hostInterfaceName(ref.containerId, ref.ifname);
   const alias = `heddle:${ref.containerId}/eth0`;
-  await kernel.apply([{ op: "link.create", link: { kind: "veth", name, alias, peer: { name: "peer0" } } }]);
+  const route = {
+    type: "unicast",
+    table: 254,
+    to: parseCidr("10.9.1.1/32"),
+    link: name,
+    protocol: 72,
+  } as const;
+  await applyAll(kernel, [
+    { op: "link.create", link: { kind: "veth", name, alias, peer: { name: "peer0" } } },
+    { op: "link.change", link: name, change: { up: true } },
+    ...(isRouted ? [{ op: "route.put", route } as const] : []),
+  ]);
   const { dataplane, teardown } = await start(kernel, journal);
   await dataplane.joined({ ...welcome, ...nodeLease, sentAtMs: 0 });
   await dataplane.settle();

@@ -21,7 +21,7 @@ import {
   storeLeaseJournal,
   systemBootClock,
 } from "../../../ipam/index.ts";
-import type { Kernel } from "../../../kernel/index.ts";
+import type { Kernel, Link } from "../../../kernel/index.ts";
 import {
   endpointOfAlias,
   type FabricSelf,
@@ -41,7 +41,7 @@ import { cutOffComponents, cutOffWarning } from "./cut-off-component.ts";
 import { desiredOf, FabricPosition, type FabricView } from "./fabric-view.ts";
 import type { DataplaneHooks } from "./hooks.ts";
 import { ipamComponent } from "./ipam-component.ts";
-import { deleteUnusedLinks, leftovers } from "./leftovers.ts";
+import { attachedLinks, deleteUnusedLinks, leftovers } from "./leftovers.ts";
 import { NodeAddress } from "./node-address.ts";
 import { openEndpoints } from "./node-endpoints.ts";
 import { nodeInventory } from "./node-inventory.ts";
@@ -80,8 +80,8 @@ export class Dataplane {
   readonly networks: Pick<BlockSource, "network">;
   readonly #options: DataplaneOptions;
   readonly #position: FabricPosition;
-  /** The journal has never held a node lease, so it knows no container that may be on this host. */
-  readonly #hasNewJournal: boolean;
+  /** The attached links that were found with a new journal, before a pass could change them. */
+  #unknownLinks: readonly Link[] = [];
   #delegated: { readonly pools: readonly Cidr[]; applied?: Promise<void> } = { pools: [] };
   #isRunning = false;
   #isMember = false;
@@ -139,6 +139,7 @@ export class Dataplane {
       reconciler,
       nodeAddress,
     });
+    if (ipam.epoch() === undefined) dataplane.#unknownLinks = await attachedLinks(kernel);
     changes.add(() => dataplane.apply());
     return dataplane;
   }
@@ -151,7 +152,6 @@ export class Dataplane {
     this.ipam = members.ipam;
     this.endpoints = members.endpoints;
     this.nodeLease = members.nodeLease;
-    this.#hasNewJournal = members.ipam.epoch() === undefined;
     this.reconciler = members.reconciler;
     this.nodeAddress = members.nodeAddress;
     this.nodeAddress.onChange(() => this.apply());
@@ -189,9 +189,8 @@ export class Dataplane {
     if (this.#options.fabric.ready) await this.reconciler.reconcileNow();
     await this.nodeLease.clear();
     await this.#forgetLeftovers();
-    const deleted = await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
-    if (!this.#hasNewJournal) return;
-    for (const { name, alias } of deleted) if (alias) this.endpoints.cutOff.add(name, endpointOfAlias(alias));
+    await deleteUnusedLinks(this.#options.kernel, this.endpoints.list(), this.#options.log);
+    for (const { name, alias } of this.#unknownLinks) this.endpoints.cutOff.add(name, endpointOfAlias(alias));
   }
 
   /** Hands the current desired state to the reconciler; for `isApplied` see there. Does nothing before `start`. */

@@ -6,7 +6,7 @@
  * It also deletes host links without an endpoint.
  */
 import type { Kernel, Link } from "../../../kernel/index.ts";
-import { hostInterfaceName, isHostEnd } from "../../../overlay/index.ts";
+import { hostInterfaceName, isHostEnd, routeProtocol } from "../../../overlay/index.ts";
 import type { Endpoint, EndpointRef } from "../../../plugins/index.ts";
 import type { Log } from "../../process/log.ts";
 
@@ -38,19 +38,31 @@ function isLeftover(endpoint: Endpoint, { isLeased, linkNames, netnsExists }: Ho
 }
 
 /**
- * Deletes the host interfaces that are not in the journal, and returns them. An endpoint is journaled before its
- * interface is created, so these were to be deleted, unless the journal was lost.
+ * Deletes host interfaces that are not in the journal. An endpoint is journaled before its interface is created, so
+ * these were to be deleted, unless the journal was lost.
  */
 export async function deleteUnusedLinks(
   kernel: Kernel,
   endpoints: readonly Endpoint[],
   log: Pick<Log, "warn">,
-): Promise<readonly Link[]> {
+): Promise<void> {
   const named = new Set(
     endpoints.map(({ request }) => hostInterfaceName(request.containerId, request.ifname)),
   );
   const unused = (await kernel.links()).filter((link) => isHostEnd(link) && !named.has(link.name));
   const errors = await kernel.apply(unused.map(({ index }) => ({ op: "link.delete", link: index })));
   for (const error of errors) if (error) log.warn({ error }, "delete an unused link");
-  return unused.filter((_, index) => !errors[index]);
+}
+
+/**
+ * Returns the host interfaces of containers that the kernel shows as attached. A detached one waits a moment for its
+ * deletion, but has lost its routes, or is down if it is a port of a bridge.
+ */
+export async function attachedLinks(kernel: Kernel): Promise<readonly Link[]> {
+  const links = (await kernel.links()).filter((link) => isHostEnd(link) && link.up);
+  if (links.length === 0) return [];
+  const routed = new Set(
+    (await kernel.routes({ protocol: routeProtocol })).map(({ linkIndex }) => linkIndex),
+  );
+  return links.filter(({ index, masterIndex }) => masterIndex !== undefined || routed.has(index));
 }

@@ -50,7 +50,7 @@ export interface ContainerFacts {
   readonly published: readonly PublishedPort[];
   readonly onHostNetwork: boolean;
   readonly attachments: readonly Attachment[];
-  /** Of all its networks, also those without a lease of this node. */
+  /** The endpoint ids in all its networks, including networks in which this node leases no address to it. */
   readonly endpointIds?: readonly string[];
   /** The agent has removed an interface. Docker does not know that, and still shows its addresses. */
   readonly isCutOff?: true;

@@ -7,7 +7,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
-import { containerDebian, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
+import { containerDebian, type DebianRoot, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { describeMissing, filesWithoutPrograms, installPrograms } from "./lab/programs.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
 import { buildHostRoot } from "./lab/root/build.ts";
@@ -18,18 +18,18 @@ import { runInSandbox } from "./world.ts";
 
 async function main(): Promise<number> {
   installFor("test");
-  buildHostRoot();
   const [first, ...rest] = process.argv.slice(2);
   return first === "--long" ? runLong(rest) : runShort(process.argv.slice(2));
 }
 
 async function runLong(filters: readonly string[]): Promise<number> {
-  installPrograms();
+  await prepare(
+    [minimalDebian, manualDebian, containerDebian],
+    [buildHostRoot, installPrograms, buildEarlierReleases],
+  );
   const leftOut = filesWithoutPrograms(testFiles().programs);
   if (leftOut.size > 0 && process.env["HEDDLE_TEST_PROGRAMS_REQUIRED"] === "1")
     throw new Error(describeMissing(leftOut));
-  buildEarlierReleases();
-  await Promise.all([minimalDebian, manualDebian, containerDebian].map(prepareDebianRoot));
   const status = runVitest(["--config", "test/long.config.ts", ...filters]);
   if (leftOut.size > 0) process.stderr.write(`${describeMissing(leftOut)}\n`);
   return status;
@@ -37,13 +37,23 @@ async function runLong(filters: readonly string[]): Promise<number> {
 
 async function runShort(filters: readonly string[]): Promise<number> {
   if (filters.length > 0) {
-    if (filters.some((filter) => filter.includes("packages"))) await prepareDebianRoot(minimalDebian);
+    await prepare(filters.some((filter) => filter.includes("packages")) ? [minimalDebian] : [], [
+      buildHostRoot,
+    ]);
     return runVitest(filters);
   }
-  // On a new machine, the Debian system is built while the checks run.
+  // On a new machine, the Debian system and the hosts' root folder are built while the checks run.
   const check = spawn(process.execPath, ["test/check.ts"], { stdio: "inherit" });
-  await Promise.all([once(check, "exit"), prepareDebianRoot(minimalDebian)]);
+  await Promise.all([once(check, "exit"), prepare([minimalDebian], [buildHostRoot])]);
   return check.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
+}
+
+/** The steps block this process, and meanwhile other processes build the Debian systems. */
+async function prepare(roots: readonly DebianRoot[], steps: readonly (() => unknown)[]): Promise<void> {
+  const takeSteps = async () => {
+    for (const step of steps) step();
+  };
+  await Promise.all([...roots.map(prepareDebianRoot), takeSteps()]);
 }
 
 function runVitest(args: readonly string[]): number {

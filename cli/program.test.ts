@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import { describeCommand } from "../packaging/described-command.ts";
+import { createProgram, createProgramFor } from "./program.ts";
 
 const main = join(import.meta.dirname, "main.ts");
 
@@ -18,3 +20,23 @@ test("heddle --help exits silently when the reader of its output has closed the 
   const [stderr, [status]] = await Promise.all([text(program.stderr), once(program, "exit")]);
   expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
 });
+
+test.each(createProgram().commands.map((command) => [command.name(), command] as const))(
+  "createProgramFor() defines all of `heddle %s`, and few other commands",
+  (name, command) => {
+    const { commands } = createProgramFor(name);
+    const own = commands.find((each) => each.name() === name) ?? expect.unreachable();
+    expect(describeCommand(own)).toEqual(describeCommand(command));
+    expect(
+      commands.length,
+      "name the definition after the command, or add it to sharedDefinitions",
+    ).toBeLessThan(8);
+  },
+);
+
+test.each(["", "--help", "help", "stauts", "KV", "processes"])(
+  "createProgramFor() defines all commands for %j",
+  (first) => {
+    expect(createProgramFor(first).commands).toHaveLength(createProgram().commands.length);
+  },
+);

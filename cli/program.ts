@@ -79,6 +79,16 @@ const definitions: readonly ((program: Command) => void)[] = [
   defineVersion,
 ];
 
+/** Commands whose definition is not named after them. */
+const sharedDefinitions: readonly (readonly [readonly string[], typeof definitions])[] = [
+  [
+    [...roles, "reload", "down"],
+    [defineProcesses, defineServerForget],
+  ],
+  [["plan", "apply", "set"], [defineDeclaration]],
+  [["explain"], [defineDns]],
+];
+
 /** Words that the help texts use without explaining them. */
 export const terms: Readonly<Record<string, string>> = {
   fabric: "all servers and nodes that work together, with their networks",
@@ -118,6 +128,18 @@ export function createProgram(commands = definitions): Command {
   return program;
 }
 
+/**
+ * Returns a program with only the command `first`, for example that of `defineKv` for `kv`; for any other word, all commands.
+ * Defining all of them takes longer than most commands run, and a process would keep them in memory.
+ */
+export function createProgramFor(first: string): Command {
+  const shared = sharedDefinitions.find(([commands]) => commands.includes(first))?.[1];
+  const program = createProgram(
+    shared ?? definitions.filter(({ name }) => name.toLowerCase() === `define${first}`),
+  );
+  return program.commands.some((command) => command.name() === first) ? program : createProgram();
+}
+
 /** Runs the command line of this process and sets its exit status. */
 export async function runProgram(): Promise<void> {
   cleanVariables();
@@ -127,10 +149,7 @@ export async function runProgram(): Promise<void> {
   });
   try {
     const [first = "", second] = process.argv.slice(2);
-    // A process keeps its program in memory, so it defines only its own commands.
-    const program = createProgram(
-      roles.includes(first) ? [defineProcesses, defineServerForget] : definitions,
-    );
+    const program = createProgramFor(first);
     // For other commands, `--version` may also follow the command.
     // `server` has options of the same names as its subcommand.
     program.enablePositionalOptions(

@@ -17,7 +17,7 @@ import {
 import { dirname, join } from "node:path";
 import { declarationJsonSchema, declarationTypes } from "../api/declaration/index.ts";
 import { bundle } from "../cli/bundle/build.ts";
-import { inputsFile } from "../cli/bundle/inputs.ts";
+import { commandInputsFolder, inputsFile } from "../cli/bundle/inputs.ts";
 import { pageSourcesFile } from "../cli/bundle/page.ts";
 import { createProgram } from "../cli/program.ts";
 import manifest from "../package.json" with { type: "json" };
@@ -38,6 +38,7 @@ export async function stage(root: string, nodeVersion = pinnedNode): Promise<str
   const making = `${release}.${process.pid}`;
   rmSync(making, { recursive: true, force: true });
   cpSync(current, making, { recursive: true, dereference: true });
+  rmSync(join(making, commandInputsFolder), { recursive: true });
   for (const [path, text] of Object.entries(texts)) {
     const file = join(making, path);
     mkdirSync(dirname(file), { recursive: true });

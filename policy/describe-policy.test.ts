@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { printableLines } from "../base/files/index.ts";
 import { policyWords, policyYaml } from "./describe-policy.ts";
-import { type KubernetesPolicy, policyOf } from "./kubernetes-form.ts";
+import type { KubernetesPolicy } from "./kubernetes-form.ts";
+import { policyOf } from "./policy-of.ts";
 import { readPolicies } from "./read-policies.ts";
 
 const policy = (spec: KubernetesPolicy["spec"]): KubernetesPolicy => ({

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { writtenPolicy } from "../test/fakes/random-policies.ts";
 import { decideQuery } from "./allows.ts";
 import { domainPatternsOf, matchesDomainName } from "./domain-names.ts";
-import { policyOf } from "./kubernetes-form.ts";
+import { policyOf } from "./policy-of.ts";
 import { readPolicies } from "./read-policies.ts";
 
 const head = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: web}\nspec:\n";

@@ -13,16 +13,7 @@ export {
   usesDomainNames,
 } from "./domain-names.ts";
 export { GroupIndex } from "./group-index.ts";
-export {
-  defaultPolicyNetwork,
-  inAuditMode,
-  type KubernetesPolicy,
-  plainPolicy,
-  policyBytesMax,
-  policyOf,
-  policyShape,
-  withoutNulls,
-} from "./kubernetes-form.ts";
+export { type KubernetesPolicy, policyBytesMax, policyShape } from "./kubernetes-form.ts";
 export {
   type LabelRequirement,
   type LabelSelector,
@@ -69,6 +60,7 @@ export {
   parseScope,
   scopeOf,
 } from "./pod.ts";
+export { defaultPolicyNetwork, inAuditMode, plainPolicy, policyOf } from "./policy-of.ts";
 export { assertNetworksExist, assertNotOfCluster, namesakeScope } from "./policy-scope.ts";
 export { auditWarnings, policyWarnings } from "./policy-warnings.ts";
 export { SelectorIndex } from "./selector-index.ts";
@@ -82,6 +74,7 @@ export {
   readStoredPolicy,
   storedPolicy,
 } from "./stored-policy.ts";
+export { withoutNulls } from "./written-values.ts";
 
 /** Loads the YAML parser, which agents and servers do not need. */
 export const loadPolicyReader = () => import("./read-policies.ts");

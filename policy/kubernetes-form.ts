@@ -1,42 +1,22 @@
 /**
- * Kubernetes' form of a network policy (networking.k8s.io/v1): the schema that the API and files share, and its
- * conversion to the model with the defaults that Kubernetes documents. A field without a value counts as absent, as
- * there. Unknown fields are refused, because a misspelt one would open or close too much.
+ * Kubernetes' form of a network policy (networking.k8s.io/v1): the schema that the API and files share. A field
+ * without a value counts as absent, as there. Unknown fields are refused, because a misspelt one would open or close too much.
  *
  * Source: https://kubernetes.io/docs/reference/kubernetes-api/policy-resources/network-policy-v1/
  */
 import * as z from "zod";
-import {
-  type Cidr,
-  cidrContainsCidr,
-  cidrFromIp,
-  cidrPrefix,
-  parseIpWithPrefix,
-} from "../base/addr/index.ts";
-import { isFabricError } from "../base/errors/index.ts";
+import { cidrContainsCidr, cidrPrefix } from "../base/addr/index.ts";
 import { checkBounded } from "../base/files/index.ts";
 import {
-  annotationsShape,
   dnsAnnotation,
-  effectiveAnnotations,
   egressAnnotation,
+  isOwnAnnotation,
+  knownAnnotations,
   misplacedAnnotation,
   modeAnnotation,
 } from "./annotations.ts";
-import { domainPattern, domainPatternMistake } from "./domain-names.ts";
-import { type LabelSelector, labelSelector, requiresLabel } from "./label-selector.ts";
-import {
-  allPorts,
-  type NamedPort,
-  type NetworkPolicy,
-  networkNameLabel,
-  nodesLabel,
-  type PolicyPeer,
-  type PolicyProtocol,
-  type PolicyRule,
-  type PortRange,
-} from "./network-policy.ts";
-import { type ClusterNamespace, clusterLabel, networkLabel, parseScope } from "./pod.ts";
+import { domainPatternMistake } from "./domain-names.ts";
+import { blockOf, withoutNulls } from "./written-values.ts";
 
 const text = z.string({
   error: ({ input }) =>
@@ -149,10 +129,11 @@ const source = peer.refine(({ domainNames }) => !domainNames, {
   path: ["domainNames"],
 });
 const ingressRule = z.strictObject({ from: z.array(source).optional(), ports: z.array(port).optional() });
-const egressRules = z.array(
+export const egressRules = z.array(
   z.strictObject({ to: z.array(peer).optional(), ports: z.array(port).optional() }),
 );
 
+const egressExample = '[{"to":[{"domainNames":["example.org"]}]}]';
 const annotations = annotationsShape((rules) => {
   const { issues: [issue] = [] } = checkBounded(egressRules, withoutNulls(rules));
   return issue && `rule ${Number(issue.path[0]) + 1}: ${issue.message.slice(0, 200)}`;
@@ -210,151 +191,40 @@ export const policyShape = z.strictObject({
 });
 
 export type KubernetesPolicy = z.output<typeof policyShape>;
+export type WrittenEgress = z.output<typeof egressRules>;
+export type WrittenPeer = z.output<typeof peer>;
+export type WrittenPort = z.output<typeof port>;
+export type WrittenSelector = z.output<typeof selector>;
 
-/** The network of a policy without a namespace. */
-export const defaultPolicyNetwork = "default";
-
-/**
- * Omits members without a value, which Kubernetes reads as absent. Empty items of lists and labels without a value stay,
- * and are refused: without its label a selector would match more. So do annotations.
- */
-export function withoutNulls(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutNulls);
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).flatMap(([name, member]) =>
-      member === null
-        ? []
-        : [[name, name === "matchLabels" || name === "annotations" ? member : withoutNulls(member)]],
-    ),
-  );
+/** `egressMistake` checks the value of the JSON. */
+function annotationsShape(egressMistake: (rules: unknown) => string | undefined) {
+  const egress = z
+    .string(`expected JSON in quotes, as in '${egressExample}'`)
+    .superRefine((json, context) => {
+      const rules = parseJson(json);
+      const message = Array.isArray(rules) ? egressMistake(rules) : `expected JSON, as in ${egressExample}`;
+      if (message !== undefined) context.addIssue({ code: "custom", message });
+    });
+  return z
+    .looseObject({
+      [modeAnnotation]: z.enum(["audit", "enforce"], 'expected "audit" or "enforce"').optional(),
+      [dnsAnnotation]: z.literal("allowed-names", 'expected "allowed-names"').optional(),
+      [egressAnnotation]: egress.optional(),
+    })
+    .superRefine((written, context) => {
+      const key = Object.keys(written).find(
+        (each) => isOwnAnnotation(each) && !knownAnnotations.includes(each),
+      );
+      if (key === undefined) return;
+      const message = `no such annotation; use ${knownAnnotations.join(", ")}`;
+      context.addIssue({ code: "custom", message, path: [key.slice(0, 100)] });
+    });
 }
 
-/** Returns the stored form: name, network, Heddle's annotations and specification, without the other metadata. */
-export function plainPolicy(
-  { apiVersion, kind, metadata, spec }: KubernetesPolicy,
-  network = defaultPolicyNetwork,
-): KubernetesPolicy {
-  const effective = effectiveAnnotations(metadata.annotations);
-  return {
-    apiVersion,
-    kind,
-    metadata: {
-      name: metadata.name,
-      namespace: metadata.namespace || network,
-      ...(effective && { annotations: effective }),
-    },
-    spec,
-  };
-}
-
-export function inAuditMode(policy: KubernetesPolicy): KubernetesPolicy {
-  const { metadata } = policy;
-  return {
-    ...policy,
-    metadata: { ...metadata, annotations: { ...metadata.annotations, [modeAnnotation]: "audit" } },
-  };
-}
-
-/** Returns the rules of the specification, then those of the annotation. */
-export function egressRulesOf({
-  metadata,
-  spec: { egress = [] },
-}: KubernetesPolicy): z.output<typeof egressRules> {
-  const json = metadata.annotations?.[egressAnnotation];
-  return json === undefined ? egress : [...egress, ...egressRules.parse(withoutNulls(JSON.parse(json)))];
-}
-
-export function policyOf(policy: KubernetesPolicy): NetworkPolicy {
-  const { metadata, spec } = policy;
-  const { podSelector, policyTypes = [], ingress = [] } = spec;
-  const egress = egressRulesOf(policy);
-  // Without policyTypes a policy always restricts ingress, and egress if it has a rule for it.
-  const types = policyTypes.length > 0 ? policyTypes : ["Ingress", ...(egress.length > 0 ? ["Egress"] : [])];
-  const network = metadata.namespace || defaultPolicyNetwork;
-  const home = parseScope(network);
-  const ruleOf = (peers: readonly WrittenPeer[] = [], ports: readonly WrittenPort[] = []): PolicyRule => ({
-    peers: peers.map((each) => peerOf(each, home)),
-    ports: ports.map(portOf),
-  });
-  return {
-    name: metadata.name,
-    network,
-    endpoints: selectorOf(podSelector),
-    ...(types.includes("Ingress") && { ingress: ingress.map(({ from, ports }) => ruleOf(from, ports)) }),
-    ...(types.includes("Egress") && { egress: egress.map(({ to, ports }) => ruleOf(to, ports)) }),
-    ...(metadata.annotations?.[modeAnnotation] === "audit" && { isAudit: true }),
-    ...(types.includes("Egress") && metadata.annotations?.[dnsAnnotation] && { limitsQueries: true }),
-  };
-}
-
-type WrittenPeer = z.output<typeof peer>;
-type WrittenPort = z.output<typeof port>;
-
-function portOf({ protocol: written = "TCP", port: first, endPort }: WrittenPort): PortRange | NamedPort {
-  const protocol = written.toLowerCase() as PolicyProtocol;
-  if (typeof first === "string") return { protocol, name: first };
-  return { protocol, ...(first === undefined ? allPorts : { first, last: endPort ?? first }) };
-}
-
-/**
- * A peer is of the policy's own kind, containers or pods of the same cluster, unless its `namespaceSelector` requires one
- * of Heddle's labels. `home` is the namespace of a policy of Kubernetes.
- */
-function peerOf(
-  { podSelector, namespaceSelector, ipBlock: block, domainNames }: WrittenPeer,
-  home: ClusterNamespace | undefined,
-): PolicyPeer {
-  if (domainNames) return { kind: "names", patterns: [...new Set(domainNames.map(domainPattern))] };
-  const whole = block && blockOf(block.cidr);
-  if (whole)
-    return {
-      kind: "block",
-      cidr: whole,
-      except: (block.except ?? []).flatMap((each) => blockOf(each) ?? []),
-    };
-  const endpoints = selectorOf(podSelector);
-  const namespaces = selectorOf(namespaceSelector);
-  if (requiresLabel(namespaces, clusterLabel)) return { kind: "pods", namespaces, endpoints };
-  if (!home) return { kind: "endpoints", ...(namespaceSelector && { networks: namespaces }), endpoints };
-  if (requiresLabel(namespaces, networkLabel) || requiresLabel(namespaces, nodesLabel)) {
-    const networks = namespaces.map((each) =>
-      each.key === networkLabel ? { ...each, key: networkNameLabel } : each,
-    );
-    return { kind: "endpoints", networks: labelSelector(networks), endpoints };
-  }
-  const own = {
-    [clusterLabel]: home.cluster,
-    ...(!namespaceSelector && { [networkNameLabel]: home.namespace }),
-  };
-  return {
-    kind: "pods",
-    namespaces: labelSelector([...namespaces, ...selectorOf({ matchLabels: own })]),
-    endpoints,
-  };
-}
-
-function selectorOf({
-  matchLabels = {},
-  matchExpressions = [],
-}: z.output<typeof selector> = {}): LabelSelector {
-  return labelSelector([
-    ...Object.entries(matchLabels).map(([name, value]) => ({
-      key: name,
-      operator: "In" as const,
-      values: [value],
-    })),
-    ...matchExpressions.map(({ key: name, operator, values = [] }) => ({ key: name, operator, values })),
-  ]);
-}
-
-/** The block of an address with its prefix length, whose other bits count for nothing, as in Kubernetes. */
-function blockOf(value: string): Cidr | undefined {
+function parseJson(json: string): unknown {
   try {
-    const { ip, prefix } = parseIpWithPrefix(value);
-    return cidrFromIp(ip, prefix);
-  } catch (error) {
-    if (isFabricError(error)) return undefined;
-    throw error;
+    return JSON.parse(json);
+  } catch {
+    return undefined;
   }
 }

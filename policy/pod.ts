@@ -2,7 +2,7 @@
  * Pods, and the scope of Kubernetes' own policies. A pod is an endpoint of its network, like any container, and also a
  * member of a namespace of a cluster. Its labels in Kubernetes count only in that second role.
  *
- * The kind of a peer is decided by its selector alone (see `peerOf` in kubernetes-form.ts), so no label of a namespace, a
+ * The kind of a peer is decided by its selector alone (see `peerOf` in policy-of.ts), so no label of a namespace, a
  * network or a container lets one kind pass as another.
  */
 import type { Labels } from "./label-selector.ts";

@@ -1,8 +1,9 @@
 /** Checks that a request changes a policy of an existing network, and not one that Kubernetes owns. */
 import { FabricError } from "../base/errors/index.ts";
-import { defaultPolicyNetwork, type KubernetesPolicy } from "./kubernetes-form.ts";
+import type { KubernetesPolicy } from "./kubernetes-form.ts";
 import type { LabelledNetwork } from "./network-policy.ts";
 import { parseScope } from "./pod.ts";
+import { defaultPolicyNetwork } from "./policy-of.ts";
 import type { ListedPolicy } from "./stored-policy.ts";
 
 /** Refuses to change a policy that Kubernetes owns. @throws POLICY_READ_ONLY */

@@ -3,7 +3,6 @@
  * label later, and Docker's labels may contain any text.
  */
 import { dnsAnnotation } from "./annotations.ts";
-import { egressRulesOf, policyOf } from "./kubernetes-form.ts";
 import { type LabelRequirement, type LabelSelector, matchesLabels } from "./label-selector.ts";
 import { isLabelKey, isLabelValue } from "./label-syntax.ts";
 import {
@@ -18,6 +17,7 @@ import {
 } from "./network-policy.ts";
 import { selectsNetwork, selectsNodes } from "./peer-group.ts";
 import { defaultPodNetwork, isOfCluster, networkLabel } from "./pod.ts";
+import { egressRulesOf, policyOf } from "./policy-of.ts";
 import type { ListedPolicy } from "./stored-policy.ts";
 
 interface KnownNetwork extends LabelledNetwork {

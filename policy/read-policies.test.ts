@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { allows, decide, type PolicyConnection, type PolicyEnd } from "./allows.ts";
-import { policyOf } from "./kubernetes-form.ts";
 import { nodeLabels, nodesNetwork } from "./network-policy.ts";
 import { peerGroupsOf } from "./peer-group.ts";
+import { policyOf } from "./policy-of.ts";
 import { readPolicies } from "./read-policies.ts";
 
 const head = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata:\n  name: test\n";

@@ -7,9 +7,11 @@ import { FabricError } from "../base/errors/index.ts";
 import { checkBounded, parseYaml, type YamlRole } from "../base/files/index.ts";
 import { isOwnAnnotation } from "./annotations.ts";
 import { explainIssue, hiddenCause } from "./explain-mistake.ts";
-import { type KubernetesPolicy, plainPolicy, policyBytesMax, withoutNulls } from "./kubernetes-form.ts";
+import { type KubernetesPolicy, policyBytesMax } from "./kubernetes-form.ts";
 import { type ManifestObject, manifestObjects, mayHoldPolicy, type Path } from "./manifest-objects.ts";
+import { plainPolicy } from "./policy-of.ts";
 import { listedPolicyShape } from "./stored-policy.ts";
+import { withoutNulls } from "./written-values.ts";
 
 export interface ManifestFile {
   readonly name: string;

@@ -6,17 +6,16 @@ import * as z from "zod";
 import { checkBounded } from "../base/files/index.ts";
 import { type Annotations, effectiveAnnotations, isOwnAnnotation, modeAnnotation } from "./annotations.ts";
 import {
-  defaultPolicyNetwork,
-  egressRulesOf,
+  egressRules,
   type KubernetesPolicy,
   policyApiVersion,
   policyKind,
-  policyOf,
   policyShape,
   scopeCharsMax,
-  withoutNulls,
 } from "./kubernetes-form.ts";
 import { parseScope } from "./pod.ts";
+import { defaultPolicyNetwork, egressRulesOf, policyOf } from "./policy-of.ts";
+import { withoutNulls } from "./written-values.ts";
 
 type Spec = KubernetesPolicy["spec"];
 
@@ -94,7 +93,8 @@ export function storedPolicy(policy: ListedPolicy): object {
 }
 
 function withoutNames(policy: KubernetesPolicy): Spec {
-  const egress = keeping(egressRulesOf(policy), "to", (peer) => !isByName(peer));
+  // Parsing orders the fields, so that equal rules are stored as equal text.
+  const egress = keeping(egressRules.parse(egressRulesOf(policy)), "to", (peer) => !isByName(peer));
   return { ...policy.spec, policyTypes: policyTypesOf(policy), egress };
 }
 

@@ -3,14 +3,28 @@
  * never reaches a limit.
  */
 import { flushCompileCache } from "node:module";
+import { runInNewContext } from "node:vm";
 
-/**
- * Compacts the heap of the calling thread and shrinks its young generation. The thread pauses for about 5 ms per MB of live
- * heap. Does nothing without `--expose-gc`, which `cli/heddle` sets.
- */
+/** Another thread can reset the flag just before this one reads it. */
+const attemptsMax = 3;
+
+let collect = globalThis.gc;
+
+/** Compacts the heap of the calling thread and shrinks its young generation. The thread pauses for about 5 ms per MB of live heap. */
 export function shrinkHeap(): void {
-  if (!globalThis.gc) return;
-  // Node otherwise keeps the compiled code of every module until the exit, to write it then.
+  for (let attempt = 0; !collect && attempt < attemptsMax; attempt++) collect = exposedCollector();
+  // When it runs the sources, Node otherwise keeps the compiled code of every module until the exit, to write it then.
   flushCompileCache();
-  globalThis.gc({ type: "major", execution: "sync", flavor: "last-resort" });
+  collect?.({ type: "major", execution: "sync", flavor: "last-resort" });
+}
+
+/** Sets `--expose-gc` only for one new context: while it is set, V8 rejects the compiled code that Node has for its own modules. */
+function exposedCollector(): typeof globalThis.gc {
+  const { setFlagsFromString } = process.getBuiltinModule("node:v8");
+  setFlagsFromString("--expose-gc");
+  try {
+    return runInNewContext("globalThis.gc");
+  } finally {
+    setFlagsFromString("--no-expose-gc");
+  }
 }

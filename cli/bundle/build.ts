@@ -6,7 +6,7 @@
  * Invariants: `dist/current` is always a complete bundle, also during a build and after a crash. The previous bundle is kept,
  * so that processes that still run from it can load their remaining files. Only koffi's native module stays outside.
  */
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import {
   mkdirSync,
   readdirSync,
@@ -17,16 +17,19 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, join, relative } from "node:path";
-import { build, type Plugin } from "esbuild";
+import { Script } from "node:vm";
+import { type BuildOptions, build, type OutputFile, type Plugin } from "esbuild";
 import { narrowIndex, withNarrowImports } from "./barrels.ts";
 import { builtinOf, plainBuiltins } from "./builtins.ts";
-import { type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
+import { commandInputsFolder, type Input, inputsFile, isCurrent, readInput } from "./inputs.ts";
 import { buildPage, pageSourcesFile } from "./page.ts";
+import { reachOfCommands } from "./reach.ts";
+import { asScript } from "./scripts.ts";
 import { type Mappings, writeSourceLines } from "./source-lines.ts";
 
-/** Entry points of processes and threads, and a module that is loaded on demand, by the name that other code expects. */
+/** Entry points of processes and threads, and a module that is loaded on demand. Other code expects each as `NAME.cjs`. */
 const entries = {
-  heddle: "cli/bundle/launch.ts",
+  heddle: "cli/program.ts",
   worker: "dns/fast/worker.ts",
   "disk-thread": "store/sqlite/disk-thread.ts",
   "module-thread": "render/evaluate/module-thread.ts",
@@ -38,6 +41,8 @@ const besides = [
   "cli/bundle/build.ts",
   "cli/bundle/builtins.ts",
   "cli/bundle/page.ts",
+  "cli/bundle/reach.ts",
+  "cli/bundle/scripts.ts",
   "node_modules/.package-lock.json",
 ];
 
@@ -87,42 +92,62 @@ async function write(root: string, directory: string): Promise<void> {
   for (const path of besides) read(path);
   writeFileSync(join(directory, "author.txt"), read("render/author.ts"));
   writeFileSync(join(directory, "flow-cache.o"), read("overlay/fast-path/flow-cache.o"));
-  const { outputFiles } = await build({
+  const textOf = sourceTexts(read);
+  const shared = {
     absWorkingDir: root,
-    entryPoints: entries,
     outdir: directory,
     bundle: true,
-    splitting: true,
-    format: "esm",
     platform: "node",
     target: "node24",
-    // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
-    mainFields: ["module", "main"],
-    plugins: [ownSources(root, read), plainBuiltins],
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
-    // V8 keeps the text of every loaded module. Names stay, for stack traces and profiles.
+    // V8 keeps the text of every loaded file. Names stay, for stack traces and profiles.
     minifyWhitespace: true,
     minifySyntax: true,
     lineLimit: 200,
-    sourcemap: "external",
-    sourcesContent: false,
     legalComments: "none",
+    metafile: true,
     write: false,
     logLevel: "error",
+  } as const satisfies BuildOptions;
+  const launcher = await build({
+    ...shared,
+    entryPoints: ["cli/bundle/launch.ts"],
+    globalName: "launcher",
+    format: "iife",
+    plugins: [ownSources(root, textOf), plainBuiltins],
   });
-  const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
-  const origins = new Map<string, Mappings>();
-  for (const [name, text] of texts) {
-    const map = texts.get(`${name}.map`);
-    if (map === undefined) continue;
-    writeFileSync(join(directory, name), inAscii(withChunkLoader(text)));
-    const { sources, mappings }: Mappings = JSON.parse(map);
-    origins.set(name, {
-      sources: sources.map((path) => sourceOf(path, relative(root, directory))),
-      mappings,
-    });
+  const ofEveryCommand = new Set(inputs.keys());
+  const { outputFiles, metafile } = await build({
+    ...shared,
+    entryPoints: entries,
+    entryNames: "[name]-[hash]",
+    splitting: true,
+    format: "esm",
+    define: { "import.meta": "$meta" },
+    // The ES modules of a package that has both: unused parts can be left out, which halves the X.509 library.
+    mainFields: ["module", "main"],
+    plugins: [ownSources(root, (path) => withPrelude(path, textOf(path))), plainBuiltins],
+    sourcemap: "external",
+    sourcesContent: false,
+  });
+  const digest = writeChunks(root, directory, outputFiles);
+  for (const [name, source] of Object.entries(entries)) {
+    const [output = ""] =
+      Object.entries(metafile.outputs).find(([, each]) => each.entryPoint === source) ?? [];
+    const start = source === entries.heddle ? "launchProgram" : "launchModule";
+    const entry = `{filename:__filename,chunk:"${basename(output)}",digest:"${digest}"}`;
+    const code = `"use strict";${launcher.outputFiles[0]?.text}module.exports=launcher.${start}(${entry});\n`;
+    writeFileSync(join(directory, `${name}.cjs`), inAscii(code));
   }
-  writeSourceLines(directory, origins);
+  const startedBy = (path: string) =>
+    Object.entries(entries).flatMap(([name, source]) =>
+      inputs.has(path) && textOf(path).includes(`\`./${name}$`) ? [source] : [],
+    );
+  mkdirSync(join(directory, commandInputsFolder));
+  for (const [command, paths] of reachOfCommands(metafile, entries.heddle, startedBy)) {
+    const list = [...inputs.values()].filter(([path]) => paths.has(path) || ofEveryCommand.has(path));
+    writeFileSync(join(directory, commandInputsFolder, `${command}.json`), JSON.stringify(list));
+  }
   const page = await buildPage(root, read);
   mkdirSync(join(directory, "ui"));
   for (const [name, text] of Object.entries(page.files)) writeFileSync(join(directory, "ui", name), text);
@@ -130,8 +155,32 @@ async function write(root: string, directory: string): Promise<void> {
   writeFileSync(join(directory, inputsFile), JSON.stringify([...inputs.values()]));
 }
 
+/** Writes the chunks and their tables of source lines. Returns a digest of the chunks. */
+function writeChunks(root: string, directory: string, files: readonly OutputFile[]): string {
+  const texts = new Map(files.map(({ path, text }) => [basename(path), text]));
+  const origins = new Map<string, Mappings>();
+  const digest = createHash("sha256");
+  for (const [name, text] of texts) {
+    const map = texts.get(`${name}.map`);
+    if (map === undefined) continue;
+    const script = inAscii(asScript(text, (chunk) => texts.get(chunk)?.trim() === ""));
+    // Throws for what only a module may contain, such as `await` at the top level.
+    new Script(script, { filename: name });
+    writeFileSync(join(directory, name), script);
+    digest.update(script);
+    const { sources, mappings }: Mappings = JSON.parse(map);
+    origins.set(name, {
+      sources: sources.map((path) => sourceOf(path, relative(root, directory))),
+      // A script has one more line at its start.
+      mappings: `;${mappings}`,
+    });
+  }
+  writeSourceLines(directory, origins);
+  return digest.digest("hex");
+}
+
 /**
- * V8 keeps the source of a module, with two bytes per character if a single one needs that. esbuild escapes strings, but not
+ * V8 keeps the source of a chunk, with two bytes per character if a single one needs that. esbuild escapes strings, but not
  * comments and regular expressions.
  */
 function inAscii(code: string): string {
@@ -144,22 +193,27 @@ function sourceOf(source: string, directory: string): string {
   return builtinOf(path) ?? join(directory, path);
 }
 
-/** See chunks.ts. */
-function withChunkLoader(code: string): string {
-  return code.replace(/\bimport(?=\(\s*"\.\/[\w.-]+\.js")/g, () => "$chunk");
-}
-
 /** Every thread has its own globals. The imports share a line with the code that follows, so that line numbers stay correct. */
 const prelude = 'import "/cli/bundle/stacks.ts";import "/cli/bundle/chunks.ts";';
-const isEntry = (path: string) => Object.values(entries).includes(path);
 
-function ownSources(root: string, read: (path: string) => Buffer): Plugin {
+/** Adds the prelude to an entry point, and passes imports of a computed path to chunks.ts. */
+function withPrelude(path: string, text: string): string {
+  const start = Object.values(entries).includes(path) ? prelude : "";
+  return start + text.replace(/\bawait import\((?!\s*")/g, () => "await $chunk(");
+}
+
+/** Returns a function that reads each source once. */
+function sourceTexts(read: (path: string) => Buffer): (path: string) => string {
   const texts = new Map<string, string>();
-  const textOf = (path: string) => {
-    const text = texts.get(path) ?? read(relative(root, path)).toString();
+  return (path) => {
+    const text = texts.get(path) ?? read(path).toString();
     texts.set(path, text);
     return text;
   };
+}
+
+/** `textOf` takes a path relative to the project. */
+function ownSources(root: string, textOf: (path: string) => string): Plugin {
   return {
     name: "own sources",
     setup({ onLoad, onResolve }) {
@@ -172,9 +226,9 @@ function ownSources(root: string, read: (path: string) => Buffer): Plugin {
       onLoad({ filter: /\.(ts|json)$/ }, ({ path, suffix }) => {
         const own = relative(root, path);
         if (own.startsWith("..") || own.includes("node_modules/")) return undefined;
-        if (own.endsWith(".json")) return { contents: textOf(path), loader: "json" };
-        const text = basename(path) === "index.ts" ? narrowIndex(textOf(path), suffix) : textOf(path);
-        return { contents: (isEntry(own) ? prelude : "") + withNarrowImports(text), loader: "ts" };
+        if (own.endsWith(".json")) return { contents: textOf(own), loader: "json" };
+        const text = basename(path) === "index.ts" ? narrowIndex(textOf(own), suffix) : textOf(own);
+        return { contents: withNarrowImports(text), loader: "ts" };
       });
     },
   };

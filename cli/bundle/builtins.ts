@@ -8,6 +8,13 @@
 import { isBuiltin } from "node:module";
 import type { Plugin } from "esbuild";
 
+/** Functions that load their module at the first call. Most commands import one of them and never call it. */
+const deferred: Readonly<Record<string, readonly string[]>> = {
+  "node:crypto": ["createHash", "hash", "randomBytes", "randomInt", "randomUUID"],
+};
+/** Modules whose default export loads them at its first use. Commander imports this one for a feature that Heddle does not use. */
+const deferredDefaults = ["node:child_process"];
+
 export const plainBuiltins: Plugin = {
   name: "plain builtins",
   setup({ onResolve, onLoad }) {
@@ -22,8 +29,16 @@ export const plainBuiltins: Plugin = {
     }));
     onLoad({ filter: /.*/, namespace: "imported" }, ({ path }) => {
       const names = Object.keys(process.getBuiltinModule(path) ?? {});
-      const constants = names.map((name) => `export const ${name} = ${pure(`${moduleOf(path)}.${name}`)};`);
-      return { contents: [`export default ${pure(moduleOf(path))};`, ...constants].join("\n") };
+      const module = moduleOf(path);
+      const constants = names.map((name) =>
+        deferred[path]?.includes(name)
+          ? `let $${name}; export const ${name} = (...all) => ($${name} ??= ${module}.${name})(...all);`
+          : `export const ${name} = ${pure(`${module}.${name}`)};`,
+      );
+      const whole = deferredDefaults.includes(path)
+        ? `new Proxy({}, { get: (_, name) => ${module}[name] })`
+        : module;
+      return { contents: [`export default ${pure(whole)};`, ...constants].join("\n") };
     });
   },
 };

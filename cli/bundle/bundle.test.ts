@@ -1,6 +1,7 @@
 /** Runs on a copy of the project, so that the tests can edit its sources. */
 import {
   cpSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -12,18 +13,33 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { type ESTree, parseAst } from "vite";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { Background, ready, tryRun } from "../../test/lab/command.ts";
+import { recordLoadedCode } from "../../test/lab/loaded-code.ts";
 import { productFiles, projectRoot } from "../../test/rules/source-files.ts";
 import { longTest, shortTest } from "../../test/suite.ts";
 import { bundle } from "./build.ts";
-import { isCurrent, readInput } from "./inputs.ts";
+import { type Input, isCurrent, readInput } from "./inputs.ts";
 
 const root = mkdtempSync(join(tmpdir(), "heddle-bundle-"));
 const current = join(root, "dist/current");
 const program = join(root, "cli/program.ts");
 const bundledAt = new Date(2020, 0);
+/** If one of these fails below, load the module by `await import(…)` where it is used, or move it out of the shared file. */
+const lightCommands = [
+  "kv put a b",
+  "kv get a",
+  "status",
+  "network ls",
+  "policy ls",
+  "ipam show",
+  "node ls",
+  "service ls",
+  "wait",
+];
+const heavyBuiltins = /^(crypto|tls|http2|child_process|worker_threads|internal\/deps\/undici\/undici)$/;
 const heddle = (...args: string[]) => tryRun([join(root, "cli/heddle"), ...args]);
 
 beforeAll(async () => {
@@ -45,10 +61,80 @@ describe("the bundle", () => {
     unnoticed(program, "Cpntainer", "Container");
   });
 
+  // Stands before the tests that change sources: a new modification time makes the launcher load `crypto`, to compare digests.
+  shortTest("loads no heavy module for a command that asks the API, and compiles it only once", async () => {
+    await startServer();
+    const loadedBy = (line: string) => {
+      const { env, read } = recordLoadedCode(root);
+      const command = [join(root, "cli/heddle"), ...line.split(" "), "--run-dir", join(root, "run")];
+      const { stderr } = tryRun(command, { env });
+      expect(stderr).toMatch(/^$|throwsHere/);
+      return read();
+    };
+    for (const line of lightCommands) {
+      const { sources, builtins, codeKiB } = loadedBy(line);
+      expect(builtins).toContain("http");
+      expect(
+        builtins.filter((name) => heavyBuiltins.test(name)),
+        line,
+      ).toEqual([]);
+      expect(
+        sources.filter((path) => /^node_modules\/(?!commander\/)/.test(path)),
+        line,
+      ).toEqual([]);
+      expect(codeKiB, line).toBeLessThan(300);
+    }
+    expect(loadedBy("kv get a").compiled).toEqual([]);
+  });
+
   shortTest("never runs after a source changed", () => {
     replaceIn(program, "Container networking", "Changed  networking");
     expect(heddle("--help").stdout).toContain("Changed  networking");
     replaceIn(program, "Changed  networking", "Container networking");
+  });
+
+  shortTest("never runs a command after a source changed that it loads on demand", () => {
+    const source = join(root, "cli/connection.ts");
+    const text = readFileSync(source);
+    onTestFinished(() => writeFileSync(source, text));
+    replaceIn(source, "give both or none", "give both or neither");
+    expect(heddle("kv", "get", "x", "--http", "https://127.0.0.1:1", "--client-key", "k").stderr).toContain(
+      "give both or neither",
+    );
+  });
+
+  shortTest("compares only the sources that a command can run, including those of its threads", () => {
+    const comparedBy = (command: string) =>
+      (JSON.parse(readFileSync(join(current, `inputs/${command}.json`), "utf8")) as Input[]).map(
+        ([path]) => path,
+      );
+    expect(comparedBy("kv")).toEqual(expect.arrayContaining(["cli/commands/kv.ts", "cli/bundle/launch.ts"]));
+    expect(comparedBy("kv").length).toBeLessThan(350);
+    expect(comparedBy("render")).toContain("render/evaluate/module-thread.ts");
+  });
+
+  shortTest("runs through a link to the launcher or to its folder, and by a relative path", () => {
+    mkdirSync(join(root, "links/cli"), { recursive: true });
+    mkdirSync(join(root, "folder"));
+    symlinkSync(join(root, "cli/heddle"), join(root, "links/cli/heddle"));
+    symlinkSync(join(root, "cli"), join(root, "folder/cli"));
+    for (const path of [
+      "cli/heddle",
+      "./cli/heddle",
+      "links/cli/heddle",
+      "folder/cli/heddle",
+      "folder/cli/../cli/heddle",
+    ])
+      expect(tryRun(["env", "-C", root, path, "version"])).toMatchObject({ status: 0, stderr: "" });
+  });
+
+  shortTest("has no chunk that changes an export after it has loaded, or that calls import() itself", () => {
+    const chunks = readdirSync(current).filter((name) => name.endsWith(".js"));
+    expect(unfitIn("(function(){var a,b=1;a=2;function f(){a++;import(b)}return{c:a,b};return{}})")).toEqual([
+      "a++",
+      "import(b)",
+    ]);
+    expect(chunks.flatMap((name) => unfitIn(readFileSync(join(current, name), "utf8")))).toEqual([]);
   });
 
   shortTest("is current when only modification times changed, unless checked with byTimes", () => {
@@ -150,6 +236,36 @@ async function startServer(): Promise<ApiClient> {
   onTestFinished(async () => expect(await server.stop(20_000)).toBe(0));
   await ready(server, 60_000);
   return new ApiClient({ kind: "unix", path: join(root, "run/server.sock") });
+}
+
+/**
+ * Returns the code of a script that would behave differently in a module; see scripts.ts. esbuild gives no inner variable the
+ * name of an outer one, so names are enough.
+ */
+function unfitIn(script: string): readonly string[] {
+  const exported = new Set(
+    /return\{([\w$,:]*)\};\s*return\{\}\}\)$/.exec(script)?.[1]?.match(/[\w$]+(?=,|$)/g),
+  );
+  const found: string[] = [];
+  const visit = (value: unknown, depth: number): void => {
+    if (typeof value !== "object" || value === null) return;
+    const node = value as ESTree.Node;
+    const target =
+      node.type === "AssignmentExpression"
+        ? node.left
+        : node.type === "UpdateExpression"
+          ? node.argument
+          : undefined;
+    if (
+      node.type === "ImportExpression" ||
+      (depth > 1 && target?.type === "Identifier" && exported.has(target.name))
+    )
+      found.push(script.slice(node.start, node.end));
+    const inner = depth + Number(node.type?.includes("Function") ?? false);
+    for (const member of Object.values(value)) visit(member, inner);
+  };
+  visit(parseAst(script), 0);
+  return found;
 }
 
 function replaceIn(file: string, from: string | RegExp, to: string): void {

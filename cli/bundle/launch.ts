@@ -1,17 +1,64 @@
 /**
- * Entry point of a bundled process. Runs the bundle if it matches the sources, otherwise the sources, which are slower to
- * start and use more memory. The built file is part of the bundle in `dist/<id>/`.
+ * Starts a bundled process or thread, and loads its chunks (see scripts.ts). This file and its imports are the only CommonJS of
+ * `dist/<id>/`, and are compiled at every start, so they stay small. A process runs the sources if they changed since the build;
+ * they are slower to start and use more memory.
  */
-import { join } from "node:path";
-import { keepCompiled } from "../compile-cache.ts";
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { compileCacheOf } from "../compile-cache.ts";
+import { CodeCache, type Compile } from "./code-cache.ts";
 import { isCurrent } from "./inputs.ts";
 
-const root = join(import.meta.dirname, "..", "..");
+export interface Entry {
+  /** Path of the launcher's file. */
+  readonly filename: string;
+  /** File name of the first chunk. */
+  readonly chunk: string;
+  /** Digest of all chunks. */
+  readonly digest: string;
+}
 
-if (isCurrent(root, import.meta.dirname)) {
-  keepCompiled(root);
-  const { runProgram } = await import("../program.ts");
-  await runProgram();
-} else {
-  await import(join(root, "cli", "main.ts"));
+/** Node's exit status for a program that still waits when nothing can wake it. */
+const unsettledStatus = 13;
+
+export async function launchProgram(entry: Entry): Promise<void> {
+  const bundle = dirname(entry.filename);
+  const root = join(bundle, "..", "..");
+  const unsettled = () => {
+    process.exitCode ??= unsettledStatus;
+  };
+  process.on("beforeExit", unsettled);
+  if (isCurrent(root, bundle, { command: process.argv[2] }))
+    await (launchModule(entry) as typeof import("../program.ts")).runProgram();
+  else await import(join(root, "cli", "main.ts"));
+  process.off("beforeExit", unsettled);
+}
+
+/** Returns the exports of the first chunk. */
+export function launchModule({ filename, chunk, digest }: Entry): unknown {
+  const bundle = dirname(filename);
+  const cache = new CodeCache(compileCacheOf(join(bundle, "..", "..")), `${digest} ${bundle}`);
+  const meta = { filename, dirname: bundle, url: pathToFileURL(filename).href };
+  const bundleUrl = meta.url.slice(0, meta.url.lastIndexOf("/"));
+  const importFile = (url: string) => import(url);
+  const loaded = new Map<string, object>();
+  /** Set while a chunk loads its imports. */
+  let compile: Compile | undefined;
+  const load = (name: string): object => {
+    const known = loaded.get(name);
+    if (known) return known;
+    const source = readFileSync(`${bundle}/${name}`, "utf8");
+    const outer = compile;
+    compile ??= cache.open(name);
+    try {
+      const run = compile(name, source, `${bundleUrl}/${name}`).runInThisContext({ displayErrors: false });
+      const exported: object = run(load, importFile, meta);
+      loaded.set(name, exported);
+      return exported;
+    } finally {
+      compile = outer;
+    }
+  };
+  return load(chunk);
 }

@@ -1,7 +1,7 @@
 /**
- * Measures startup on an empty directory: time and CPU time until ready, and then memory (idle-memory.ts). Heddle starts
- * through `cli/heddle`, as it does for users. It alternates with etcd, which also creates a store, syncs it and
- * listens. The first start of each is not counted: it fills the compile cache.
+ * Measures startup on an empty directory: time and CPU time until ready, then commands (command-start.ts) and memory
+ * (idle-memory.ts). Heddle starts through `cli/heddle`, as it does for users. It alternates with etcd, which also creates a store,
+ * syncs it and listens. The first start of each is not counted: it fills the compile cache.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { Background, waitFor } from "../lab/command.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { requireSandbox } from "../world.ts";
+import { measureCommands } from "./command-start.ts";
 import { cpuSecondsOf } from "./fanout/processes.ts";
 import { measureIdleMemory } from "./idle-memory.ts";
 import { type BenchResult, benchRow, machine, type RowSpec } from "./result.ts";
@@ -83,7 +84,7 @@ export async function measureStart({ rounds = 5, idleSeconds = 15 } = {}): Promi
   return {
     bench: "start",
     machine: machine(),
-    rows: [...rows, ...(await measureIdleMemory(idleSeconds))].map(benchRow),
+    rows: [...rows, ...(await measureCommands()), ...(await measureIdleMemory(idleSeconds))].map(benchRow),
   };
 }
 

@@ -4,15 +4,12 @@
  *
  * If a new feature fails here, load it by `await import(…)` at its first use, and create no schema when a module is loaded.
  */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { sourcesOf } from "../../cli/bundle/source-lines.ts";
 import { type Background, ready, waitFor } from "../lab/command.ts";
 import { Fabric } from "../lab/fabric.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
+import { type LoadedCode, recordLoadedCode } from "../lab/loaded-code.ts";
 
 /** Code that only its first use may load, by the start of its path. */
 const lazy = [
@@ -50,38 +47,22 @@ const budgets = {
 } as const;
 
 let lab: Lab;
-const started = new Map<string, { readonly process: Background; readonly loadedFile: string }>();
+const started = new Map<string, { readonly process: Background; readonly read: () => LoadedCode }>();
 
-/** Starts a process that appends the URL of each module that it loads to a file. */
 async function start(host: Host, role: string, ...options: readonly string[]): Promise<void> {
-  const loadedFile = join(host.dataDir, "loaded");
-  const recorder = join(host.dataDir, "recorder.cjs");
-  writeFileSync(
-    recorder,
-    `const { appendFileSync } = require("node:fs");
-     require("node:module").registerHooks({ load(url, context, next) {
-       appendFileSync(${JSON.stringify(loadedFile)}, url + "\\n");
-       return next(url, context);
-     } });`,
-  );
+  const { env, read } = recordLoadedCode(host.dataDir);
   const command = host.heddle(role, "--data-dir", host.dataDir, "--json", "--log-level", "debug", ...options);
-  const process = host.start(command, { NODE_OPTIONS: `--require ${recorder}` });
+  const process = host.start(command, env);
   await ready(process);
-  started.set(role, { process, loadedFile });
+  started.set(role, { process, read });
 }
 
 /** Waits until the process is idle, which it reports after it has collected the garbage of its start. */
 async function idle(role: string) {
-  const { process, loadedFile } = started.get(role) ?? expect.unreachable();
+  const { process, read } = started.get(role) ?? expect.unreachable();
   const isReport = (line: string) => line.includes("returned unused memory");
   const report = await waitFor(`${role} to be idle`, () => process.stderr.split("\n").find(isReport));
-  const urls = new Set(readFileSync(loadedFile, "utf8").match(/^file:.*\/dist\/.*\.js$/gm));
-  const chunks = [...urls].map((url) => fileURLToPath(url));
-  return {
-    heapMiB: (JSON.parse(report) as { heapBytes: number }).heapBytes / 2 ** 20,
-    codeKiB: chunks.reduce((sum, path) => sum + statSync(path).size, 0) / 2 ** 10,
-    sources: chunks.flatMap((path) => sourcesOf(dirname(path), basename(path))),
-  };
+  return { ...read(), heapMiB: (JSON.parse(report) as { heapBytes: number }).heapBytes / 2 ** 20 };
 }
 
 beforeAll(async () => {

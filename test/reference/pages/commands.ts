@@ -27,7 +27,8 @@ const variables = {
   CONSUL_HTTP_SSL: "`true`: use HTTPS if `CONSUL_HTTP_ADDR` has no scheme",
   CONSUL_HTTP_SSL_VERIFY: "`false`: do not verify the server's certificate",
   SSL_CERT_FILE: "CA certificates (PEM) to trust instead of the host's",
-  HEDDLE_YOUNG_MIB: "semi-space size of the JavaScript heap in MiB (default: 4; 8 for `heddle server`)",
+  HEDDLE_YOUNG_MIB:
+    "semi-space size of the JavaScript heap in MiB (default: 8 for `heddle server`, 4 for other long-running commands, otherwise Node's)",
 };
 
 export function page(): string {

@@ -1,0 +1,134 @@
+/**
+ * Keeps V8's compiled code of a bundle's chunks between runs. Node's own cache holds only the top level of a file, and costs a
+ * lookup per file. This one is written after the code has run, so it also holds the functions that were called.
+ *
+ * One file serves one `import()`, with all chunks that it loads: a CRC-32 of the rest, the length of the index, the index as JSON,
+ * and the code. V8 trusts cached code, so a damaged file is ignored, and the cache stands beside the installed packages, never
+ * in a directory that other users can write to. Without a cache, or without the right to write it, everything works more slowly.
+ */
+import {
+  accessSync,
+  constants,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { Script } from "node:vm";
+import { crc32 } from "node:zlib";
+import { makeDirectory } from "../../base/files/index.ts";
+
+/** Compiles the chunk `name`. `filename` is for stack traces. */
+export type Compile = (name: string, source: string, filename: string) => Script;
+
+type Code = Map<string, Script | Buffer>;
+
+const headerBytes = 8;
+/** A process that keeps running has finished its start by then. */
+const saveAfterMs = 2000;
+/** The cache of another bundle is removed after this time without a write. */
+const otherAgeMaxMs = 24 * 3600 * 1000;
+const prefix = "bundle-";
+
+export class CodeCache {
+  readonly #directory: string;
+  /** Code to be written, by file. */
+  readonly #unsaved = new Map<string, Code>();
+  #timer: NodeJS.Timeout | undefined;
+
+  /** `bundle` identifies the content and the place of the chunks, because V8 compares only the length of a source. */
+  constructor(parent: string, bundle: string) {
+    this.#directory = join(parent, `${prefix}${crc32(bundle).toString(16)}`);
+  }
+
+  /** Returns the compiler for the chunk `first` and the chunks that it loads. */
+  open(first: string): Compile {
+    const file = `${this.#directory}/${first}.${engineTag()}`;
+    const code = read(file);
+    return (name, source, filename) => {
+      const cachedData = code.get(name);
+      const isCached = cachedData instanceof Buffer;
+      const script = new Script(source, isCached ? { filename, cachedData } : { filename });
+      code.set(name, script);
+      if (!isCached || script.cachedDataRejected) this.#saveLater(file, code);
+      return script;
+    };
+  }
+
+  #saveLater(file: string, code: Code): void {
+    this.#unsaved.set(file, code);
+    if (this.#timer) return;
+    this.#timer = setTimeout(this.#save, saveAfterMs).unref();
+    process.on("exit", this.#save);
+  }
+
+  readonly #save = (): void => {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    process.off("exit", this.#save);
+    try {
+      if (!existsSync(this.#directory)) {
+        makeDirectory(this.#directory, 0o755);
+        removeOld(dirname(this.#directory));
+      }
+      accessSync(this.#directory, constants.W_OK);
+      for (const [file, code] of this.#unsaved) write(file, code);
+    } catch {
+      // For example a read-only installation, or another user's.
+    }
+    this.#unsaved.clear();
+  };
+}
+
+/** Cached code starts with V8's version and flags. Processes that differ in them would overwrite each other's files. */
+function engineTag(): string {
+  return new Script("").createCachedData().toString("hex", 0, 16);
+}
+
+function read(file: string): Code {
+  const code: Code = new Map();
+  try {
+    const content = readFileSync(file);
+    if (content.readUInt32LE(0) !== crc32(content.subarray(4))) return code;
+    let at = headerBytes + content.readUInt32LE(4);
+    const index: Record<string, number> = JSON.parse(content.toString("utf8", headerBytes, at));
+    for (const [name, bytes] of Object.entries(index)) {
+      code.set(name, content.subarray(at, at + bytes));
+      at += bytes;
+    }
+  } catch {
+    // The file is missing or truncated.
+  }
+  return code;
+}
+
+function write(file: string, code: Code): void {
+  const parts = [...code].map(
+    ([name, each]) => [name, each instanceof Script ? each.createCachedData() : each] as const,
+  );
+  const index = Buffer.from(
+    JSON.stringify(Object.fromEntries(parts.map(([name, { length }]) => [name, length]))),
+  );
+  const content = Buffer.concat([Buffer.alloc(headerBytes), index, ...parts.map(([, data]) => data)]);
+  content.writeUInt32LE(index.length, 4);
+  content.writeUInt32LE(crc32(content.subarray(4)), 0);
+  // Threads, and processes in different containers, can have the same process id.
+  const partial = `${file}.${Math.random()}`;
+  try {
+    writeFileSync(partial, content, { mode: 0o644 });
+    renameSync(partial, file);
+  } finally {
+    rmSync(partial, { force: true });
+  }
+}
+
+function removeOld(parent: string): void {
+  for (const name of readdirSync(parent).filter((each) => each.startsWith(prefix))) {
+    const other = join(parent, name);
+    if (Date.now() - statSync(other).mtimeMs > otherAgeMaxMs) rmSync(other, { recursive: true, force: true });
+  }
+}

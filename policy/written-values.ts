@@ -1,0 +1,30 @@
+/** Reads values as Kubernetes does, for the schema of a policy and for its conversion. */
+import { type Cidr, cidrFromIp, parseIpWithPrefix } from "../base/addr/index.ts";
+import { isFabricError } from "../base/errors/index.ts";
+
+/**
+ * Omits members without a value, which Kubernetes reads as absent. Empty items of lists and labels without a value stay,
+ * and are refused: without its label a selector would match more. So do annotations.
+ */
+export function withoutNulls(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).flatMap(([name, member]) =>
+      member === null
+        ? []
+        : [[name, name === "matchLabels" || name === "annotations" ? member : withoutNulls(member)]],
+    ),
+  );
+}
+
+/** The block of an address with its prefix length, whose other bits count for nothing, as in Kubernetes. */
+export function blockOf(value: string): Cidr | undefined {
+  try {
+    const { ip, prefix } = parseIpWithPrefix(value);
+    return cidrFromIp(ip, prefix);
+  } catch (error) {
+    if (isFabricError(error)) return undefined;
+    throw error;
+  }
+}

@@ -11,6 +11,7 @@ import { AclState } from "./acl/acl-state.ts";
 import type { BatchChanges, MarkedTopic } from "./batch-changes.ts";
 import { CatalogState, fold } from "./catalog/catalog-state.ts";
 import { decodeLiveSince } from "./catalog/change-time.ts";
+import { compactCheck, compactNode, compactService } from "./catalog/compact-entries.ts";
 import { EntryList } from "./catalog/entry-list.ts";
 import { ChangeRecorder } from "./change/change-recorder.ts";
 import {
@@ -177,7 +178,7 @@ export class RegistryState {
     switch (parts.kind) {
       case "node": {
         const node = decodeNode(item.value);
-        if (node) this.catalog.putNode({ ...node, name: parts.node, ...indexes });
+        if (node) this.catalog.putNode(compactNode({ ...node, name: parts.node, ...indexes }));
         return node !== undefined;
       }
       case "live":
@@ -193,12 +194,14 @@ export class RegistryState {
         return this.servers.put(parts.id, item);
       case "service": {
         const service = decodeService(item.value);
-        if (service) this.catalog.putService({ ...service, node: parts.node, id: parts.id, ...indexes });
+        if (service)
+          this.catalog.putService(compactService({ ...service, node: parts.node, id: parts.id, ...indexes }));
         return service !== undefined;
       }
       case "check": {
         const check = decodeCheck(item.value);
-        if (check) this.catalog.putCheck({ ...check, node: parts.node, id: parts.id, ...indexes });
+        if (check)
+          this.catalog.putCheck(compactCheck({ ...check, node: parts.node, id: parts.id, ...indexes }));
         return check !== undefined;
       }
       case "kv": {

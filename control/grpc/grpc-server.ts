@@ -100,7 +100,7 @@ export class GrpcServer {
     this.#connections.set(session, connection);
     session.on("error", ignored);
     session.once("goaway", () => connection.leaving());
-    session.once("close", () => {
+    session.on("close", () => {
       connection.closed();
       this.#connections.delete(session);
       if (this.#connections.size === 0) this.#closed?.resolve();
@@ -114,7 +114,7 @@ export class GrpcServer {
       return;
     }
     connection.called();
-    stream.once("close", () => connection.answered());
+    stream.on("close", () => connection.answered());
     const serve = this.#methods.get(String(headers[":path"]));
     const isGrpc = headers[":method"] === "POST" && headers["content-type"]?.startsWith("application/grpc");
     if (serve && isGrpc) {

@@ -45,7 +45,7 @@ export class ServerCall<In, Out> extends MessageStream<In, Out, ServerHttp2Strea
     if (this.isOver || http2.destroyed) return;
     if (!http2.headersSent) {
       http2.respond(responseHeaders, { waitForTrailers: true });
-      http2.once("wantTrailers", () => http2.sendTrailers(this.#status ?? {}));
+      http2.on("wantTrailers", () => http2.sendTrailers(this.#status ?? {}));
     }
     http2.write(frame, taken);
   }

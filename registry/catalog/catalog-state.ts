@@ -70,17 +70,16 @@ export class CatalogState {
   /** Node → id → entry. */
   readonly services = new Map<string, Map<string, ServiceEntry>>();
   readonly checks = new Map<string, Map<string, CheckEntry>>();
-  /** Service name → node and id → entry. */
-  readonly servicesByName = new Map<string, Map<string, ServiceEntry>>();
-  /** Service name → node and id → the entry that represents it in a mesh. */
-  readonly connectByName = new Map<string, Map<string, ServiceEntry>>();
-  readonly checksByStatus: Readonly<Record<CheckStatus, Map<string, CheckEntry>>> = {
-    passing: new Map(),
-    warning: new Map(),
-    critical: new Map(),
+  readonly servicesByName = new Map<string, Set<ServiceEntry>>();
+  /** Service name → the entries that represent it in a mesh. */
+  readonly connectByName = new Map<string, Set<ServiceEntry>>();
+  readonly checksByStatus: Readonly<Record<CheckStatus, Set<CheckEntry>>> = {
+    passing: new Set(),
+    warning: new Set(),
+    critical: new Set(),
   };
-  readonly nodesByAddress = new Map<Ip, Map<string, NodeEntry>>();
-  readonly servicesByAddress = new Map<Ip, Map<string, ServiceEntry>>();
+  readonly nodesByAddress = new Map<Ip, Set<NodeEntry>>();
+  readonly servicesByAddress = new Map<Ip, Set<ServiceEntry>>();
   readonly checksByService = new ChecksByService();
   /** Counts only instances whose node exists. */
   readonly serviceTags = new ServiceTags();
@@ -100,7 +99,7 @@ export class CatalogState {
     else this.#countServicesOf(name, 1);
     this.nodes.set(name, node);
     if (node.id !== "") this.nodeNamesById.set(fold(node.id), name);
-    group(this.nodesByAddress, node.address).set(name, node);
+    index(this.nodesByAddress, node.address, node);
     this.#nodeChanged(name, before, node);
   }
 
@@ -131,14 +130,13 @@ export class CatalogState {
     const before = this.services.get(node)?.get(service.id);
     if (before) this.#unlinkService(node, before);
     group(this.services, node).set(service.id, service);
-    group(this.servicesByName, fold(service.name)).set(instanceKey(node, service.id), service);
+    index(this.servicesByName, fold(service.name), service);
     const destination = connectName(service);
-    if (destination !== undefined)
-      group(this.connectByName, destination).set(instanceKey(node, service.id), service);
+    if (destination !== undefined) index(this.connectByName, destination, service);
     this.resources.put(service);
     if (this.nodes.has(node)) this.serviceTags.count(service, 1);
     const address = ownAddress(service);
-    if (address) group(this.servicesByAddress, address).set(instanceKey(node, service.id), service);
+    if (address) index(this.servicesByAddress, address, service);
     this.#serviceChanged(node, before, service);
   }
 
@@ -156,7 +154,7 @@ export class CatalogState {
     const before = this.checks.get(node)?.get(check.id);
     if (before) this.#unlinkCheck(node, before);
     group(this.checks, node).set(check.id, check);
-    this.checksByStatus[check.status].set(instanceKey(node, check.id), check);
+    this.checksByStatus[check.status].add(check);
     this.checksByService.add(node, check);
     if (before) this.#checkChanged(node, before);
     this.#checkChanged(node, check);
@@ -220,21 +218,21 @@ export class CatalogState {
 
   #unlinkNode(name: string, node: NodeEntry): void {
     if (this.nodeNamesById.get(fold(node.id)) === name) this.nodeNamesById.delete(fold(node.id));
-    ungroup(this.nodesByAddress, node.address, name);
+    ungroup(this.nodesByAddress, node.address, node);
   }
 
   #unlinkService(node: string, service: ServiceEntry): void {
-    ungroup(this.servicesByName, fold(service.name), instanceKey(node, service.id));
+    ungroup(this.servicesByName, fold(service.name), service);
     const destination = connectName(service);
-    if (destination !== undefined) ungroup(this.connectByName, destination, instanceKey(node, service.id));
+    if (destination !== undefined) ungroup(this.connectByName, destination, service);
     this.resources.delete(service);
     if (this.nodes.has(node)) this.serviceTags.count(service, -1);
     const address = ownAddress(service);
-    if (address) ungroup(this.servicesByAddress, address, instanceKey(node, service.id));
+    if (address) ungroup(this.servicesByAddress, address, service);
   }
 
   #unlinkCheck(node: string, check: CheckEntry): void {
-    this.checksByStatus[check.status].delete(instanceKey(node, check.id));
+    this.checksByStatus[check.status].delete(check);
     this.checksByService.delete(node, check);
   }
 
@@ -325,8 +323,8 @@ function connectName({ kind, name, proxy, connectNative }: ServiceEntry): string
   return typeof destination === "string" ? fold(destination) : undefined;
 }
 
-function instanceKey(node: string, id: string): string {
-  return `${node}\0${id}`;
+function index<K, V>(groups: Map<K, Set<V>>, key: K, member: V): void {
+  groups.set(key, (groups.get(key) ?? new Set<V>()).add(member));
 }
 
 function group<K, V>(groups: Map<K, Map<string, V>>, key: K): Map<string, V> {
@@ -335,7 +333,7 @@ function group<K, V>(groups: Map<K, Map<string, V>>, key: K): Map<string, V> {
   return members;
 }
 
-function ungroup<K, V>(groups: Map<K, Map<string, V>>, key: K, member: string): void {
+function ungroup<K, M>(groups: Map<K, Map<M, unknown> | Set<M>>, key: K, member: M): void {
   const members = groups.get(key);
   members?.delete(member);
   if (members?.size === 0) groups.delete(key);

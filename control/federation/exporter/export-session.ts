@@ -59,7 +59,9 @@ export class ExportSession {
       await catalog.settled();
       if (this.#unsubscribe) return;
       this.#sent = catalog.view.locate(Number(kind.value.revision), kind.value.digest);
-      this.#unsubscribe = catalog.view.onChange(() => this.#isWriting || this.#sendChanges());
+      const listener = { changed: () => this.#isWriting || this.#sendChanges() };
+      catalog.view.addListener(listener);
+      this.#unsubscribe = () => catalog.view.removeListener(listener);
     } else if (kind.case === "heartbeat" && this.#unsubscribe) {
       await catalog.settled();
       if (!registry.contact().following) throw ended("the server has lost its store");

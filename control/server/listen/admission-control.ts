@@ -74,7 +74,7 @@ export class AdmissionControl {
       peer,
       clock.setTimer(passMaxMs, () => this.passed(peer)),
     );
-    socket.once("close", () => this.passed(peer));
+    socket.on("close", () => this.passed(peer));
     socket.resume();
     enter(socket);
   }

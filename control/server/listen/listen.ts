@@ -85,7 +85,7 @@ async function bind(
   const isTcp = "port" in place;
   const server = createServer({ noDelay: true, pauseOnConnect: isTcp }, (socket) => {
     sockets.add(socket);
-    socket.once("close", () => sockets.delete(socket));
+    socket.on("close", () => sockets.delete(socket));
     const enter = () => grpc.connect(socket);
     if (isTcp) admission.arrive(socket, enter);
     else enter();

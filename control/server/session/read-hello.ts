@@ -5,6 +5,7 @@
 
 import { isHostLabel, parseFqdn, parseIp, parseMac } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
+import { interned } from "../../../base/memory/index.ts";
 import type { NodeRecord, Release } from "../../../registry/index.ts";
 import type { AgentIdentity } from "../../agent-identity.ts";
 import { protocolVersion } from "../../control-service.ts";
@@ -49,7 +50,7 @@ export function readHello(hello: Hello): HelloNode {
       name,
       id: hello.id.toLowerCase(),
       version: hello.version,
-      release: releaseOfHello(hello),
+      release: interned(releaseOfHello(hello)),
       address: parseIp(hello.address),
       zone: hello.zone,
       underlay: hello.underlay.map((text) => parseIp(text)),

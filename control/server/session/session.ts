@@ -296,6 +296,7 @@ export class Session implements Due, MessageReader<AgentMessage> {
     });
     this.#phase = { kind: "open", agent, renewal, live };
     this.#deadline?.cancel();
+    this.#deadline = undefined;
     this.due();
     this.#welcome(nodeLease, isTakenOver);
     this.#reportStoreLost(live);

@@ -15,8 +15,7 @@ import type { CheckBrief, NodeViewItem, ServiceViewItem } from "../../view-items
 
 export type Items = ReadonlyMap<string, string>;
 
-interface CachedItem {
-  readonly instance: ServiceInstance;
+interface CachedItem extends Pick<ServiceInstance, "node" | "checks"> {
   readonly coordinate: Coordinate | undefined;
   readonly key: string;
   readonly json: string;
@@ -54,18 +53,18 @@ function isSame(
   { node, checks }: ServiceInstance,
   coordinate: Coordinate | undefined,
 ): boolean {
-  const { instance } = cached;
   return (
-    instance.node === node &&
+    cached.node === node &&
     cached.coordinate === coordinate &&
-    instance.checks.length === checks.length &&
-    checks.every((check, i) => check === instance.checks[i])
+    cached.checks.length === checks.length &&
+    checks.every((check, i) => check === cached.checks[i])
   );
 }
 
 function read(instance: ServiceInstance, coordinate: Coordinate | undefined, key?: string): CachedItem {
   return {
-    instance,
+    node: instance.node,
+    checks: instance.checks,
     coordinate,
     key: key ?? instanceItemKey(instance),
     json: itemJson(instance, coordinate),

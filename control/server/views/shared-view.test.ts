@@ -165,7 +165,7 @@ describe("a mirror", () => {
 test("thousands of listeners are notified in slices, once for all changes meanwhile", async () => {
   const view = new SharedView("v", controlServerLimits);
   const seen = Array.from({ length: 1000 }, () => [] as number[]);
-  for (const positions of seen) view.onChange(() => positions.push(view.position));
+  for (const positions of seen) view.addListener({ changed: () => positions.push(view.position) });
   view.change(1, new Map([["a", "1"]]), []);
   expect(seen.some((positions) => positions.length === 0)).toBe(true);
   for (let revision = 2; revision < 6; revision++) view.change(revision, new Map([["a", `${revision}`]]), []);

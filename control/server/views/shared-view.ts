@@ -22,15 +22,19 @@ interface Change {
   readonly items: ReadonlyMap<string, string | undefined>;
 }
 
+export interface ViewListener {
+  changed(): void;
+}
+
 type Parts = readonly Uint8Array[];
 
 export class SharedView implements ViewSink {
   readonly name: string;
   readonly #limits: ControlServerLimits;
   readonly #items = new Map<string, string>();
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<ViewListener>();
   /** Listeners not yet notified of a change. */
-  #round: IterableIterator<() => void> | undefined;
+  #round: IterableIterator<ViewListener> | undefined;
   #changedAgain = false;
   #history: Change[] = [];
   #historyItems = 0;
@@ -74,11 +78,14 @@ export class SharedView implements ViewSink {
   /**
    * Notifies the listener after each change, immediately if there are few listeners. Thousands of listeners are
    * notified in slices, so that heartbeats and requests are served in between; changes meanwhile are merged into one
-   * notification. Returns a function that unsubscribes.
+   * notification.
    */
-  onChange(listener: () => void): () => void {
+  addListener(listener: ViewListener): void {
     this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+  }
+
+  removeListener(listener: ViewListener): void {
+    this.#listeners.delete(listener);
   }
 
   /** Returns the change that matches the agent's content; undefined when it needs a snapshot. */
@@ -125,7 +132,7 @@ export class SharedView implements ViewSink {
     return encodeItems(this.#content(), "delta", puts, deletes, viewPartBytes);
   }
 
-  #notify(round: IterableIterator<() => void>): void {
+  #notify(round: IterableIterator<ViewListener>): void {
     this.#round = round;
     for (let notified = 0; notified < listenersPerTurn; notified++) {
       const { done, value: listener } = round.next();
@@ -133,7 +140,7 @@ export class SharedView implements ViewSink {
         this.#endRound();
         return;
       }
-      listener();
+      listener.changed();
     }
     setImmediate(() => this.#notify(round));
   }

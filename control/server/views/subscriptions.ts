@@ -11,22 +11,12 @@ import type { ControlServerLimits } from "../../limits.ts";
 import type { Subscribe } from "../../proto/gen/fabric_pb.ts";
 import { asFabricError } from "../../wire-error.ts";
 import type { SendQueue } from "../session/send-queue.ts";
-import type { SharedView } from "./shared-view.ts";
+import type { SharedView, ViewListener } from "./shared-view.ts";
 import { encodeRefused } from "./view-encoding.ts";
 import type { ViewHub } from "./view-hub.ts";
 import type { ViewFeed } from "./view-source.ts";
 
 const viewNameMax = 512;
-
-interface Subscription {
-  /** Undefined while the view is being opened. */
-  stop: (() => void) | undefined;
-  /** Queues the changes that the agent lacks; undefined while the view is being opened. */
-  flush?: () => void;
-  ended: boolean;
-  /** Aborts the wait for a revision; a server that is up to date never waits. */
-  waiting?: AbortController;
-}
 
 export class Subscriptions {
   readonly #hub: ViewHub;
@@ -55,7 +45,7 @@ export class Subscriptions {
       this.#refuse(name.slice(0, viewNameMax), limitReached(viewsPerAgentMax));
       return;
     }
-    const subscription: Subscription = { stop: undefined, ended: false };
+    const subscription = new Subscription(this.#sendQueue);
     this.#subscriptions.set(name, subscription);
     this.#begin(request, subscription).catch((error: unknown) => {
       if (this.#subscriptions.get(name) !== subscription) return;
@@ -68,15 +58,14 @@ export class Subscriptions {
     const subscription = this.#subscriptions.get(view);
     if (!subscription) return;
     this.#subscriptions.delete(view);
-    subscription.ended = true;
-    subscription.waiting?.abort();
-    subscription.stop?.();
+    subscription.end();
+    if (subscription.view) this.#hub.release(view);
     this.#sendQueue.forget(view);
   }
 
   /** Queues all changes now. A view with many subscribers would notify this one only some turns later. */
   flush(): void {
-    for (const subscription of this.#subscriptions.values()) subscription.flush?.();
+    for (const subscription of this.#subscriptions.values()) subscription.changed();
   }
 
   close(): void {
@@ -85,15 +74,10 @@ export class Subscriptions {
 
   async #begin({ view: name, revision, digest }: Subscribe, subscription: Subscription): Promise<void> {
     const { view, feed } = await this.#hub.acquire(name);
-    if (subscription.ended) return this.#hub.release(name);
-    subscription.stop = () => this.#hub.release(name);
+    if (subscription.isEnded) return this.#hub.release(name);
+    subscription.view = view;
     if (Number(revision) > 0) await this.#caughtUp(feed, Number(revision), subscription);
-    if (subscription.ended) return;
-    const stopListening = this.#follow(view, view.locate(Number(revision), digest), subscription);
-    subscription.stop = () => {
-      stopListening();
-      this.#hub.release(name);
-    };
+    if (!subscription.isEnded) subscription.follow(view, view.locate(Number(revision), digest));
   }
 
   /** Resolves when the feed has reached the revision, or after a timeout. */
@@ -103,28 +87,57 @@ export class Subscriptions {
     const timer = this.#clock.setTimer(this.#limits.catchUpMs, () => waiting.abort());
     await feed.caughtUp(revision, waiting.signal).catch(() => undefined);
     timer.cancel();
-    delete subscription.waiting;
-  }
-
-  #follow(view: SharedView, located: number | undefined, subscription: Subscription): () => void {
-    let sent = located;
-    const take = () => {
-      if (sent === view.position) return [];
-      const parts = view.updateFrom(sent);
-      sent = view.position;
-      return parts;
-    };
-    if (located === view.position)
-      this.#sendQueue.mark(view.name, () => (sent === view.position ? view.unchanged() : take()));
-    else this.#sendQueue.mark(view.name, take);
-    subscription.flush = () => {
-      if (sent !== view.position) this.#sendQueue.mark(view.name, take);
-    };
-    return view.onChange(subscription.flush);
+    subscription.waiting = undefined;
   }
 
   #refuse(view: string, error: FabricError): void {
     this.#sendQueue.mark(view, () => encodeRefused(view, error));
+  }
+}
+
+/** A server holds tens of thousands of these, so each is one object that keeps no closure. */
+class Subscription implements ViewListener {
+  isEnded = false;
+  /** The view that this subscription has acquired; undefined while it is being opened. */
+  view: SharedView | undefined;
+  /** Aborts the wait for a revision; a server that is up to date never waits. */
+  waiting: AbortController | undefined;
+  readonly #sendQueue: SendQueue;
+  #isFollowing = false;
+  /** The change that the agent has; undefined if it needs a snapshot. */
+  #sent: number | undefined;
+
+  constructor(sendQueue: SendQueue) {
+    this.#sendQueue = sendQueue;
+  }
+
+  /** Answers the agent, which has the change `located`, and then sends it every further change. */
+  follow(view: SharedView, located: number | undefined): void {
+    this.#sent = located;
+    this.#isFollowing = true;
+    this.#sendQueue.mark(view.name, () => this.#take(view) ?? view.unchanged());
+    view.addListener(this);
+  }
+
+  /** Queues the changes that the agent lacks. */
+  changed(): void {
+    const { view } = this;
+    if (!view || !this.#isFollowing || this.#sent === view.position) return;
+    this.#sendQueue.mark(view.name, () => this.#take(view) ?? []);
+  }
+
+  end(): void {
+    this.isEnded = true;
+    this.waiting?.abort();
+    this.view?.removeListener(this);
+  }
+
+  /** Returns undefined if the agent lacks nothing. */
+  #take(view: SharedView): readonly Uint8Array[] | undefined {
+    if (this.#sent === view.position) return undefined;
+    const parts = view.updateFrom(this.#sent);
+    this.#sent = view.position;
+    return parts;
   }
 }
 

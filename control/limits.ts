@@ -61,6 +61,8 @@ export interface ControlServerLimits {
   readonly liveTtlMs: number;
   /** Time per node that all nodes count as alive after a restart of the only server. */
   readonly returnPerNodeMs: number;
+  /** Agents per second that must still be returning for that time to be extended. */
+  readonly returnRateMin: number;
   /** Maximum of that time. */
   readonly returnMaxMs: number;
   /** Maximum interval between renewals of a node lease; at most a tenth of the promised time. */
@@ -109,7 +111,8 @@ export const controlServerLimits: ControlServerLimits = {
   deadAfterMs: 6000,
   liveTtlMs: 10_000,
   returnPerNodeMs: 5,
-  returnMaxMs: 60_000,
+  returnRateMin: 10,
+  returnMaxMs: 180_000,
   renewEveryMs: 600_000,
   emptyBlocksWaitMs: 500,
   questionsMax: 4,

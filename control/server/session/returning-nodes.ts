@@ -2,7 +2,8 @@
  * Keeps nodes alive whose agents have not yet reconnected to a restarted server. Leases restart with the store, but ten
  * thousand agents need longer to join than one lease lasts. Without this, all nodes would be marked dead and then alive
  * again one by one, each with its services. Nodes that were alive are therefore kept alive for as long as the joins
- * take.
+ * take: for a time that grows with the fabric, and then for as long as many agents keep arriving. A fixed time alone would
+ * end in the middle of the joins on a slow machine, which would then also have to mark all those nodes dead and alive.
  *
  * Used only where no other server uses the store: with several servers, agents reach another one within a second.
  */
@@ -14,7 +15,10 @@ import type { ControlServerLimits } from "../../limits.ts";
 export interface ReturningNodesOptions {
   readonly store: Pick<Store, "range" | "keepAlive">;
   readonly clock: Clock;
-  readonly limits: Pick<ControlServerLimits, "liveTtlMs" | "returnPerNodeMs" | "returnMaxMs">;
+  readonly limits: Pick<
+    ControlServerLimits,
+    "liveTtlMs" | "returnPerNodeMs" | "returnRateMin" | "returnMaxMs"
+  >;
   readonly signal: AbortSignal;
 }
 
@@ -25,18 +29,25 @@ export async function keepReturningNodes({
   limits,
   signal,
 }: ReturningNodesOptions): Promise<void> {
-  const { liveTtlMs, returnPerNodeMs, returnMaxMs } = limits;
+  const { liveTtlMs, returnPerNodeMs, returnRateMin, returnMaxMs } = limits;
   const before = new Set(await leasesOf(store));
-  const graceMs = Math.min(returnMaxMs, before.size * returnPerNodeMs);
+  const startMs = clock.monotonicMs();
   // After the last renewal a lease lasts for its TTL.
-  const endMs = clock.monotonicMs() + graceMs - liveTtlMs;
-  while (clock.monotonicMs() < endMs) {
-    await pause(clock, liveTtlMs / 4, signal);
+  const isWithin = (graceMs: number) => clock.monotonicMs() + liveTtlMs < startMs + graceMs;
+  const turnMs = liveTtlMs / 4;
+  const returnsPerTurnMin = (returnRateMin * turnMs) / 1000;
+  let missingBefore = before.size;
+  while (isWithin(returnMaxMs)) {
+    const isEarly = isWithin(before.size * returnPerNodeMs);
+    if (!isEarly && missingBefore < returnsPerTurnMin) return;
+    await pause(clock, turnMs, signal);
     if (signal.aborted) return;
     // The key of a returned node has the lease of its new session.
     const missing = (await leasesOf(store)).filter((lease) => before.has(lease));
     if (missing.length === 0) return;
-    await Promise.allSettled(missing.map((lease) => store.keepAlive(lease)));
+    const areArriving = missingBefore - missing.length >= returnsPerTurnMin;
+    missingBefore = missing.length;
+    if (isEarly || areArriving) await Promise.allSettled(missing.map((lease) => store.keepAlive(lease)));
   }
 }
 

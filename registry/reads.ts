@@ -111,6 +111,8 @@ export interface RegistryReads {
   serviceNames(): ReadonlyMap<string, readonly string[]>;
   /** Sorted by node and id. Omits instances whose node is unknown. */
   service(name: string): readonly ServiceInstance[];
+  /** Whether any registered instance in `service(name)` matches. Much cheaper than that list, for code that runs on every change. */
+  hasInstance(name: string, matches: (service: ServiceEntry) => boolean): boolean;
   /** Instances that represent the service in a mesh: its proxies, and its own instances with native support. */
   connect(name: string): readonly ServiceInstance[];
   /** Instances that meet every need (at least one), sorted by node and id. */

@@ -174,9 +174,7 @@ export class Registry implements RegistryReads {
       damaged,
       waiters: this.#waiters.size,
       tombstones: this.#topicIndexes.tombstoneCount + kv.tombstoneCount,
-      nodes: state.nodes.size,
-      services: catalog.countAll(state.services),
-      checks: catalog.countAll(state.checks),
+      ...catalog.countEntries(state),
       keys: kv.size,
       sessions: this.#state.sessions.size,
     };
@@ -211,6 +209,10 @@ export class Registry implements RegistryReads {
 
   service(name: string): readonly ServiceInstance[] {
     return catalog.instancesOf(this.#state.catalog, name);
+  }
+
+  hasInstance(name: string, matches: (service: ServiceEntry) => boolean): boolean {
+    return catalog.hasInstance(this.#state.catalog, name, matches);
   }
 
   connect(name: string): readonly ServiceInstance[] {

@@ -45,6 +45,7 @@ export interface ContentReads
     | Exclude<keyof RegistryProgress, "datacenter" | "index" | "indexOf">
     | "onChange"
     | "status"
+    | "hasInstance"
     | "serviceOfNode"
     | "checkOfNode"
     | "keyTtl"

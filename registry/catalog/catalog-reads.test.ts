@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultAgentLimits } from "../agent/definition.ts";
-import { checksOn, instancesOf, instancesOn, tagsByService } from "./catalog-reads.ts";
+import { checksOn, hasInstance, instancesOf, instancesOn, tagsByService } from "./catalog-reads.ts";
 import { CatalogState } from "./catalog-state.ts";
 import { planNode } from "./plan-node.ts";
 import { planCheck, planService } from "./plan-registration.ts";
@@ -70,6 +70,8 @@ describe("reads of the catalog", () => {
       }
       for (const each of ["a", "b"]) {
         const found = instancesOf(state, each);
+        const isTagged = ({ tags }: { readonly tags: readonly string[] }) => tags.length > 0;
+        expect(hasInstance(state, each, isTagged)).toBe(found.some(({ service }) => isTagged(service)));
         const tags = [...new Set(found.flatMap((instance) => instance.service.tags))].sort();
         expect(tagsByService(state).get(each)).toEqual(found.length === 0 ? undefined : tags);
         for (const { service: one, checks } of found) {

@@ -33,6 +33,16 @@ export function instancesOf(state: CatalogState, name: string): ServiceInstance[
   return key === serverService ? found.concat(state.serverInstances).sort(byNodeAndId) : found;
 }
 
+export function hasInstance(
+  state: CatalogState,
+  name: string,
+  matches: (service: ServiceEntry) => boolean,
+): boolean {
+  for (const service of state.servicesByName.get(fold(name)) ?? [])
+    if (matches(service) && state.nodes.has(fold(service.node))) return true;
+  return false;
+}
+
 /** Returns the proxies of the service, and its own instances with native mesh support. */
 export function connectInstancesOf(state: CatalogState, name: string): ServiceInstance[] {
   return instances(state, state.connectByName.get(fold(name))?.values() ?? []);
@@ -175,7 +185,11 @@ export function derivedLivenessCheck(node: NodeEntry, alive: boolean, revision: 
   };
 }
 
-export function countAll(groups: ReadonlyMap<string, ReadonlyMap<string, unknown>>): number {
+export function countEntries(state: CatalogState): Readonly<Record<"nodes" | "services" | "checks", number>> {
+  return { nodes: state.nodes.size, services: countAll(state.services), checks: countAll(state.checks) };
+}
+
+function countAll(groups: ReadonlyMap<string, ReadonlyMap<string, unknown>>): number {
   let count = 0;
   for (const members of groups.values()) count += members.size;
   return count;

@@ -6,7 +6,7 @@
  */
 import { familyOf, type IpRange, isIp, parseIp } from "../../base/addr/index.ts";
 import type { ServiceInstance } from "../model.ts";
-import { balancedService, isAdvertised, metaKeys } from "../service-addresses/index.ts";
+import { asksForPublicAddress, balancedService, metaKeys } from "../service-addresses/index.ts";
 import type { PublicWish } from "./plan-claim.ts";
 
 /** Returns undefined for a service that asks for none, and `<cause>; <what to do>` for invalid metadata. */
@@ -14,7 +14,7 @@ export function wishOf(
   instances: readonly ServiceInstance[],
   ranges: readonly IpRange[],
 ): PublicWish | string | undefined {
-  if (!isAdvertised(instances)) return undefined;
+  if (!instances.some(({ service }) => asksForPublicAddress(service))) return undefined;
   const texts = instances.flatMap(({ service }) => service.meta[metaKeys.wished]?.split(/[\s,]+/) ?? []);
   const invalid = texts.find((text) => text !== "" && !isIp(text));
   if (invalid !== undefined)

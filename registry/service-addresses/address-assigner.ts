@@ -3,7 +3,8 @@
  * one server per store at a time (daemon/server/singletons.ts), so two services never get the same one: the store
  * refuses writes of an earlier worker.
  *
- * Cost: one transaction for up to `writesPerTxnMax` services that appear or disappear; health changes cost a lookup.
+ * Cost: one transaction for up to `writesPerTxnMax` services that appear or disappear. Any other change costs a
+ * look at the metadata of the service's instances.
  */
 import type { Cidr } from "../../base/addr/index.ts";
 import { type Clock, Runner } from "../../base/clock/index.ts";
@@ -18,7 +19,7 @@ import {
 import { assignedOffsetKey, serviceAddressPrefix, serviceRangesKey } from "../keys.ts";
 import type { RegistryReads } from "../reads.ts";
 import { type AssignedOffset, freeOffset, offsetsIn, serviceAddressesMax } from "./address-plan.ts";
-import { isBalanced } from "./balanced-service.ts";
+import { asksForAddress } from "./balanced-service.ts";
 
 export interface AddressAssignerOptions {
   readonly store: Store;
@@ -39,7 +40,7 @@ const servicePrefix = "service:";
 
 /** True if the assigner, on whichever server it runs, has yet to give this service an address. */
 export function lacksAddress(registry: RegistryReads, name: string): boolean {
-  if (registry.serviceAddresses(name).length > 0 || !isBalanced(registry.service(name))) return false;
+  if (registry.serviceAddresses(name).length > 0 || !registry.hasInstance(name, asksForAddress)) return false;
   const { serviceRanges: ranges } = registry;
   const max = Math.min(serviceAddressesMax, offsetsIn(ranges));
   return ranges.length === 0 || registry.addressedServices().length < max;
@@ -128,7 +129,7 @@ export class AddressAssigner {
   /** Returns the writes that a service needs now. */
   #planWrites(name: string): readonly KeyWrite[] {
     const known = this.#assigned.get(name);
-    if (isBalanced(this.#options.registry.service(name))) {
+    if (this.#options.registry.hasInstance(name, asksForAddress)) {
       const fits = known !== undefined && known.offset <= offsetsIn(this.#ranges);
       if (!fits) return this.#assign(name);
       return known.goneAtMs === undefined ? [] : [this.#put({ name, offset: known.offset })];

@@ -50,10 +50,14 @@ export interface BalancedService {
 
 /** Returns undefined for a service without an address of its own. */
 export function balancedService(all: readonly ServiceInstance[]): BalancedService | undefined {
-  if (!isBalanced(all)) return undefined;
+  if (!all.some(({ service }) => asksForAddress(service))) return undefined;
   const families = new Set(all.flatMap((instance) => addressesOf(instance).map(familyOf)));
   const instances = all.flatMap((instance) => healthyInstance(instance) ?? []);
-  return { isSticky: all.some(has(metaKeys.sticky)), families: [...families].toSorted(), instances };
+  return {
+    isSticky: all.some(({ service }) => has(service, metaKeys.sticky)),
+    families: [...families].toSorted(),
+    instances,
+  };
 }
 
 /** Returns undefined for an instance that gets no connections. */
@@ -67,12 +71,12 @@ export function healthyInstance(instance: InstanceFacts): BalancedInstance | und
   return { node: service.node, id: service.id, addresses, ports, weight };
 }
 
-export function isBalanced(instances: readonly ServiceInstance[]): boolean {
-  return instances.some(has(metaKeys.address)) || isAdvertised(instances);
+export function asksForAddress(service: ServiceRecord): boolean {
+  return has(service, metaKeys.address) || asksForPublicAddress(service);
 }
 
-export function isAdvertised(instances: readonly ServiceInstance[]): boolean {
-  return instances.some(has(metaKeys.advertise));
+export function asksForPublicAddress(service: ServiceRecord): boolean {
+  return has(service, metaKeys.advertise);
 }
 
 export const metaKeys = {
@@ -83,8 +87,8 @@ export const metaKeys = {
   wished: "heddle-virtual-advertise-address",
 } as const;
 
-function has(key: string): (instance: ServiceInstance) => boolean {
-  return ({ service }) => service.meta[key]?.toLowerCase() === "true";
+function has({ meta }: ServiceRecord, key: string): boolean {
+  return meta[key]?.toLowerCase() === "true";
 }
 
 /** A tagged address replaces the one of its family. Loopback addresses mean another host on each node. */

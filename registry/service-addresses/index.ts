@@ -2,10 +2,10 @@
 export { AddressAssigner, lacksAddress, serviceAddressHoldMs } from "./address-assigner.ts";
 export { drawServiceRanges, serviceAddressesMax } from "./address-plan.ts";
 export {
+  asksForPublicAddress,
   type BalancedInstance,
   balancedService,
   healthyInstance,
-  isAdvertised,
   metaKeys,
 } from "./balanced-service.ts";
 export { virtualPortsMax } from "./port-map.ts";

@@ -78,6 +78,7 @@ function versionsOf(registry: RegistryReads, operations: readonly Operation[], a
   const { history } = registry;
   const last = new Map<string, Last>();
   const writes: Write[] = [];
+  const outdated: Write[] = [];
   const compare: Compare[] = [];
   for (const operation of operations) {
     if (operation.op === "put" && operation.key.startsWith(kvPrefix))
@@ -113,8 +114,8 @@ function versionsOf(registry: RegistryReads, operations: readonly Operation[], a
     }
     const names = history.names(key);
     for (const old of names.slice(0, Math.max(0, names.length + 1 - rule.versions)))
-      if (operations.length + writes.length < operationsMax)
-        writes.push({ op: "delete", key: historyKey(key, old) });
+      outdated.push({ op: "delete", key: historyKey(key, old) });
   }
-  return { compare, writes };
+  const room = Math.max(0, operationsMax - operations.length - writes.length);
+  return { compare, writes: [...writes, ...outdated.slice(0, room)] };
 }

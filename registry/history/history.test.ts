@@ -7,6 +7,7 @@ import { gated } from "../../test/fixtures/gated-store.ts";
 import { expireKeys } from "../kv/expire-keys.ts";
 import { Registry } from "../registry.ts";
 import { RegistryWriter } from "../registry-writer.ts";
+import { txnOperationsMax } from "../txn/txn-model.ts";
 import { historyAgeDefaultMs } from "./history-model.ts";
 import { HistoryPruner, historyTickMs } from "./history-pruner.ts";
 import { kvAt } from "./history-writer.ts";
@@ -123,6 +124,23 @@ describe("the history of a key", () => {
     expect(() => kvAt(registry, "h/a", (oldest?.revision ?? 0) - 1)).toThrow(
       expect.objectContaining({ code: "REGISTRY_COMPACTED" }),
     );
+  });
+
+  test("is written for every key of the largest transaction, also when old versions are due", async () => {
+    const { registry, writer, clock, store } = await open();
+    await writer.putHistoryRule({ ...rule, versions: 2 });
+    const keys = Array.from({ length: txnOperationsMax }, (_, n) => `h/${n}`);
+    for (const text of ["1", "2", "3"]) {
+      const { outcomes } = await writer.txn(keys.map((key) => ({ ...set, key, value: Buffer.from(text) })));
+      expect(outcomes).toEqual(
+        keys.map((key) => ({ kind: "kv", entry: { ...registry.kv(key), value: new Uint8Array() } })),
+      );
+    }
+    await writer.txn(keys.map((key) => ({ ...set, verb: "delete", key, value: new Uint8Array() })));
+    await clock.advance(historyTickMs);
+    for (const key of keys)
+      expect(registry.history.versions(key).map(({ action }) => action)).toEqual(["put", "delete"]);
+    expect((await store.range("kv-history/")).items).toHaveLength(2 * keys.length);
   });
 
   test("is limited by age, and keeps the versions needed to answer within that age", async () => {

@@ -24,9 +24,19 @@ export class TxnDraft {
     return current;
   }
 
-  put(key: string, value: Uint8Array, record: object): void {
-    this.#operations.push({ op: "put", key, value });
+  /** Returns a function that finds the indexes of the written entry, which costs the store no further operation. */
+  put(
+    key: string,
+    value: Uint8Array,
+    record: object,
+  ): (results: readonly OperationResult[], revision: number) => Indexes {
+    const at = this.#operations.push({ op: "put", key, value }) - 1;
     this.#written.set(key, { ...record, createIndex: pendingIndex, modifyIndex: pendingIndex });
+    return (results, revision) => {
+      const result = results[at];
+      const previous = result?.op === "put" ? result.previous : undefined;
+      return { createIndex: previous?.createRevision ?? revision, modifyIndex: revision };
+    };
   }
 
   delete(key: string): void {

@@ -10,7 +10,7 @@ import type { KvOperation, TxnOutcome } from "./txn-model.ts";
 
 /** Produces the answer after the transaction succeeded, or explains why it must not run. */
 export type Step =
-  | ((results: readonly OperationResult[]) => readonly TxnOutcome[])
+  | ((results: readonly OperationResult[], revision: number) => readonly TxnOutcome[])
   | { readonly refused: string };
 
 export function stepKv(registry: RegistryReads, draft: TxnDraft, operation: KvOperation): Step {
@@ -103,9 +103,13 @@ function write(
 ): Step {
   const decision = decideWrite(current, change);
   if (decision.kind === "refused") return { refused };
-  if (decision.kind === "write")
-    draft.put(kvKey(key), encodeKv(decision.record), { key, ...decision.record });
-  return shown(draft, key, true);
+  if (decision.kind === "keep") return shown(draft, key, true);
+  // The key is not read back: with its history, a write would take three operations, and 64 would not fit the store.
+  const record = { key, ...decision.record };
+  const indexes = draft.put(kvKey(key), encodeKv(decision.record), record);
+  return (results, revision) => [
+    { kind: "kv", entry: { ...record, value: new Uint8Array(0), ...indexes(results, revision) } },
+  ];
 }
 
 function check(

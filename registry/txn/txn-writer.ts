@@ -42,7 +42,7 @@ export class TxnWriter {
         return again;
       }
       const { revision, succeeded, results } = await this.#store.txn(txn);
-      if (succeeded) return { revision, outcomes: outcomesOf(results), errors: [] };
+      if (succeeded) return { revision, outcomes: outcomesOf(results, revision), errors: [] };
       await this.#registry.applied(revision);
       isSure = true;
       return again;
@@ -57,7 +57,7 @@ export class TxnWriter {
     const { txn, errors, outcomesOf } = plan(registry, operations, this.#clock.wallMs());
     if (errors.length > 0) return { revision: registry.index, outcomes: [], errors };
     const results = txn.success.map((read) => readFromMemory(registry, read));
-    return { revision: registry.index, outcomes: outcomesOf(results), errors };
+    return { revision: registry.index, outcomes: outcomesOf(results, registry.index), errors };
   }
 }
 
@@ -67,8 +67,8 @@ function plan(registry: RegistryReads, operations: readonly TxnOperation[], nowM
   return {
     txn: draft.txn(),
     errors: steps.flatMap((step, at): TxnError[] => ("refused" in step ? [{ at, what: step.refused }] : [])),
-    outcomesOf: (results: readonly OperationResult[]) =>
-      steps.flatMap((step) => ("refused" in step ? [] : step(results))),
+    outcomesOf: (results: readonly OperationResult[], revision: number) =>
+      steps.flatMap((step) => ("refused" in step ? [] : step(results, revision))),
   };
 }
 

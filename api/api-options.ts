@@ -8,6 +8,7 @@ import type { MesosBackend } from "./consul/mesos-backend.ts";
 import type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 import type { FollowLog } from "./consul/routes/monitor.ts";
 import type { AddressBackend } from "./heddle/addresses.ts";
+import type { BackupBackend } from "./heddle/backups.ts";
 import type { BgpBackend } from "./heddle/bgp.ts";
 import type {
   AuthorityBackend,
@@ -61,6 +62,7 @@ export interface ServerBackends {
   readonly writer: RegistryWrites;
   readonly fabric?: FabricBackend;
   readonly addresses?: AddressBackend;
+  readonly backups?: BackupBackend;
   readonly barrier?: BarrierBackend;
   readonly authorities?: AuthorityBackend;
   readonly recovery?: RecoveryBackend;

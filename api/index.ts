@@ -27,6 +27,7 @@ export type { MesosBackend } from "./consul/mesos-backend.ts";
 export type { AgentTokenBackend } from "./consul/routes/acl/agent-token.ts";
 export type { LogEntry } from "./consul/routes/monitor.ts";
 export { packSnapshot, unpackSnapshot } from "./consul/snapshot/archive.ts";
+export type { Snapshot } from "./consul/snapshot/snapshot.ts";
 export { createApi } from "./create-api.ts";
 export type { DeclarationHost } from "./declaration/kind.ts";
 export { setLimits } from "./declaration/limits.ts";
@@ -39,6 +40,7 @@ export type {
   ContainerList,
   NodeDetails,
 } from "./heddle/addresses.ts";
+export type { BackupBackend, BackupOutcome, RestoreRequest, RestoreResult } from "./heddle/backups.ts";
 export type { BgpBackend, BgpPeerShape } from "./heddle/bgp.ts";
 export type {
   AuthorityBackend,

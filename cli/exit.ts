@@ -35,6 +35,7 @@ const notFound: readonly ErrorCode[] = [
   "IPAM_NETWORK_NOT_FOUND",
   "IPAM_NODE_NOT_FOUND",
   "POLICY_NOT_FOUND",
+  "REGISTRY_SNAPSHOT_NO_MATCH",
   "SET_NOT_FOUND",
 ];
 

@@ -1,12 +1,16 @@
 /** Writes a file under a temporary name. The temporary file is removed when the command ends, also after Ctrl-C or SIGHUP. */
 import { rmSync, statSync } from "node:fs";
-import { rename } from "node:fs/promises";
+import { open, rename } from "node:fs/promises";
+import { dirname } from "node:path";
 import { FabricError } from "../base/errors/index.ts";
 import { systemReason } from "../base/files/index.ts";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Runs `write` with a temporary path in the same directory, then renames the result to `file`. @throws FILES_WRITE_FAILED, what `write` throws */
+/**
+ * Runs `write` with a temporary path in the same directory, then renames the result to `file`. When it returns, the file
+ * survives a power cut. @throws FILES_WRITE_FAILED, what `write` throws
+ */
 export async function writeBeside<T>(file: string, write: (partial: string) => Promise<T>): Promise<T> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory())
     throw unwritable(file, "is a directory; name a file");
@@ -21,16 +25,30 @@ export async function writeBeside<T>(file: string, write: (partial: string) => P
   for (const signal of signals) process.on(signal, end);
   try {
     const result = await write(partial);
+    await flush(partial);
     await rename(partial, file);
+    // A directory may be writable but not readable, and some file systems cannot flush one.
+    await flush(dirname(file)).catch(() => undefined);
     return result;
   } catch (error) {
-    const { path } = error as NodeJS.ErrnoException;
+    const { path, code } = error as NodeJS.ErrnoException;
+    if (code === "ENOSPC" || code === "EDQUOT")
+      throw unwritable(file, `${systemReason(error)}; free space in ${dirname(file)}`, error);
     throw path === partial
       ? unwritable(file, `${systemReason(error)}; name a path that this user can write to`, error)
       : error;
   } finally {
     for (const signal of signals) process.off(signal, end);
     remove();
+  }
+}
+
+async function flush(path: string): Promise<void> {
+  const handle = await open(path, "r");
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
   }
 }
 

@@ -6,6 +6,7 @@ import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/pr
 import {
   apiPart,
   backendsPart,
+  backupsPart,
   barrierPart,
   controlPart,
   descriptorsPart,
@@ -50,6 +51,7 @@ export const serverParts: readonly ServerPart[] = [
   questionsPart,
   barrierPart,
   backendsPart,
+  backupsPart,
   fabricStatusPart,
   policyPart,
   setsPart,

@@ -167,8 +167,16 @@ export {
 } from "./service-addresses/index.ts";
 export { expireSessions } from "./session/expire-sessions.ts";
 export type { SessionSpec } from "./session/plan-session.ts";
+export {
+  type RestoreAction,
+  RestorePlanner,
+  type RestoreStep,
+  restoreActions,
+} from "./snapshot/restore-plan.ts";
+export { entryKinds, isNamed, type Selection, selectableNames, selectRecords } from "./snapshot/selection.ts";
 export { isSnapshotRecord, type SnapshotRecord, snapshotRecords } from "./snapshot/snapshot-records.ts";
 export { withNames } from "./snapshot/snapshot-writer.ts";
+export { entriesIn, userEntry } from "./snapshot/user-entries.ts";
 export { missingNode } from "./txn/txn-catalog.ts";
 export { isReadOnlyTxn } from "./txn/txn-memory.ts";
 export {

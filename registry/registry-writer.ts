@@ -230,8 +230,9 @@ export class RegistryWriter implements RegistryWrites {
     return this.#eventQuota.run(async () => (await this.#seen(await this.#events.fire(event))).event);
   }
 
-  async createQuery(query: Omit<QueryRecord, "id">): Promise<string> {
-    return this.#queryQuota.run(async () => (await this.#seen(await this.#queries.create(query))).id);
+  /** @param id of a deleted query that is restored */
+  async createQuery(query: Omit<QueryRecord, "id">, id?: string): Promise<string> {
+    return this.#queryQuota.run(async () => (await this.#seen(await this.#queries.create(query, id))).id);
   }
 
   async updateQuery(id: string, query: Omit<QueryRecord, "id">): Promise<void> {

@@ -1,9 +1,13 @@
 /** Calls every registered route with several tokens, and compares the results with test/reference/route-rights.ts. */
+import { buffer } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import { Rights } from "../../registry/index.ts";
 import { coordinate, type GuardedApi, guardedApi } from "../../test/fixtures/guarded-api.ts";
 import { routeRights } from "../../test/reference/route-rights.ts";
+import { packSnapshot } from "../consul/snapshot/archive.ts";
 import { routesOf } from "../create-api.ts";
+
+const emptyBackup = await buffer(packSnapshot({ datacenter: "dc1", revision: 1, at: "" }, []));
 
 const narrowRules = `
 service "web" { policy = "write" }
@@ -55,6 +59,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
     "/v1/health/state/*": { rest: "any" },
     "/v1/heddle/addresses/*": { rest: "127.0.0.1" },
     "/v1/heddle/apply": { body: { declaration: {} } },
+    "/v1/heddle/backups": { body: { file: "backup" } },
     "/v1/heddle/plan": { body: { declaration: {} } },
     "/v1/heddle/bgp/peers": { body: { name } },
     "/v1/heddle/bgp/peers/*": { body: {} },
@@ -76,6 +81,7 @@ function samples({ name, session, query, accessor, policy }: Entries): Record<st
       ],
     },
     "/v1/heddle/relays": { body: { allowed: [] } },
+    "/v1/heddle/restore": { query: `?key=${name}`, body: emptyBackup },
     "/v1/heddle/revocations": { body: { node: "n1" } },
     "/v1/heddle/trace": { body: { from: "a", to: "b" } },
     "/v1/heddle/watch/checks/*": node,

@@ -14,6 +14,7 @@ export const problemKinds = [
   "link",
   "pool",
   "names",
+  "backup",
   "component",
   "check",
 ] as const;
@@ -27,7 +28,7 @@ const problem = z.strictObject({
   summary: z.string(),
   fix: z.string(),
   sinceMs,
-  output: z.string().exactOptional().describe("Beginning of a check's output."),
+  output: z.string().exactOptional().describe("Beginning of a check's output, or the error of a backup."),
 });
 
 const server = z.strictObject({
@@ -105,6 +106,16 @@ const certificate = z.strictObject({
   state: z.enum(["ok", "expiring"]),
 });
 
+const backup = z.strictObject({
+  server: z.string(),
+  state: z
+    .enum(["ok", "failed", "overdue", "unwatched"])
+    .describe("`unwatched`: no further backup is expected."),
+  goodAtMs: z.number().exactOptional().describe("Time of the last backup that was completely written."),
+  file: z.string().exactOptional().describe("Path of that backup on the server's host."),
+  everyMs: z.number().exactOptional().describe("Interval of its regular backups."),
+});
+
 const check = z.strictObject({
   node: z.string(),
   id: z.string(),
@@ -155,6 +166,10 @@ export const fabricStatusShape = z
     bgp: z.strictObject({ sessions: z.int(), established: z.int(), failing: z.array(bgpSession) }),
     links: z.array(link),
     certificates: z.array(certificate).describe("Those of nodes are listed only near their end."),
+    backups: z
+      .array(backup)
+      .exactOptional()
+      .describe("The servers on whose hosts complete backups were made."),
     checks: z.strictObject({
       total: z.int(),
       failingCount: z.int().describe("Without checks in maintenance and those of nodes that are down."),

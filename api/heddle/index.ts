@@ -8,6 +8,7 @@ import type { SelfInfo } from "../agent/agent-backend.ts";
 import type { ReadContext } from "../blocking/blocking.ts";
 import { SharedAnswers } from "../blocking/shared-answers.ts";
 import { addressOperations } from "./addresses.ts";
+import { backupOperations } from "./backups.ts";
 import { bgpOperations } from "./bgp.ts";
 import { checksOperation } from "./checks.ts";
 import { discoverOperation } from "./discover.ts";
@@ -72,6 +73,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
       : [],
   ({ backends: { links } }) => (links ? [...linkOperations(links), ...exportOperations(links)] : []),
   ({ backends: { sets } }) => (sets ? setOperations(sets) : []),
+  ({ backends: { backups, trust }, self }) => (backups ? backupOperations(backups, trust, self.node) : []),
   ({ backends: { trust } }) => relayOperations(trust),
   ({ backends: { trust }, self, clock }) => trustOperations(trust, self.datacenter, () => clock.wallMs()),
   ({ context, backends: { acl } }) => [rightsOperation(context, acl)],

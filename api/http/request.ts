@@ -59,7 +59,15 @@ export interface ApiResponse {
 
 /** Whether only the handler limits the size of the request's body. */
 export function isUpload({ method, target }: Pick<ApiRequest, "method" | "target">): boolean {
-  return method === "PUT" && pathOf(target) === "/v1/snapshot";
+  return method === "PUT" && ["/v1/snapshot", "/v1/heddle/restore"].includes(pathOf(target));
+}
+
+/** Returns the body of an upload. An agent of an earlier release may have forwarded it in one piece. */
+export function uploadedBytes({ upload, body }: Pick<ApiRequest, "upload" | "body">): ByteStream {
+  async function* whole() {
+    yield body;
+  }
+  return upload ?? whole();
 }
 
 /** Whether an agent forwards the request and its answer as streams. */

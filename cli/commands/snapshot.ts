@@ -1,4 +1,4 @@
-/** `heddle snapshot save | restore | inspect`: archives of user data or of a complete store. */
+/** `heddle snapshot save | restore | inspect | unwatch`: archives of user data or of a complete store. */
 
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
 import { pipeline } from "node:stream/promises";
@@ -6,25 +6,28 @@ import type { Command } from "commander";
 import { packSnapshot, unpackSnapshot } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { systemReason } from "../../base/files/index.ts";
+import { printable, systemReason } from "../../base/files/index.ts";
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { fullBackup, restoreFullBackup } from "../../daemon/index.ts";
-import { declaredSetsPrefix, Registry } from "../../registry/index.ts";
+import { declaredSetsPrefix, Registry, selectableNames } from "../../registry/index.ts";
 import { type EngineAccess, openStore, type Store } from "../../store/index.ts";
+import { reportingBackup } from "../backup-report.ts";
 import { configuredStore } from "../config/configured-store.ts";
 import { connect, connectServer } from "../connection.ts";
 import { storedSetNames } from "../declaration/stored-sets.ts";
 import { assertNotEmptied } from "../emptied-backup.ts";
 import { exitSoon } from "../exit.ts";
-import type { RemoteOptions, StoreFlags } from "../options.ts";
+import { duration, type RemoteOptions, type StoreFlags } from "../options.ts";
 import { writeBeside } from "../partial-file.ts";
 import { print } from "../print.ts";
 import { Progress } from "../progress.ts";
+import { restoreChosen, type SelectionFlags, selectionFlags, selectionOf } from "./snapshot-chosen.ts";
 
 type RestoreOptions = RemoteOptions & Pick<StoreFlags, "store">;
 type SaveOptions = RestoreOptions & {
   readonly all?: boolean;
   readonly allowEmpty?: boolean;
+  readonly every?: string;
   readonly datacenter: string;
 };
 
@@ -38,9 +41,16 @@ export async function save(file: string, command: Command): Promise<void> {
       "save a snapshot of --store: only complete stores can be saved directly; add --all, or omit --store to use a running server",
     );
   }
+  const isReported = all && store === undefined;
+  if (options.every !== undefined && !isReported)
+    throw new FabricError(
+      "CLI_USAGE",
+      `save ${file}: --every is for complete backups through a running server; add --all, and omit --store`,
+    );
+  const everyMs = options.every === undefined ? undefined : duration("--every", options.every);
   const progress = new Progress("saving");
-  try {
-    const { head, records } = await writeBeside(file, async (partial) => {
+  const writeFile = () =>
+    writeBeside(file, async (partial) => {
       const write = (archive: AsyncIterable<Uint8Array>) =>
         pipeline(progress.counted(archive), createWriteStream(partial, { mode: 0o600, flags: "wx" }));
       if (store !== undefined) {
@@ -54,6 +64,10 @@ export async function save(file: string, command: Command): Promise<void> {
       if (all && !options.allowEmpty) await assertNotEmptied(file, saved.records);
       return saved;
     });
+  try {
+    const { head, records } = await (isReported
+      ? reportingBackup(options, { file, everyMs }, writeFile)
+      : writeFile());
     progress.done();
     print(
       options,
@@ -80,9 +94,14 @@ export async function restore(file: string, command: Command): Promise<void> {
 }
 
 async function restoreFile(file: string, command: Command, progress: Progress) {
-  const options = command.opts<RestoreOptions>();
+  const options = command.opts<RestoreOptions & SelectionFlags>();
+  const selection = selectionOf(file, options);
   // Detects a damaged file before anything is sent.
   const { head, records } = await unpack(file);
+  if (selection) {
+    progress.step(options.dryRun ? "comparing" : "restoring");
+    return restoreChosen(file, { head, records }, selection, options);
+  }
   const isCompleteStore = head.version === 2;
   const { spec, access } = isCompleteStore
     ? await configuredStore(command)
@@ -91,7 +110,7 @@ async function restoreFile(file: string, command: Command, progress: Progress) {
     throw new FabricError(
       "CLI_USAGE",
       isCompleteStore
-        ? `restore ${file}: the file holds a complete store; stop the servers and name an empty store with --store, for example sqlite:/var/lib/heddle/store.sqlite`
+        ? `restore ${file}: the file is a complete backup; to undo a change in the running fabric, add ${selectionFlags}; to replace a lost store, stop the servers and name an empty store with --store, for example sqlite:/var/lib/heddle/store.sqlite`
         : `restore ${file}: the file holds user data only; omit --store to restore it through a running server`,
     );
   }
@@ -131,8 +150,16 @@ async function unpack(file: string): ReturnType<typeof unpackSnapshot> {
   }
 }
 
-export async function inspect(file: string, options: { readonly json?: boolean }): Promise<void> {
+export async function inspect(
+  file: string,
+  options: { readonly json?: boolean; readonly list?: boolean },
+): Promise<void> {
   const { head, records } = await unpack(file);
+  if (options.list) {
+    const entries = selectableNames(records);
+    const lines = entries.map(({ kind, name }) => printable(`${kind.padEnd(7)} ${name}`));
+    return print(options, { ...head, entries }, () => lines.join("\n") || "no keys and no policies");
+  }
   const kinds = new Map<string, { count: number; bytes: number }>();
   for (const { key, value } of records) {
     const kind = /^(?:catalog\/|ipam\/|trust\/|acl\/)?[^/]+/.exec(key)?.[0] ?? "";
@@ -147,6 +174,16 @@ export async function inspect(file: string, options: { readonly json?: boolean }
         (row) => `${row.kind.padEnd(20)} ${formatNumber(row.count).padStart(8)} ${count(row.bytes, "byte")}`,
       ),
     ].join("\n"),
+  );
+}
+
+export async function unwatch(server: string | undefined, options: RemoteOptions): Promise<void> {
+  const query = server === undefined ? "" : `?server=${encodeURIComponent(server)}`;
+  const unwatched = await connect(options).json<readonly string[]>("DELETE", `/v1/heddle/backups${query}`);
+  print(options, { unwatched }, () =>
+    unwatched.length > 0
+      ? `no longer expecting backups from ${someOf(unwatched)}; a timer that still runs there starts the watch again`
+      : "no backups were expected",
   );
 }
 

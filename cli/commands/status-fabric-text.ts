@@ -68,6 +68,7 @@ function timeOf(atMs: number): string {
 function overview(status: FabricStatus): Row[] {
   const { servers, store, nodes, paths, bgp, links, certificates, checks, maintenance, observedAtMs } =
     status;
+  const { backups = [] } = status;
   const isOutdated = store.state === "lost";
   const stateOf = (isKnown: boolean, ...kinds: ProblemKind[]) =>
     kinds.some((kind) => status.problemCounts[kind]) ? "degraded" : isKnown && !isOutdated ? "ok" : "unknown";
@@ -101,6 +102,11 @@ function overview(status: FabricStatus): Row[] {
       someOf(links.map(({ name, state }) => `${name} ${state}`)),
     ],
     ends.length > 0 && ["certificates", stateOf(true, "certificate"), someOf(ends)],
+    backups.length > 0 && [
+      "backups",
+      backups.every(({ state }) => state === "unwatched") ? "unwatched" : stateOf(true, "backup"),
+      backupsText(backups, observedAtMs),
+    ],
     [
       "checks",
       stateOf(true, "check"),
@@ -109,6 +115,12 @@ function overview(status: FabricStatus): Row[] {
     planned.length > 0 && ["maintenance", "planned", someOf(planned, shownMax)],
   ];
   return rows.filter((row) => row !== false);
+}
+
+function backupsText(backups: NonNullable<FabricStatus["backups"]>, nowMs: number): string {
+  const [last] = backups.toSorted((a, b) => (b.goodAtMs ?? 0) - (a.goodAtMs ?? 0));
+  if (last?.goodAtMs === undefined) return "none has succeeded";
+  return `last good one ${ago(nowMs - last.goodAtMs)}, on ${last.server}: ${last.file}`;
 }
 
 function storeText({ engine, members }: FabricStatus["store"]): string {

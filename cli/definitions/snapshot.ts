@@ -8,7 +8,7 @@ export function defineSnapshot(program: Command): void {
     "snapshot",
     "back up and restore the fabric's data, such as keys and policies, or its complete store",
     "heddle snapshot save backup.snap",
-    "heddle snapshot restore backup.snap",
+    "heddle snapshot restore backup.snap --key shop/color",
   );
   const withStore = (command: Command) => configurable(stored(command));
   withStore(
@@ -27,6 +27,10 @@ export function defineSnapshot(program: Command): void {
       "--all",
       "save the complete store, including networks, ACL tokens and the CA's key; needed to replace a lost store",
     )
+    .option(
+      "--every <duration>",
+      "with --all: interval of the job that runs this command, for example 1h; `heddle status --fabric` then reports a failed or missing backup",
+    )
     .option("--datacenter <name>", "with --store: name of the datacenter that the store belongs to", "dc1")
     .option(
       "--allow-empty",
@@ -38,25 +42,56 @@ export function defineSnapshot(program: Command): void {
       define(
         snapshot,
         "restore",
-        "replace the fabric's user data with a snapshot, or fill an empty store from a complete backup",
+        "restore keys, policies or all user data into the running fabric, or fill an empty store from a complete backup",
+        "heddle snapshot restore complete.snap --prefix shop/ --dry-run",
+        "heddle snapshot restore complete.snap --key shop/color --policy shop/db-access",
         "heddle snapshot restore backup.snap",
         "heddle snapshot restore complete.snap --store sqlite:/var/lib/heddle/store.sqlite",
       ),
     ),
   )
     .argument("<file>", "snapshot file")
+    .option("--key <key...>", "restore these keys")
+    .option("--prefix <prefix...>", "restore the keys that begin with these prefixes")
+    .option(
+      "--policy <name...>",
+      "restore these network policies: NETWORK/NAME, NAME alone for the network `default`, 'NETWORK/*', or '*' for all",
+    )
+    .option(
+      "--user-data",
+      "restore all keys, rules for key history, network policies, prepared queries and external nodes",
+    )
+    .option("--prune", "also delete the chosen entries that the file lacks")
+    .option("--dry-run", "show what would be created, changed, deleted and left alone, and change nothing")
     .addHelpText(
       "after",
       `
-A snapshot of the user data replaces all keys, rules for key history, network policies, sets, prepared queries and
-external nodes. Those that the file lacks are deleted. ACL tokens, ACL policies and the policies from Kubernetes stay.
+With --key, --prefix, --policy or --user-data, the command restores the chosen data from any snapshot or complete backup
+into the running fabric. It deletes nothing without --prune. Addresses, the nodes of the fabric, sessions, sets, ACLs and
+the CA stay as they are.
 
-A complete backup, saved with --all, is written directly into an empty store. Name that store with --store, or in the
-configuration file.`,
+Without these options, a snapshot of the user data replaces all keys, rules for key history, network policies, sets,
+prepared queries and external nodes. Those that the file lacks are deleted. ACL tokens, ACL policies and the policies from
+Kubernetes stay.
+
+Without these options, a complete backup, saved with --all, is written directly into an empty store. Name that store with
+--store, or in the configuration file.`,
     )
     .action(async (file, _, command) => (await import("../commands/snapshot.ts")).restore(file, command));
   define(snapshot, "inspect", "check a file and summarize its content", "heddle snapshot inspect backup.snap")
     .argument("<file>", "snapshot file")
+    .option("--list", "list the keys and network policies in the file")
     .option("--json", "print JSON")
     .action(async (file, options) => (await import("../commands/snapshot.ts")).inspect(file, options));
+  remote(
+    define(
+      snapshot,
+      "unwatch",
+      "stop expecting regular backups in the status, after you have ended them on purpose",
+      "heddle snapshot unwatch",
+      "heddle snapshot unwatch s3",
+    ),
+  )
+    .argument("[server]", "name of the server whose backups have ended (default: all servers)")
+    .action(async (server, options) => (await import("../commands/snapshot.ts")).unwatch(server, options));
 }

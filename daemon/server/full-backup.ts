@@ -76,7 +76,7 @@ export async function restoreFullBackup(
   if (await isInUse(store)) {
     throw new FabricError(
       "DAEMON_STORE_IN_USE",
-      "restore a complete store: the target is not empty, it has nodes or user data; use a new file or another --store-prefix. Nothing was changed",
+      "restore a complete store: the target is not empty, it has nodes or user data; to undo a change in a running fabric, use --key, --prefix, --policy or --user-data instead of --store; to replace the store, use a new file or another --store-prefix. Nothing was changed",
     );
   }
   const items = [...withNames(records), gatheringMark(clock.wallMs())];

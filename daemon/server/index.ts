@@ -4,6 +4,9 @@
  */
 
 export type { AgentQuestions } from "./addresses/agent-questions.ts";
+export type { BackupRecord } from "./backups/backup-log.ts";
+export { examineBackups } from "./backups/examine-backups.ts";
+export { backupsPart } from "./backups/part.ts";
 export { barrierPart } from "./barrier/part.ts";
 export { apiPart, backendsPart, federationPart, issuerPart } from "./parts/backends.ts";
 export { controlPart, recoveryPart } from "./parts/control.ts";

@@ -66,6 +66,14 @@ groups:
           summary: "The fabric has {{ $value }} problems of kind {{ $labels.kind }}"
           description: "`heddle status --fabric` names each, with its fix."
 
+      - alert: HeddleBackupFailing
+        expr: max by (kind) (heddle_fabric_problems{kind=~"backup"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of {{ $value }} servers have failed or stopped"
+          description: "`heddle status --fabric` names each, with its fix. heddle_fabric_backup_age_seconds is the age of the last good backup."
+
       - alert: HeddleViewsOld
         expr: heddle_views_age_seconds > 300
         labels: { severity: critical }

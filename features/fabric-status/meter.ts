@@ -3,6 +3,7 @@ import { type FabricStatus, gauge, type Metric, problemKinds } from "../../api/i
 
 export function fabricMetrics(status: FabricStatus): readonly Metric[] {
   const { problemCounts, servers, store, nodes, paths, bgp, links, checks, unobserved } = status;
+  const goodAtMs = status.backups?.flatMap((backup) => backup.goodAtMs ?? []) ?? [];
   return [
     gauge(
       "heddle.fabric.problems",
@@ -43,6 +44,11 @@ export function fabricMetrics(status: FabricStatus): readonly Metric[] {
       "heddle.fabric.checks.failing",
       "Failing checks, without those in maintenance or of nodes that are down",
       checks.failingCount,
+    ),
+    gauge(
+      "heddle.fabric.backup.age.seconds",
+      "Age of the last complete backup that was written to a disk; without a value before the first one",
+      goodAtMs.length > 0 ? Math.max(0, status.observedAtMs - Math.max(...goodAtMs)) / 1000 : [],
     ),
     gauge("heddle.fabric.unobserved", "Kinds of facts that the status could not observe", unobserved.length),
   ];

@@ -32,7 +32,12 @@ import {
 } from "../../daemon/process/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import { withProblems } from "../../daemon/process/status/verdict.ts";
-import type { NodeReports, ServerWatch } from "../../daemon/server/index.ts";
+import {
+  type BackupRecord,
+  examineBackups,
+  type NodeReports,
+  type ServerWatch,
+} from "../../daemon/server/index.ts";
 import { nodeMaintenanceCheck, type RegistryReads, type Rights } from "../../registry/index.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
 import { type CheckFacts, examineChecks } from "./checks.ts";
@@ -52,6 +57,7 @@ export interface FabricObserverOptions {
   readonly fabric: Pick<FabricBackend, "poolUse">;
   readonly authorities: Pick<AuthorityBackend, "authorities">;
   readonly federation: Pick<Federation, "linked">;
+  readonly backups: { read(): Promise<readonly BackupRecord[]> };
   /** Returns the row `releases`. */
   readonly releases: () => Promise<readonly ComponentStatus[]>;
   readonly clock: Clock;
@@ -61,6 +67,7 @@ interface StoredFacts {
   readonly pools: readonly PoolFacts[];
   readonly authorities: readonly CertificateFacts[];
   readonly releases: readonly ComponentStatus[];
+  readonly backups: readonly BackupRecord[];
 }
 
 interface Observation {
@@ -72,7 +79,7 @@ interface Observation {
 export class FabricObserver {
   readonly #options: FabricObserverOptions;
   #cached: { readonly observation: Promise<Observation>; untilMs: number } | undefined;
-  #stored: StoredFacts = { pools: [], authorities: [], releases: [] };
+  #stored: StoredFacts = { pools: [], authorities: [], releases: [], backups: [] };
   #reading: Promise<boolean> | undefined;
 
   constructor(options: FabricObserverOptions) {
@@ -148,6 +155,7 @@ export class FabricObserver {
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
     const ofCertificates = examineCertificates(certificates, nowMs);
+    const ofBackups = examineBackups(this.#stored.backups, servers, nowMs);
     const aspects = [ofServers, ofStandby, ofNodes, ofPaths, ofPools, ofBgp, ofLinks, ofCertificates];
     const status: FabricStatus = {
       state: "ok",
@@ -160,6 +168,7 @@ export class FabricObserver {
       ...ofBgp,
       ...ofLinks,
       ...ofCertificates,
+      ...ofBackups,
       problems: [],
       problemCounts: {},
       checks: { total: 0, failingCount: 0, hidden: 0, failing: [] },
@@ -168,7 +177,7 @@ export class FabricObserver {
         ...aspects.flatMap(({ unobserved = [] }) => unobserved),
         ...(isRead || !following
           ? []
-          : [{ subject: "pools and the certificate authority", reason: tooSlow }]),
+          : [{ subject: "pools, backups and the certificate authority", reason: tooSlow }]),
       ],
     };
     const releases = this.#stored.releases.filter(({ state }) => state !== "ok");
@@ -177,6 +186,7 @@ export class FabricObserver {
     const problems = [
       ...clockProblems(clocks),
       ...aspects.flatMap((aspect) => aspect.problems).filter(notExplained),
+      ...ofBackups.problems,
       ...releases.map((row) => rowProblem(failingRow(row), "the fabric")),
     ];
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
@@ -248,9 +258,13 @@ export class FabricObserver {
   }
 
   async #readStored(): Promise<void> {
-    const { fabric, authorities, releases: readReleases } = this.#options;
-    const [pools, releases] = await Promise.all([fabric.poolUse(undefined), readReleases()]);
-    this.#stored = { ...this.#stored, pools, releases };
+    const { fabric, authorities, releases: readReleases, backups: log } = this.#options;
+    const [pools, releases, backups] = await Promise.all([
+      fabric.poolUse(undefined),
+      readReleases(),
+      log.read(),
+    ]);
+    this.#stored = { ...this.#stored, pools, releases, backups };
     const signing = (await authorities.authorities()).authorities.filter(({ signs }) => signs);
     const ends = signing.map(({ certificate: pem }) => Date.parse(new X509Certificate(pem).validTo));
     this.#stored = {

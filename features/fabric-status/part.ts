@@ -1,6 +1,7 @@
 /** The part behind `heddle status --fabric`, and the metrics of the whole fabric. */
 import {
   backendsPart,
+  backupsPart,
   federationPart,
   nodeReportsPart,
   poolsPart,
@@ -20,8 +21,9 @@ export const fabricStatusPart = serverPart({
     reports: nodeReportsPart,
     watch: serverWatchPart,
     api: backendsPart,
+    backups: backupsPart,
   },
-  open({ clock }, { plan: { pools }, federation, reports, watch, api }) {
+  open({ clock }, { plan: { pools }, federation, reports, watch, api, backups }) {
     const { registry, writer, fabric, bgp, authorities } = api;
     const fabricStatus = fabricStatusBackend({
       registry,
@@ -30,6 +32,7 @@ export const fabricStatusPart = serverPart({
       fabric,
       authorities,
       federation,
+      backups,
       releases: () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
       clock,
     });

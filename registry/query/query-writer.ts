@@ -27,7 +27,10 @@ export class QueryWriter {
     this.#newId = newId;
   }
 
-  async create(spec: Omit<QueryRecord, "id">): Promise<{ readonly id: string; readonly revision: number }> {
+  async create(
+    spec: Omit<QueryRecord, "id">,
+    id = this.#newId(),
+  ): Promise<{ readonly id: string; readonly revision: number }> {
     if (this.#registry.queries().length >= queriesMax) {
       throw new FabricError(
         "REGISTRY_LIMIT",
@@ -35,7 +38,6 @@ export class QueryWriter {
         { details: { limit: "queriesMax", max: queriesMax } },
       );
     }
-    const id = this.#newId();
     return { id, revision: await this.#write(id, { ...spec, id }) };
   }
 

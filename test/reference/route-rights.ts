@@ -108,6 +108,7 @@ const rows = `
 /v1/heddle/authority/reset | POST | operator:write | - | no no yes
 /v1/heddle/authority/rotation | POST | operator:write | - | no no yes
 /v1/heddle/backup | GET | operator:write | - | no no yes
+/v1/heddle/backups | POST DELETE | operator:write | - | no no yes
 /v1/heddle/bgp/peers | GET | operator:read | - | no no yes
 /v1/heddle/bgp/peers | POST | operator:write | - | no no yes
 /v1/heddle/bgp/peers/* | PUT DELETE | operator:write | - | no no yes
@@ -149,6 +150,7 @@ const rows = `
 /v1/heddle/recovery | POST DELETE | operator:write | - | no no yes
 /v1/heddle/relays | GET | operator:read | - | no no yes
 /v1/heddle/relays | PUT DELETE | operator:write | - | no no yes
+/v1/heddle/restore | PUT | key:write | acl:write | no yes no
 /v1/heddle/revocations | POST | operator:write | - | no no yes
 /v1/heddle/servers/* | DELETE | operator:write | - | no no yes
 /v1/heddle/sets | GET | operator:read | - | no no yes

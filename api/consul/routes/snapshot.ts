@@ -7,7 +7,7 @@ import type { RouteBackends } from "../../access/route-backends.ts";
 import { type ReadContext, readHeaders } from "../../blocking/blocking.ts";
 import { assertDatacenter, readMode } from "../../blocking/read-mode.ts";
 import { badRequest } from "../../http/query.ts";
-import { type ApiResponse, empty } from "../../http/request.ts";
+import { type ApiResponse, empty, uploadedBytes } from "../../http/request.ts";
 import type { Call, Route } from "../../http/route.ts";
 import { packForConsul, packSnapshot, unpackSnapshot } from "../snapshot/archive.ts";
 
@@ -42,7 +42,7 @@ export function snapshotRoute(context: SnapshotContext): Route {
     const { query, request } = call;
     call.rights().assert("acl", "", "write");
     assertDatacenter(query, registry.datacenter);
-    const { head, records } = await unpackSnapshot(request.upload ?? asStream(request.body));
+    const { head, records } = await unpackSnapshot(uploadedBytes(request));
     if (head.version === 2) throw backupRefused();
     await context.writes(call).restoreSnapshot(records);
     return empty();
@@ -54,12 +54,8 @@ export function snapshotRoute(context: SnapshotContext): Route {
 function backupRefused(): FabricError {
   return new FabricError(
     "REGISTRY_SNAPSHOT_INVALID",
-    "restore snapshot: the file holds a complete store; stop the servers and run `heddle snapshot restore FILE --store …`. Nothing was changed",
+    "restore snapshot: the file is a complete backup; run `heddle snapshot restore FILE` with --key, --prefix, --policy or --user-data, or with --store to replace a lost store. Nothing was changed",
   );
-}
-
-async function* asStream(body: Uint8Array) {
-  yield body;
 }
 
 /** `heddle snapshot save` up to release 0.2 verifies only JSON lines. Unlike Consul's command, it sends no User-Agent. */

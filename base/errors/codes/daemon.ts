@@ -81,8 +81,9 @@ export const daemonCodes = [
    */
   "DAEMON_PART_ORDER",
   /**
-   * `heddle server forget` found no server of this name or address, or several.
-   * Fix: Use the address that `heddle status --fabric` shows.
+   * `heddle server forget` found no server of this name or address, or several. Or `heddle snapshot unwatch` found no
+   * backups of this server.
+   * Fix: Use the address, or for backups the name, that `heddle status --fabric` shows.
    */
   "DAEMON_SERVER_NOT_FOUND",
   /**
@@ -103,7 +104,8 @@ export const daemonCodes = [
   "DAEMON_STOP_FAILED",
   /**
    * A full restore needs a store without nodes and user data, and this one has some. Nothing was changed.
-   * Fix: Name a new file or another `--store-prefix`, and start the servers with that.
+   * Fix: To undo a change in the running fabric, add `--key`, `--prefix`, `--policy` or `--user-data`, and omit
+   * `--store`. To replace the store, name a new file or another `--store-prefix`, and start the servers with that.
    */
   "DAEMON_STORE_IN_USE",
   /**

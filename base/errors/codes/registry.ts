@@ -95,13 +95,25 @@ export const registryCodes = [
    */
   "REGISTRY_SESSION_NOT_FOUND",
   /**
+   * A key or policy that was named for a restore is locked by a session or declared by a set, or the network of the
+   * policy does not exist. Nothing was changed.
+   * Fix: Remove the cause that the message names, then repeat the restore.
+   */
+  "REGISTRY_SNAPSHOT_BLOCKED",
+  /**
    * The snapshot contains a record that cannot be read or does not belong in a snapshot: another release wrote it,
-   * or it was edited. Or the file contains a complete store, which running servers cannot restore. Nothing was
-   * changed.
-   * Fix: Use another snapshot. For a complete store, stop the servers and run `heddle snapshot restore FILE
-   * --store …`.
+   * or it was edited. Or a complete backup was sent to `/v1/snapshot`, which takes only snapshots of user data. Nothing
+   * was changed.
+   * Fix: Use another snapshot. For a complete backup, run `heddle snapshot restore FILE` with `--key`, `--prefix`,
+   * `--policy` or `--user-data`, or with `--store` to replace a lost store.
    */
   "REGISTRY_SNAPSHOT_INVALID",
+  /**
+   * The backup lacks a key, prefix or policy that was chosen for a restore. Nothing was changed.
+   * Fix: Use a backup from before the entry was deleted. `heddle snapshot inspect FILE --list` lists the keys and
+   * policies of a backup.
+   */
+  "REGISTRY_SNAPSHOT_NO_MATCH",
   /**
    * The writer uses an earlier node lease. Another agent joined later with the same name, or this agent was
    * disconnected too long.

@@ -76,6 +76,7 @@ const server = {
   bgp: placeholder,
   publicAddresses: placeholder,
   policies: placeholder,
+  backups: placeholder,
   barrier: placeholder,
   fabricStatus: placeholder,
   recovery: placeholder,

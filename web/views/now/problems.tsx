@@ -18,6 +18,7 @@ const kinds: Readonly<Record<ProblemKind, { title: string; view?: string; isName
   link: { title: "Link", view: "datacenters" },
   pool: { title: "Full pool", view: "networks" },
   names: { title: "DNS" },
+  backup: { title: "Backup" },
   component: { title: "Component" },
   check: { title: "Failing check", view: "services", isNamed: true },
 };

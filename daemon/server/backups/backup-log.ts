@@ -1,0 +1,132 @@
+/**
+ * Records the outcome of complete backups, per server, in one key of the store. The command reports an outcome after it
+ * has flushed and checked its file, because a server cannot know whether the data that it sent reached a disk.
+ *
+ * Earlier releases ignore the key. Backups leave it out, because earlier releases refuse a backup with an unknown record.
+ *
+ * Always holds: a backup without an interval changes only the last good one, so it neither starts nor satisfies a schedule.
+ */
+import * as z from "zod";
+import type { BackupOutcome } from "../../../api/index.ts";
+import { type Clock, Runner } from "../../../base/clock/index.ts";
+import { FabricError } from "../../../base/errors/index.ts";
+import { parseJson, someOf } from "../../../base/text/index.ts";
+import { type Store, type StoreItem, update } from "../../../store/index.ts";
+import { backupLimits } from "./limits.ts";
+
+const key = "reports/backups";
+
+const recordShape = z.looseObject({
+  server: z.string(),
+  good: z.looseObject({ atMs: z.number(), file: z.string() }).optional(),
+  schedule: z
+    .looseObject({
+      everyMs: z.number(),
+      /** Time of the last run, whether it succeeded or not. */
+      ranAtMs: z.number(),
+      /** Present if the last run failed. */
+      failure: z.looseObject({ sinceMs: z.number(), message: z.string() }).optional(),
+    })
+    .optional(),
+});
+
+export type BackupRecord = z.output<typeof recordShape>;
+type Records = readonly BackupRecord[];
+
+const contention = {
+  attemptsMax: 8,
+  error: () =>
+    new FabricError("REGISTRY_CONTENDED", "record a backup: other servers kept writing; try again"),
+};
+
+export class BackupLog {
+  readonly #store: Store;
+  readonly #clock: Clock;
+  /** An outcome that the store refused. The full disk that fails a backup often holds the store too. */
+  #unsaved: ((records: Records) => Records) | undefined;
+  readonly #saver: Runner;
+
+  constructor(store: Store, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#saver = new Runner({
+      action: "record a backup",
+      clock,
+      pass: () => this.#unsaved && this.#update((records) => records),
+      retryMs: backupLimits.backupRecordRetryMs,
+      // The row `store` reports a store that refuses writes.
+      hasOwnStatus: true,
+    });
+  }
+
+  /** Returns the records, the latest first. @throws STORE_UNAVAILABLE */
+  async read(): Promise<Records> {
+    const { items } = await this.#store.range(key, { limit: 1 });
+    return this.#recordsIn(items[0]);
+  }
+
+  /** @throws errors of the store; this server then shows the outcome, and keeps trying to store it */
+  async record(server: string, outcome: BackupOutcome): Promise<void> {
+    const atMs = this.#clock.wallMs();
+    const change = (records: Records) => withOutcome(records, server, outcome, atMs);
+    try {
+      await this.#update(change);
+    } catch (error) {
+      this.#unsaved = change;
+      this.#saver.requestIn(backupLimits.backupRecordRetryMs);
+      throw error;
+    }
+  }
+
+  /** Ends the schedule of one server, or of all. Returns their names. @throws DAEMON_SERVER_NOT_FOUND */
+  async unwatch(server: string | undefined): Promise<readonly string[]> {
+    let ended: readonly string[] = [];
+    await this.#update((records) => {
+      const watched = records.filter(({ schedule }) => schedule).map((record) => record.server);
+      if (server !== undefined && !records.some((record) => record.server === server))
+        throw notFound(server, watched);
+      ended = watched.filter((name) => name === (server ?? name));
+      return records.map((each) => (ended.includes(each.server) ? { ...each, schedule: undefined } : each));
+    });
+    return ended;
+  }
+
+  close(): Promise<void> {
+    return this.#saver.close();
+  }
+
+  async #update(change: (records: Records) => Records): Promise<void> {
+    const included = this.#unsaved;
+    await update(this.#store, key, contention, (item) => ({
+      writes: [{ op: "put", key, value: Buffer.from(JSON.stringify(change(this.#recordsIn(item)))) }],
+    }));
+    if (this.#unsaved === included) this.#unsaved = undefined;
+  }
+
+  #recordsIn(item: StoreItem | undefined): Records {
+    const stored = z.array(recordShape).safeParse(item && parseJson(item.value)).data ?? [];
+    return this.#unsaved?.(stored) ?? stored;
+  }
+}
+
+function withOutcome(records: Records, server: string, outcome: BackupOutcome, atMs: number): Records {
+  const { file, everyMs, error } = outcome;
+  const before = records.find((record) => record.server === server);
+  const sinceMs = before?.schedule?.failure?.sinceMs ?? atMs;
+  const failure = error === undefined ? undefined : { sinceMs, message: error };
+  const record: BackupRecord = {
+    ...before,
+    server,
+    ...(!failure && { good: { atMs, file } }),
+    ...(everyMs !== undefined && { schedule: { everyMs, ranAtMs: atMs, failure } }),
+  };
+  return [record, ...records.filter((other) => other !== before)].slice(0, backupLimits.backupServersMax);
+}
+
+function notFound(server: string, watched: readonly string[]): FabricError {
+  const fix = watched.length > 0 ? `name one of ${someOf(watched)}` : "no server is expected to make any";
+  return new FabricError(
+    "DAEMON_SERVER_NOT_FOUND",
+    `stop watching the backups of ${JSON.stringify(server)}: no server of this name has made one; ${fix}`,
+  );
+}

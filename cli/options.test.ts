@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nodeMetaOption, serverAddress, share } from "./options.ts";
+import { grpcAdvertiseOption, nodeMetaOption, serverAddress, share } from "./options.ts";
 
 describe("serverAddress()", () => {
   test.each([
@@ -19,6 +19,29 @@ describe("serverAddress()", () => {
       expect(() => serverAddress(text)).toThrow(expect.objectContaining({ code: "CLI_USAGE" }));
     },
   );
+});
+
+describe("grpcAdvertiseOption()", () => {
+  test.each([
+    ["192.0.2.10", "192.0.2.10:7000"],
+    ["S1.example.org:9000", "s1.example.org:9000"],
+    ["[fd00::1]", "[fd00::1]:7000"],
+  ])("reads %s", (grpcAdvertise, address) => {
+    expect(grpcAdvertiseOption({ grpcAdvertise }, 7000)).toEqual({ grpcAdvertise: address });
+  });
+
+  test.each([
+    "",
+    "0.0.0.0:8502",
+    "[::]",
+    "[f]",
+    "192.0.2.300",
+    "fd00::1",
+    "host:0",
+    "unix:/run/control.sock",
+  ])("refuses %j", (grpcAdvertise) => {
+    expect(() => grpcAdvertiseOption({ grpcAdvertise }, 7000)).toThrow("read --grpc-advertise");
+  });
 });
 
 describe("share()", () => {

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Cidr, type IpRange, parseCidr, parseIpRange } from "../base/addr/index.ts";
+import { type Cidr, type IpRange, isIp, parseCidr, parseIpRange } from "../base/addr/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
 import type { LogFormat, LogLevel, ServerOptions } from "../daemon/index.ts";
@@ -61,6 +61,7 @@ export interface ServerFlags extends ListeningFlags, KubernetesFlags, NamingFlag
   readonly storeUser?: string;
   readonly storeSecret?: string;
   readonly grpc: string;
+  readonly grpcAdvertise?: string;
 }
 
 /** Flags of commands that open the store themselves. */
@@ -251,11 +252,34 @@ const controlPort = 8502;
 /** Parses the address of a server: `HOST:PORT`, `HOST` or `unix:PATH`; the host may be a name. @throws CLI_USAGE */
 export function serverAddress(text: string): string {
   if (text.startsWith("unix:/")) return text;
-  const match = /^(\[[0-9a-f:.]+\]|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)(?::(\d{1,5}))?$/i.exec(text);
-  const port = Number(match?.[3] ?? controlPort);
-  if (match && port >= 1 && port <= 65_535) return `${match[1]}:${port}`;
+  const address = withPort(text, controlPort);
+  if (address) return address;
   throw new FabricError(
     "CLI_USAGE",
     `read --server ${JSON.stringify(text)}: expected HOST, HOST:PORT or unix:PATH, for example 192.0.2.10:${controlPort}`,
   );
+}
+
+/** Without a port, the address gets that of `--grpc`. @throws CLI_USAGE */
+export function grpcAdvertiseOption(
+  { grpcAdvertise: text }: Pick<ServerFlags, "grpcAdvertise">,
+  listenPort: number,
+): { readonly grpcAdvertise?: string } {
+  if (text === undefined) return {};
+  const address = withPort(text.toLowerCase(), listenPort);
+  const host = address?.replace(/:\d+$/, "") ?? "";
+  const isName = /[a-z]/.test(host) && !host.startsWith("[") && host.length <= 253;
+  const ip = host.replace(/^\[|\]$/g, "");
+  if (address && (isName || (isIp(ip) && !/^[0:.]+$/.test(ip)))) return { grpcAdvertise: address };
+  throw new FabricError(
+    "CLI_USAGE",
+    `read --grpc-advertise ${JSON.stringify(text)}: expected the HOST or HOST:PORT at which agents reach this server, for example 192.0.2.10:${controlPort}`,
+  );
+}
+
+/** Returns `HOST:PORT`, or undefined if the text is neither that nor a host. */
+function withPort(text: string, defaultPort: number): string | undefined {
+  const match = /^(\[[0-9a-f:.]+\]|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)(?::(\d{1,5}))?$/i.exec(text);
+  const port = Number(match?.[3] ?? defaultPort);
+  return match && port >= 1 && port <= 65_535 ? `${match[1]}:${port}` : undefined;
 }

@@ -10,9 +10,10 @@ export type {
 } from "./agent/client-contract.ts";
 export { controlBlockSource, relinquishNodeLease } from "./agent/control-block-source.ts";
 export { ControlClient } from "./agent/control-client.ts";
-export { forwardWithoutSession } from "./agent/own-channel.ts";
+export { forwardWithoutSession, withOwnChannel } from "./agent/own-channel.ts";
 export type { RegistrationSource } from "./agent/registration-sync.ts";
 export { reportDeparture } from "./agent/report-departure.ts";
+export { fixedServers, type ServerList } from "./agent/server-choice.ts";
 export { storeViewCache } from "./agent/view-cache.ts";
 export type { ViewChange, ViewHandle } from "./agent/view-handle.ts";
 export type { AgentIdentity } from "./agent-identity.ts";

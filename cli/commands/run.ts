@@ -27,6 +27,7 @@ import {
   aclOption,
   aclTokenOption,
   defaultPoolOption,
+  grpcAdvertiseOption,
   joinTokenOption,
   type ListeningFlags,
   nodeMetaOption,
@@ -50,7 +51,7 @@ type UpFlags = AgentFlags &
     readonly grpc?: string;
   };
 type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
-type JoiningFlags = AgentFlags & { readonly server?: readonly string[] };
+type JoiningFlags = AgentFlags & { readonly server?: readonly string[]; readonly learnServers?: boolean };
 
 export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: string): Promise<void> {
   const log = logOf(flags, "up");
@@ -149,6 +150,7 @@ export async function server(
       ...httpsOption(now),
       ...(now.httpHost && { httpHosts: now.httpHost }),
       grpc: parseHostPort("--grpc", now.grpc),
+      ...grpcAdvertiseOption(now, parseHostPort("--grpc", now.grpc).port),
       log,
     }),
     start: startServer,
@@ -168,6 +170,7 @@ export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): 
       ...agentOptions(now, log),
       ...nodeClusterOption(now, "agent"),
       servers: serversOf(now),
+      learnsServers: now.learnServers ?? true,
     }),
     start: startAgent,
     live: liveOfAgent,

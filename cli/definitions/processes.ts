@@ -91,6 +91,10 @@ export function defineProcesses(program: Command): void {
     .option(...agentAccount)
     .option(...noDefaultLoadBalancer)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
+    .option(
+      "--grpc-advertise <host:port>",
+      "address of this server that agents learn, for example its address outside a NAT (default: that of --grpc; for a wildcard, that of the interface with the default route)",
+    )
     .option(...defaultPool)
     .option(...podPool)
     .addOption(podBackend())
@@ -123,7 +127,11 @@ export function defineProcesses(program: Command): void {
       "heddle agent --server 192.0.2.10:8502 --join-token @/etc/heddle/join-token",
     ),
   )
-    .option("--server <host:port...>", "servers to connect to, in order of preference; required")
+    .option(
+      "--server <host:port...>",
+      "servers to connect to, in order of preference; the agent learns the other servers from them; required",
+    )
+    .option("--no-learn-servers", "use only the addresses of --server, for example behind a load balancer")
     .addOption(
       new Option(
         "--join-token <token>",

@@ -21,7 +21,7 @@ const channelsByClient = new WeakMap<object, SharedChannels>();
 /** @throws CONTROL_NODE_UNREACHED, CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the other agent's error */
 export async function askOtherNode(
   client: Pick<ControlClient, "node" | "call" | "state">,
-  { servers, trust }: Pick<ControlClientOptions, "servers" | "trust">,
+  { servers, trust }: { readonly servers: readonly string[] } & Pick<ControlClientOptions, "trust">,
   { target, json }: NodeQuestion,
 ): Promise<string> {
   const request = create(AskNodeRequestSchema, { node: client.node.name, target, json });

@@ -8,6 +8,7 @@ import type { ControlClientLimits } from "../limits.ts";
 import type { AgentTrust } from "../trust/index.ts";
 import type { OpenChannel } from "./channel.ts";
 import type { RegistrationSource } from "./registration-sync.ts";
+import type { ServerList } from "./server-choice.ts";
 import type { ViewCache } from "./view-cache.ts";
 
 export interface JoinedNodeLease {
@@ -53,7 +54,7 @@ export interface ControlState {
 
 export interface ControlClientOptions {
   /** `HOST:PORT` or `unix:PATH`, in order of preference; at least one. */
-  readonly servers: readonly string[];
+  readonly servers: readonly string[] | ServerList;
   readonly node: AgentIdentity;
   /** Credentials for servers on TCP; plain text if absent. */
   readonly trust?: Pick<AgentTrust, "credentials">;
@@ -72,6 +73,8 @@ export interface ControlClientOptions {
   readonly onJoined?: (welcome: ServerWelcome) => Promise<void>;
   readonly onRenewed?: (nodeLease: JoinedNodeLease) => void;
   readonly onEmptyBlocksWanted?: (request: EmptyBlocksRequest) => void;
+  /** Receives each report of the server at this address, as JSON. The first may precede the event `connected`. */
+  readonly onReport?: (address: string, json: string) => void;
   /** Answers a question of another node, both as JSON. */
   readonly onQuestion?: (json: string) => Promise<string>;
   readonly registrations?: RegistrationSource;

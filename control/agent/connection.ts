@@ -48,6 +48,8 @@ export class Connection {
   /** Timeout for the welcome, then for the next heartbeat. */
   #timer: Timer | undefined;
   #silence: Timer | undefined;
+  /** Set by the welcome. */
+  #silenceTimeoutMs: (() => number) | undefined;
   #isSilent = false;
   #sequence = 0n;
   #lastContactAtMs = 0;
@@ -149,6 +151,13 @@ export class Connection {
     return exchangeStreams(stream, request, this.server, signal);
   }
 
+  /** Applies a silence timeout that has become shorter since the last check. */
+  recheckSilence(): void {
+    if (this.#lost || !this.#silenceTimeoutMs) return;
+    this.#silence?.cancel();
+    this.#watchSilence(this.#silenceTimeoutMs, this.#clock.monotonicMs());
+  }
+
   get streams(): number {
     return this.#httpStreams.size;
   }
@@ -188,7 +197,8 @@ export class Connection {
     const intervalMs = Math.max(kind.value.heartbeatIntervalMs, heartbeatFloorMs);
     const deadAfterMs = Math.max(kind.value.deadAfterMs, heartbeatFloorMs);
     this.#sendHeartbeat(intervalMs);
-    this.#watchSilence(() => this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs);
+    this.#silenceTimeoutMs = () => this.#events.silenceTimeoutMs?.(intervalMs, deadAfterMs) ?? deadAfterMs;
+    this.#watchSilence(this.#silenceTimeoutMs);
     welcomed(kind.value);
   }
 

@@ -7,9 +7,11 @@ import { type Hello, RestateRequestSchema } from "../proto/gen/fabric_pb.ts";
 import { type Channel, grpcChannels, type OpenChannel } from "./channel.ts";
 import type { ControlClientOptions } from "./client-contract.ts";
 import { Connection, type ConnectionEvents } from "./connection.ts";
+import type { ServerList } from "./server-choice.ts";
 import { joinFailure } from "./unavailable.ts";
 
-export interface ConnectorOptions extends Omit<ControlClientOptions, "limits"> {
+export interface ConnectorOptions extends Omit<ControlClientOptions, "limits" | "servers"> {
+  readonly servers: ServerList;
   readonly limits: ControlClientLimits;
   readonly hello: () => Hello;
   /** Called when the node gets no credentials for a server. */
@@ -20,6 +22,7 @@ export class Connector {
   readonly #options: ConnectorOptions;
   /** Created once, because it remembers how long each server needs to accept a connection. */
   readonly #channels: OpenChannel;
+  #isSearching = false;
 
   constructor(options: ConnectorOptions) {
     this.#options = options;
@@ -36,10 +39,19 @@ export class Connector {
   /**
    * Returns the first other server that welcomes the node; never rejects. A server that has lost its store cannot keep
    * nodes alive, but still serves data that may be old, so the agent stays connected to it during this search.
+   * Returns undefined at once while another search runs.
    */
   async findOtherServer(current: string, isOver: () => boolean): Promise<string | undefined> {
+    if (this.#isSearching) return undefined;
+    this.#isSearching = true;
+    return this.#search(current, isOver).finally(() => {
+      this.#isSearching = false;
+    });
+  }
+
+  async #search(current: string, isOver: () => boolean): Promise<string | undefined> {
     const { servers, hello } = this.#options;
-    for (const server of servers.filter((address) => address !== current)) {
+    for (const server of servers.others(current)) {
       if (isOver()) return undefined;
       const attempt = await this.connect(server, { onMessage: () => undefined, onLost: () => undefined });
       const welcome = await attempt?.open(hello()).catch(() => undefined);

@@ -27,19 +27,18 @@ import { Connector } from "./connector.ts";
 import { type Attempts, firstReached } from "./first-reached.ts";
 import { forwardHttp } from "./forward-http.ts";
 import { helloOf, readWelcome, viewMessageOf } from "./greeting.ts";
+import { OpenCalls } from "./open-calls.ts";
 import { RegistrationSync } from "./registration-sync.ts";
 import {
-  afterSession,
   backoffAfter,
-  firstChoice,
-  remainingServers,
-  type ServerChoice,
+  fixedServers,
+  ServerChoice,
+  type ServerList,
   type SessionEnd,
-  waitBeforeMs,
 } from "./server-choice.ts";
 import { SilenceTimeout } from "./silence-timeout.ts";
 import { StoreContact } from "./store-contact.ts";
-import { joinFailure, tooManyCalls, unavailable } from "./unavailable.ts";
+import { joinFailure, moved, unavailable } from "./unavailable.ts";
 import type { ViewHandle } from "./view-handle.ts";
 import { ViewTable } from "./view-table.ts";
 
@@ -49,11 +48,13 @@ export class ControlClient {
   readonly #limits: ControlClientLimits;
   readonly #clock: Clock;
   readonly #random: () => number;
+  readonly #servers: ServerList;
   readonly #connector: Connector;
   readonly #views: ViewTable;
   readonly #sync: RegistrationSync | undefined;
   readonly #silenceTimeout: SilenceTimeout;
   readonly #store: StoreContact;
+  readonly #calls: OpenCalls;
   readonly #ending = new AbortController();
   readonly #listeners = new Listeners<[state: ControlState]>();
   #running: Promise<void> | undefined;
@@ -65,17 +66,15 @@ export class ControlClient {
   #address: string;
   #error: FabricError | undefined;
   #serverReport: string | undefined;
-  #calls = 0;
   /** Ends the current session. */
   #lose: (error: FabricError) => void = noop;
   #moveTo: string | undefined;
-  #isSearching = false;
   /** True if a server has refused the node lease because it comes from another store. */
   #isLeaseForeign = false;
   #waiting = new AbortController();
 
   constructor(options: ControlClientOptions) {
-    const { clock, random = Math.random, cache, registrations } = options;
+    const { servers, clock, random = Math.random, cache, registrations } = options;
     const limits = { ...controlClientLimits, ...options.limits };
     this.node = options.node;
     this.#options = options;
@@ -83,15 +82,18 @@ export class ControlClient {
     this.#clock = clock;
     this.#random = random;
     this.#sinceMs = clock.monotonicMs();
-    this.#address = options.servers[0] ?? "";
-    this.#silenceTimeout = new SilenceTimeout(limits, options.servers.length);
+    this.#servers = "all" in servers ? servers : fixedServers(servers);
+    this.#address = this.#servers.all()[0] ?? "";
+    this.#silenceTimeout = new SilenceTimeout(limits, () => this.#servers.others(this.#address).length > 0);
     this.#connector = new Connector({
       ...options,
+      servers: this.#servers,
       limits,
       hello: () => this.#hello(),
       onRefused: (address, error) => this.#refused(address, error),
     });
     this.#store = new StoreContact(clock);
+    this.#calls = new OpenCalls(limits.callsMax, () => this.#connection?.streams ?? 0);
     const onFailure = (action: string, error: unknown) => this.#log({ kind: "failed", action, error });
     this.#views = new ViewTable({ clock, limits, cache, onFailure });
     this.#sync =
@@ -114,6 +116,22 @@ export class ControlClient {
   rejoin(): void {
     this.#waiting.abort();
     this.#lose(unavailable("keep session: the address or key of the node changed", undefined));
+  }
+
+  /** Ends the session, and begins the next one at this server. */
+  moveTo(address: string, reason: string): void {
+    this.#moveTo = address;
+    this.#lose(moved(address, reason));
+  }
+
+  /** Applies a change of the list of servers to the current session: with another server, silence is tolerated less. */
+  serversChanged(): void {
+    this.#connection?.recheckSilence();
+  }
+
+  /** True while a write or a stream is in progress, which the end of the session would break. */
+  get isBusy(): boolean {
+    return !this.#calls.areRepeatable;
   }
 
   get state(): ControlState {
@@ -184,9 +202,7 @@ export class ControlClient {
    */
   async httpStream(request: Omit<StreamedRequest, "node">, signal?: AbortSignal): Promise<StreamedResponse> {
     const action = `forward ${request.method} ${request.target.slice(0, 200)}`;
-    if (!this.#connected || !this.#connection) throw unavailable(action, this.#error);
-    this.#assertRoom(action);
-    return this.#connection.stream({ ...request, node: this.node.name }, signal);
+    return this.#connectionFor(action).stream({ ...request, node: this.node.name }, signal);
   }
 
   /** Makes a unary call on the current connection. A response after the deadline is dropped. */
@@ -196,14 +212,8 @@ export class ControlClient {
     options: Omit<CallOptions, "timeoutMs"> & { readonly timeoutMs?: number },
   ): Promise<UnaryOutput<Name>> {
     const { action, timeoutMs = this.#limits.callTimeoutMs, signal } = options;
-    if (!this.#connected || !this.#connection) throw unavailable(action, this.#error);
-    this.#assertRoom(action);
-    this.#calls += 1;
-    try {
-      return await this.#connection.call(name, request, { action, timeoutMs, signal });
-    } finally {
-      this.#calls -= 1;
-    }
+    const connection = this.#connectionFor(action);
+    return this.#calls.during(request, () => connection.call(name, request, { action, timeoutMs, signal }));
   }
 
   /** With `goodbye` the node is marked dead immediately; otherwise when its TTL expires. */
@@ -218,13 +228,13 @@ export class ControlClient {
     await this.#views.close();
   }
 
-  #assertRoom(action: string): void {
-    const { callsMax } = this.#limits;
-    if (this.#calls + (this.#connection?.streams ?? 0) >= callsMax) throw tooManyCalls(action, callsMax);
+  #connectionFor(action: string): Connection {
+    if (!this.#connected || !this.#connection) throw unavailable(action, this.#error);
+    this.#calls.assertRoom(action);
+    return this.#connection;
   }
 
   async #run(): Promise<void> {
-    const { servers } = this.#options;
     const { signal } = this.#ending;
     const attempts: Attempts<Connection> = {
       begin: (address) => this.#begin(address),
@@ -234,25 +244,19 @@ export class ControlClient {
       limits: this.#limits,
       signal,
     };
-    let choice: ServerChoice = firstChoice;
+    const choice = new ServerChoice(this.#servers);
     while (!signal.aborted) {
       const backoff = backoffAfter(this.#error, this.#options.nodeCount, this.#limits);
-      const waitMs = waitBeforeMs(choice, servers.length, backoff, this.#random);
+      const waitMs = choice.waitMs(backoff, this.#random);
       this.#waiting = new AbortController();
       const over = AbortSignal.any([signal, this.#waiting.signal]);
       if (waitMs > 0) await pause(this.#clock, waitMs, over);
       if (signal.aborted) return;
-      const round = remainingServers(choice, servers.length);
-      const addresses = round.map(({ next }) => servers[next] ?? "");
-      const reached = await firstReached(addresses, attempts);
-      choice = round[reached?.index ?? round.length - 1] ?? choice;
-      const ended = reached && (await this.#session(reached.candidate));
-      if (this.#moveTo !== undefined) {
-        choice = { next: servers.indexOf(this.#moveTo), failures: 0 };
-        this.#moveTo = undefined;
-        continue;
-      }
-      choice = afterSession(choice, servers.length, ended, this.#limits);
+      const connection = (await firstReached(choice.next(), attempts))?.candidate;
+      if (connection) choice.ended(connection.server, await this.#session(connection), this.#limits);
+      else choice.noneReached();
+      if (this.#moveTo !== undefined) choice.prefer(this.#moveTo);
+      this.#moveTo = undefined;
     }
   }
 
@@ -293,15 +297,10 @@ export class ControlClient {
   }
 
   async #searchOtherServer(connection: Connection): Promise<void> {
-    if (this.#isSearching) return;
-    this.#isSearching = true;
     const isOver = () => connection.lost !== undefined || this.#connection !== connection;
     const found = await this.#connector.findOtherServer(connection.server, isOver);
-    this.#isSearching = false;
-    if (found === undefined || isOver()) return;
-    this.#moveTo = found;
-    const why = `server ${connection.server} has lost its store; server ${found} still has it`;
-    this.#lose(unavailable(`keep session: ${why}`, undefined));
+    if (found !== undefined && !isOver())
+      this.moveTo(found, `server ${connection.server} has lost its store`);
   }
 
   async #join(connection: Connection): Promise<void> {
@@ -356,6 +355,7 @@ export class ControlClient {
         return;
       case "report":
         this.#serverReport = kind.value.json;
+        this.#options.onReport?.(connection.server, kind.value.json);
         return;
       case "storeLost":
         if (this.#store.lost(Number(kind.value.silentMs)) && this.#connected)

@@ -1,25 +1,34 @@
 /**
- * Decides which server to try next, and after what delay. Pure. The first attempt after a loss is immediate and goes to
- * another server, if there is one. There is no delay within a round. After a round in which all servers failed the
- * delay doubles, with jitter, so that ten thousand agents do not reconnect at the same moment.
+ * Decides which server to try next, and after what delay. It does no I/O. The first attempt after a loss is immediate and
+ * goes to another server, if there is one. There is no delay within a round. After a round in which all servers failed
+ * the delay doubles, with jitter, so that ten thousand agents do not reconnect at the same moment.
+ *
+ * Each round reads the list of servers again, because the list may change while the agent runs.
  */
 import { backoffMs } from "../../base/clock/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import type { ControlClientLimits } from "../limits.ts";
 
-export interface ServerChoice {
-  readonly next: number;
-  /** Failures since the last success. */
-  readonly failures: number;
+/** The addresses that a client may connect to, each `HOST:PORT` or `unix:PATH`. */
+export interface ServerList {
+  /** Returns all addresses in order of preference; at least one. */
+  all(): readonly string[];
+  /** Returns the addresses that lead to other servers than this address does. A server may have several addresses. */
+  others(address: string): readonly string[];
+  /** Returns true if the server is probably down. It is then tried after the others. */
+  isSuspect(address: string): boolean;
 }
 
-export const firstChoice: ServerChoice = { next: 0, failures: 0 };
-
-export function afterFailure(choice: ServerChoice, servers: number): ServerChoice {
-  return { next: (choice.next + 1) % servers, failures: choice.failures + 1 };
+/** Returns a list that never changes, and in which every address is a server of its own. */
+export function fixedServers(addresses: readonly string[]): ServerList {
+  return {
+    all: () => addresses,
+    others: (address) => addresses.filter((each) => each !== address),
+    isSuspect: () => false,
+  };
 }
 
-/** The end of a session with the chosen server; undefined if none was established. */
+/** The end of a session with the chosen server. */
 export interface SessionEnd {
   /** Duration of the session after the welcome; 0 if there was no welcome. */
   readonly lastedMs: number;
@@ -27,31 +36,78 @@ export interface SessionEnd {
   readonly code: string;
 }
 
-/**
- * Returns the choice after a session. The lost server is tried last, except when it only ended the node lease: it is
- * healthy and may start the next one. A session that broke immediately, or was taken over by a copy of this node, is
- * not retried without a delay.
- */
-export function afterSession(
-  choice: ServerChoice,
-  servers: number,
-  ended: SessionEnd | undefined,
-  { stableAfterMs }: { readonly stableAfterMs: number },
-): ServerChoice {
-  if (!ended || ended.lastedMs < stableAfterMs || ended.code === "CONTROL_REPLACED")
-    return afterFailure(choice, servers);
-  const isHealthy = ended.code === "IPAM_STALE_EPOCH";
-  return { next: isHealthy ? choice.next : (choice.next + 1) % servers, failures: 0 };
-}
+export class ServerChoice {
+  readonly #servers: ServerList;
+  /** The server that begins or ends each round. */
+  #anchor: { readonly address: string; readonly place: "first" | "last" } | undefined;
+  /** The rest of the current round; empty between two rounds. */
+  #untried: readonly string[] = [];
+  #failedRounds = 0;
 
-/** Returns this choice and those that may follow it without a delay. */
-export function remainingServers(choice: ServerChoice, servers: number): readonly ServerChoice[] {
-  const rest = [choice];
-  for (let next = afterFailure(choice, servers); next.failures % servers !== 0; ) {
-    rest.push(next);
-    next = afterFailure(next, servers);
+  constructor(servers: ServerList) {
+    this.#servers = servers;
   }
-  return rest;
+
+  /** Returns the delay before `next`. */
+  waitMs(limits: Pick<ControlClientLimits, "backoffMinMs" | "backoffMaxMs">, random: () => number): number {
+    if (this.#failedRounds === 0 || this.#untried.length > 0) return 0;
+    return backoffMs(limits.backoffMinMs, limits.backoffMaxMs, this.#failedRounds - 1) * (0.5 + random() / 2);
+  }
+
+  /** Returns the servers that may be tried without a delay, in order. */
+  next(): readonly string[] {
+    if (this.#untried.length === 0) this.#untried = this.#round();
+    return this.#untried;
+  }
+
+  /** Records that no server of `next` was reached. */
+  noneReached(): void {
+    this.#skip(this.#untried.length);
+  }
+
+  /**
+   * Records the end of a session. The lost server is tried last, except when it only ended the node lease: it is healthy
+   * and may start the next one. A session that broke immediately, or was taken over by a copy of this node, counts as a
+   * failed attempt.
+   */
+  ended(
+    address: string,
+    { lastedMs, code }: SessionEnd,
+    limits: Pick<ControlClientLimits, "stableAfterMs">,
+  ): void {
+    if (lastedMs < limits.stableAfterMs || code === "CONTROL_REPLACED")
+      this.#skip(this.#untried.indexOf(address) + 1);
+    else this.#restart(address, code === "IPAM_STALE_EPOCH" ? "first" : "last");
+  }
+
+  /** Begins a new round with this server, without a delay. */
+  prefer(address: string): void {
+    this.#restart(address, "first");
+  }
+
+  #restart(address: string, place: "first" | "last"): void {
+    this.#anchor = { address, place };
+    this.#untried = [];
+    this.#failedRounds = 0;
+  }
+
+  #skip(servers: number): void {
+    this.#untried = this.#untried.slice(servers);
+    if (this.#untried.length === 0) this.#failedRounds += 1;
+  }
+
+  #round(): readonly string[] {
+    const all = this.#servers.all();
+    const anchor = this.#anchor;
+    const start = anchor ? all.indexOf(anchor.address) + 1 : 0;
+    const others = anchor?.place === "last" ? this.#servers.others(anchor.address) : all;
+    const rank = (address: string) => {
+      if (address === anchor?.address) return anchor.place === "first" ? 0 : 4;
+      if (!others.includes(address)) return 3;
+      return this.#servers.isSuspect(address) ? 2 : 1;
+    };
+    return [...all.slice(start), ...all.slice(0, start)].sort((a, b) => rank(a) - rank(b));
+  }
 }
 
 /**
@@ -69,16 +125,4 @@ export function backoffAfter(
   if (nodes === 0) return limits;
   const spreadMs = Math.max(limits.backoffSmallMaxMs, nodes * limits.backoffPerNodeMs);
   return { ...limits, backoffMaxMs: Math.min(limits.backoffMaxMs, spreadMs) };
-}
-
-export function waitBeforeMs(
-  choice: ServerChoice,
-  servers: number,
-  limits: { readonly backoffMinMs: number; readonly backoffMaxMs: number },
-  random: () => number,
-): number {
-  if (choice.failures === 0 || choice.failures % servers !== 0) return 0;
-  const rounds = choice.failures / servers;
-  const fullMs = backoffMs(limits.backoffMinMs, limits.backoffMaxMs, rounds - 1);
-  return fullMs * (0.5 + random() / 2);
 }

@@ -20,18 +20,17 @@ const toleratedIntervals = 1.5;
 
 export class SilenceTimeout {
   readonly #limits: SilenceLimits;
-  readonly #hasOneServer: boolean;
+  readonly #hasOtherServer: () => boolean;
   #losses = 0;
 
-  /** @param servers number of known servers */
-  constructor(limits: SilenceLimits, servers: number) {
+  constructor(limits: SilenceLimits, hasOtherServer: () => boolean) {
     this.#limits = limits;
-    this.#hasOneServer = servers < 2;
+    this.#hasOtherServer = hasOtherServer;
   }
 
   /** Returns the timeout for a connection with the intervals that its server requested. */
   ms(heartbeatIntervalMs: number, deadAfterMs: number, store?: Pick<StoreContact, "silentMs">): number {
-    if (this.#hasOneServer || store?.silentMs !== undefined) return deadAfterMs;
+    if (!this.#hasOtherServer() || store?.silentMs !== undefined) return deadAfterMs;
     const minMs = Math.max(this.#limits.silenceMinMs, toleratedIntervals * heartbeatIntervalMs);
     return backoffMs(minMs, deadAfterMs / 2, this.#losses);
   }

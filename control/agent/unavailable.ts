@@ -19,12 +19,13 @@ export function joinFailure(error: unknown): FabricError {
   return isFabricError(error) ? error : unavailable("join", undefined, error);
 }
 
-export function tooManyCalls(action: string, max: number): FabricError {
+/** Returns the error that ends a session which the agent gives up for a better server. */
+export function moved(server: string, reason: string): FabricError {
   return new FabricError(
-    "CONTROL_LIMIT",
-    `${action}: ${max} calls are in progress; send fewer calls at a time`,
+    "CONTROL_UNAVAILABLE",
+    `keep session: ${reason}; the agent moves to server ${server}`,
     {
-      details: { limit: "callsMax", max },
+      details: { movesTo: server },
     },
   );
 }

@@ -44,7 +44,7 @@ export interface AgentTrustOptions {
   readonly token?: string;
   /** Used by `joinCluster`, and for the first certificate if there is no join token. */
   readonly clusterProof?: () => Promise<ClusterProof>;
-  /** Servers in order of preference, without sockets of this host. */
+  /** Servers in order of preference, without sockets of this host. Read for each request, so it may be a getter. */
   readonly servers: readonly string[];
   readonly clock: Clock;
   /** Uniform in [0, 1): spreads renewals. */
@@ -71,6 +71,7 @@ export class AgentTrust {
   #renewing: Promise<void> | undefined;
   /** Authorities announced during the current renewal, whose result may be older than they are. */
   #announced: TrustSummary | undefined;
+  #fabric: string | undefined;
   #tokenRefused = false;
   #closed = false;
   readonly #listeners = new Listeners();
@@ -91,6 +92,7 @@ export class AgentTrust {
   private constructor(options: AgentTrustOptions, current: NodeCertificate | undefined) {
     this.#options = options;
     this.#current = current;
+    this.#fabric = current && nodeOf(current)?.fabric;
   }
 
   /**
@@ -165,6 +167,11 @@ export class AgentTrust {
   /** The cluster of which the node is a member. */
   get cluster(): string | undefined {
     return this.#current?.cluster;
+  }
+
+  /** The fabric in the node's certificate; undefined before it has one. */
+  get fabric(): string | undefined {
+    return this.#fabric;
   }
 
   /** Expiry of the node's certificate; undefined before it has one. */
@@ -284,6 +291,7 @@ export class AgentTrust {
     await saveIdentity(this.#options.directory, certificate);
     const before = this.#current;
     this.#current = certificate;
+    this.#fabric = nodeOf(certificate)?.fabric;
     this.#arm();
     if (before && signerOf(before) !== signerOf(certificate)) this.#listeners.notify();
     this.#options.log?.({ kind: "certified", how, untilMs: lifeOf(certificate).toMs });

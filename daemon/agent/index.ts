@@ -32,6 +32,7 @@ export { conntrackFinding } from "./observations/kernel-tables.ts";
 export { observationsPart } from "./observations/part.ts";
 export { registrationsPart } from "./registrations/part.ts";
 export { releasesPart } from "./releases/part.ts";
+export { knownServersPart } from "./servers/part.ts";
 export { standbyPart } from "./standby/part.ts";
 export type { ShownSession } from "./status/node-status.ts";
 export { statusPart } from "./status/part.ts";

@@ -44,5 +44,7 @@ export {
   standbyShare,
   statusShare,
   type UnreachableServer,
+  unreachedShape,
+  unreachedShare,
 } from "./status/shares.ts";
 export type { Teardown } from "./teardown.ts";

@@ -12,6 +12,24 @@ export const resourceLimits = {
   shortageShownMs: 60_000,
 } as const;
 
+/** Limits and intervals by which agents learn the servers and spread over them. */
+export const learningLimits = {
+  /** Maximum number of servers that an agent learns; running servers come first. */
+  learnedServersMax: 16,
+  /** An agent verifies a new address after a random delay of up to this time per node. */
+  verifyPerNodeMs: 10,
+  /** Delay after a failed attempt to verify an address or to save the list; doubled each time. */
+  verifyRetryMs: 1000,
+  /** Maximum of these delays. */
+  verifyMaxMs: 60_000,
+  /** A server is crowded when its agents exceed its even share by this percentage and by `crowdedAgentsMin`. */
+  crowdedPercent: 25,
+  /** Number of further agents that a server takes before it is crowded, so that no agent of a small fabric moves. */
+  crowdedAgentsMin: 10,
+  /** Interval at which an agent of a crowded server tries to move. */
+  rebalanceMs: 60_000,
+} as const;
+
 /** Limits and intervals of the reports by which every server knows the state of all nodes and servers. */
 export const reportLimits = {
   /** Interval at which a process reads its own state, and reports it if it has changed. */

@@ -76,6 +76,8 @@ export interface ServerOptions extends ProcessOptions {
   readonly publicRanges?: readonly IpRange[];
   /** Address for agents of other hosts; agents of this host use the socket in `runDir`. */
   readonly grpc?: HostPort;
+  /** `HOST:PORT` that agents learn for this server; default: that of `grpc`, with the host's address for a wildcard. */
+  readonly grpcAdvertise?: string;
   /** Kubernetes clusters, each with the account of its agents. */
   readonly clusters?: readonly (ClusterOptions & {
     readonly account: ServiceAccount;
@@ -104,6 +106,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly aclToken?: LiveSetting<string>;
   /** `HOST:PORT` or `unix:PATH`, in order of preference. */
   readonly servers: readonly string[];
+  /** False if the agent must use no other addresses than `servers`. Default: true. */
+  readonly learnsServers?: boolean;
   /** Join token from `heddle token create`, for the first connection. */
   readonly joinToken?: string;
   /** The Kubernetes cluster of which this host is a node. */

@@ -17,6 +17,7 @@ const serverRows = [
 const fabricRows = [
   "links",
   "server",
+  "known servers",
   "redundancy",
   "underlay",
   "ipam",

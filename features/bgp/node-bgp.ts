@@ -50,7 +50,7 @@ export interface NodeBgpOptions {
   readonly clock: Clock;
   readonly runDir: string;
   /** `HOST:PORT` of the servers, whose routes no peer may take. */
-  readonly servers?: readonly string[];
+  readonly servers?: () => readonly string[];
   readonly log: Pick<Log, "info" | "warn">;
   /** Name of BIRD's program; default `bird`. */
   readonly program?: string;
@@ -86,7 +86,7 @@ export class NodeBgp {
   #routers: readonly string[] = [];
   #routedFamilies: readonly Family[] = [];
 
-  constructor({ kernel, clock, runDir, servers = [], log, program }: NodeBgpOptions) {
+  constructor({ kernel, clock, runDir, servers = () => [], log, program }: NodeBgpOptions) {
     this.#servers = new ServerAddresses(servers, clock);
     this.#stalled = new StalledSessions(clock);
     this.#kernel = kernel;

@@ -6,8 +6,8 @@ import { purgeBgp } from "./purge-bgp.ts";
 export const bgpPart = agentPart({
   name: "bgp",
   needs: { connection: connectionPart },
-  open({ options: { runDir, servers }, kernel, clock, log, teardown }, { connection }) {
-    const bgp = new NodeBgp({ kernel, clock, runDir, servers, log });
+  open({ options: { runDir }, kernel, clock, log, teardown }, { connection }) {
+    const bgp = new NodeBgp({ kernel, clock, runDir, servers: () => connection.servers.all(), log });
     teardown.add("BGP", () => bgp.close());
     return {
       value: bgp,

@@ -35,6 +35,19 @@ test("a node of an earlier release is marked as not observed, and is no problem"
   });
 });
 
+test("an address that a node has never reached is noted apart from one that it has lost", async () => {
+  const fabric = await start("h1");
+  const miss = (address: string) => [{ address, reason: "no response", sinceMs: 5 }];
+  fabric.report("h1", {}, { standby: miss("192.0.2.8:8502"), unreachedServers: miss("192.0.2.9:8502") });
+  expect(await fabric.read()).toMatchObject({
+    state: "ok",
+    unobserved: [
+      { subject: "the server at 192.0.2.8:8502" },
+      { subject: "failover to the server at 192.0.2.9:8502" },
+    ],
+  });
+});
+
 test("a node that is down is the only problem, not its checks, paths and BGP sessions", async () => {
   const fabric = await start("h1", "h2", "h3");
   await fabric.check("h2", "web");

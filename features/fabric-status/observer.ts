@@ -29,6 +29,8 @@ import {
   standbyShape,
   standbyShare,
   statusShare,
+  unreachedShape,
+  unreachedShare,
 } from "../../daemon/process/index.ts";
 import { rowProblem } from "../../daemon/process/status/row-problem.ts";
 import { withProblems } from "../../daemon/process/status/verdict.ts";
@@ -149,7 +151,11 @@ export class FabricObserver {
       store: watch.store(),
       storeContactAtMs: nowMs - lastContactMs,
     });
-    const ofStandby = examineStandby(servers, this.#unreachableServers(nodes));
+    const ofStandby = examineStandby(
+      [...servers, ...watch.roster.advertised()],
+      this.#unreachableServers(nodes, standbyShare, standbyShape),
+      this.#unreachableServers(nodes, unreachedShare, unreachedShape),
+    );
     const ofNodes = examineNodes(nodes, following);
     const ofPaths = examinePaths(nodes);
     const ofPools = examinePools(this.#stored.pools, nodes);
@@ -219,9 +225,9 @@ export class FabricObserver {
     });
   }
 
-  #unreachableServers(nodes: readonly NodeFacts[]) {
+  #unreachableServers(nodes: readonly NodeFacts[], name: string, shape: typeof standbyShape) {
     return nodes.flatMap(({ name: node }) => {
-      const share = this.#options.reports.share(node, standbyShare, standbyShape);
+      const share = this.#options.reports.share(node, name, shape);
       return share?.isCurrent ? share.value.map((server) => ({ ...server, node })) : [];
     });
   }

@@ -31,3 +31,8 @@ test("examineStandby() raises no alarm for a missing server, or for an address o
     unobserved: [{ subject: "the server at 192.0.2.2:8502" }],
   });
 });
+
+test("examineStandby() names a node once that knows the server by a name and by its address", () => {
+  const [problem] = examineStandby([server], [miss("h1", 7), miss("h1", 5)]).problems;
+  expect(problem?.summary).toContain(": node h1 cannot connect");
+});

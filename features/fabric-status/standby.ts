@@ -3,15 +3,19 @@ import type { FabricProblem, FabricStatus } from "../../api/index.ts";
 import type { UnreachableServer } from "../../daemon/process/index.ts";
 import { earliest, type Findings, nodesNamed } from "./findings.ts";
 
+type Reports = readonly (UnreachableServer & { readonly node: string })[];
+
+/** `unreached` has the learned addresses that a node has never reached. These are no problem, because NAT may hide them. */
 export function examineStandby(
-  servers: FabricStatus["servers"],
-  reports: readonly (UnreachableServer & { readonly node: string })[],
+  servers: readonly Pick<FabricStatus["servers"][number], "name" | "address" | "state">[],
+  reports: Reports,
+  unreached: Reports = [],
 ): Findings<never> {
   const problems: FabricProblem[] = [];
   const unobserved: FabricStatus["unobserved"] = [];
   for (const [address, misses] of Map.groupBy(reports, (report) => report.address)) {
     const server = servers.find((each) => each.address === address);
-    const cause = `${nodesNamed(misses.map(({ node }) => node))} cannot connect (${misses[0]?.reason})`;
+    const cause = `${nodesOf(misses)} cannot connect (${misses[0]?.reason})`;
     // An address behind NAT looks like that of a retired server.
     if (!server)
       unobserved.push({
@@ -28,5 +32,15 @@ export function examineStandby(
         ...earliest(misses),
       });
   }
+  for (const [address, misses] of Map.groupBy(unreached, (report) => report.address))
+    unobserved.push({
+      subject: `failover to the server at ${address}`,
+      reason: `${nodesOf(misses)} never reached it (${misses[0]?.reason}); open that port, set the server's --grpc-advertise, or start the agents with --no-learn-servers`,
+    });
   return { problems, unobserved };
+}
+
+/** A node reports a server twice if it has a name of that server in `--server`, and has learned its address too. */
+function nodesOf(reports: Reports): string {
+  return nodesNamed([...new Set(reports.map(({ node }) => node))]);
 }

@@ -16,6 +16,8 @@ export interface ServerRecord {
   readonly address: Ip;
   /** Port for agents. */
   readonly port: number;
+  /** `HOST:PORT` at which agents reach the server, if the operator has set it. */
+  readonly advertised?: string;
   readonly datacenter: string;
   /** Heddle's release. */
   readonly version: string;
@@ -28,6 +30,7 @@ export type ServerEntry = ServerRecord & Indexes;
 
 const serverSchema = nodeSchema.pick({ id: true, name: true, address: true, datacenter: true }).extend({
   port: z.int(),
+  advertised: z.string().exactOptional(),
   version: z.string(),
   capabilities: z.array(z.string()).exactOptional(),
   startedAtMs: z.number(),

@@ -1,6 +1,6 @@
 /**
- * Two servers on one etcd: each sees the other's writes, agents fail over, and one server runs the background
- * tasks.
+ * Two servers on one etcd: each sees the other's writes, agents learn the second server and fail over, and one server runs
+ * the background tasks.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -109,7 +109,7 @@ beforeAll(async () => {
   etcd = await EtcdCluster.start();
   first = await startServer("s1", 7301);
   second = await startServer("s2", 7401);
-  const servers = ["--server", first.grpc, second.grpc, "--join-token", joinToken("s2")];
+  const servers = ["--server", first.grpc, "--join-token", joinToken("s2")];
   agent = await ready(
     heddle("agent", "agent", "--node", "n1", "--advertise", underlay, "--no-docker", ...servers),
   );

@@ -27,7 +27,7 @@ beforeEach(() => {
   const program = join(node.dataDir, "bird");
   writeFileSync(program, `#!/bin/sh\nexec nsenter --net=${node.netns} bird "$@"\n`, { mode: 0o700 });
   const log = { info: vi.fn(), warn: vi.fn() };
-  const servers = ["10.60.0.5:8502", "[fd60::5]:8502"];
+  const servers = () => ["10.60.0.5:8502", "[fd60::5]:8502"];
   bgp = new NodeBgp({ kernel, clock: systemClock, runDir: node.runDir, servers, log, program });
 });
 afterEach(async () => {

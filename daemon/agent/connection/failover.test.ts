@@ -2,7 +2,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { ApiHandler, ApiRequest } from "../../../api/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
-import { controlClientLimits, type ServerWelcome } from "../../../control/index.ts";
+import { controlClientLimits, fixedServers, type ServerWelcome } from "../../../control/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { until } from "../../../test/fixtures/api.ts";
@@ -31,7 +31,7 @@ test("when a server stops, the next one answers all requests except the write th
     return { status: 200, headers: {}, body: "" };
   });
   const servers = [first.address, second.address];
-  const failover = new Failover(servers, fabric.clock);
+  const failover = new Failover(fixedServers(servers), fabric.clock);
   const { client } = fabric.agent(servers, {
     limits: { hedgeMs: 600_000 },
     log: (event) => failover.follow(event),
@@ -55,7 +55,7 @@ test("when a server stops, the next one answers all requests except the write th
 /** An agent that is connected to a server which never answers. */
 function agent(servers = ["a", "b"]) {
   const clock = new ManualClock();
-  const failover = new Failover(servers, clock);
+  const failover = new Failover(fixedServers(servers), clock);
   const sent: ApiRequest[] = [];
   const failures: string[] = [];
   let connection: PromiseWithResolvers<never> | undefined;

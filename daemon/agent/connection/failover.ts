@@ -9,14 +9,14 @@
  */
 import { type ApiHandler, type ApiRequest, boundedWaitMs, changed, pathOf } from "../../../api/index.ts";
 import { type Clock, pause, type Timer } from "../../../base/clock/index.ts";
-import { type ControlEvent, controlClientLimits } from "../../../control/index.ts";
+import { type ControlEvent, controlClientLimits, type ServerList } from "../../../control/index.ts";
 import { parseGoDuration } from "../../../registry/index.ts";
 
 /** Its `timeout` would begin again. `heddle wait` repeats this request itself, with the time that is left. */
 const barrierPath = "/v1/heddle/wait";
 
 export class Failover {
-  readonly #servers: ReadonlySet<string>;
+  readonly #servers: Pick<ServerList, "all">;
   readonly #clock: Clock;
   /** Functions that release the waiting requests, in order of arrival. */
   readonly #held = new Set<() => void>();
@@ -24,8 +24,8 @@ export class Failover {
   /** Identifies the current connection by the event that began it; undefined while there is none. */
   #connection: ControlEvent | undefined;
 
-  constructor(servers: readonly string[], clock: Clock) {
-    this.#servers = new Set(servers);
+  constructor(servers: Pick<ServerList, "all">, clock: Clock) {
+    this.#servers = servers;
     this.#clock = clock;
   }
 
@@ -36,9 +36,10 @@ export class Failover {
       this.#end();
     } else if (event.kind === "disconnected") {
       this.#connection = undefined;
-      if (this.#servers.size < 2) return;
+      const untried = new Set(this.#servers.all());
+      if (untried.size < 2) return;
       const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => this.#end());
-      this.#running = { untried: new Set(this.#servers), timer };
+      this.#running = { untried, timer };
     } else if (event.kind === "refused") {
       this.#running?.untried.delete(event.address);
       if (this.#running?.untried.size === 0) this.#end();
@@ -47,8 +48,7 @@ export class Failover {
 
   /** Returns a handler that holds requests during a failover, and repeats the reads that the failover interrupted. */
   around(forward: ApiHandler): ApiHandler {
-    if (this.#servers.size < 2) return forward;
-    return async (request) => {
+    const acrossFailover: ApiHandler = async (request) => {
       if (this.#running) await this.#hold(request);
       const sentOn = this.#connection;
       if (!sentOn || !isRepeatable(request)) return forward(request);
@@ -64,6 +64,7 @@ export class Failover {
         return forward(withRemainingWait(request, this.#clock.monotonicMs() - sentAtMs));
       }
     };
+    return (request) => (this.#servers.all().length < 2 ? forward : acrossFailover)(request);
   }
 
   /** Resolves at the end of the failover. @throws the reason of the request's signal */

@@ -13,6 +13,7 @@ import {
 } from "../../../control/index.ts";
 import { forwardDuringRecovery, forwardTo } from "../../process/http/forwarding.ts";
 import { LiveSetting } from "../../process/live-setting.ts";
+import { directoryReportShape, readReport } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { journalPart, nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -23,6 +24,7 @@ import { AgentTokens } from "./agent-tokens.ts";
 import { connectionMetrics } from "./connection-meter.ts";
 import { Failover } from "./failover.ts";
 import type { ConnectionHooks, JoinProof } from "./hooks.ts";
+import { KnownServers } from "./known-servers.ts";
 import { NodeReporter } from "./node-reporter.ts";
 import { NodeRights } from "./node-rights.ts";
 import { answerByKind } from "./questions.ts";
@@ -34,6 +36,7 @@ import {
   registrationSource,
   serverComponent,
 } from "./server-connection.ts";
+import { ServersFile } from "./servers-file.ts";
 
 /** How long the start waits for a server, on a node that can work without one. */
 const knownNodeWaitMs = 250;
@@ -54,19 +57,31 @@ export const connectionPart = agentPart({
   },
   async open(context, { node, underlay, journal, registrations }) {
     const { options, kernel, clock, log, teardown, parts } = context;
-    const { servers, zone, vxlanPort, nodeMeta: meta } = options;
+    const { zone, vxlanPort, nodeMeta: meta } = options;
+    const hasRemoteServer = options.servers.some((server) => !isSocket(server));
+    const learnsServers = hasRemoteServer && options.learnsServers !== false;
     const [wireguard] = parts.earlier("identity");
     const [joinProof] = parts.earlier("joinProof");
     const identityDirectory = join(options.dataDir, "identity");
-    const trust = options.insecure
+    const trust: AgentTrust | undefined = options.insecure
       ? undefined
-      : await openTrust(context, node.name, identityDirectory, joinProof);
+      : await openTrust(context, node.name, identityDirectory, joinProof, () =>
+          servers.startingAt(client.state.address),
+        );
+    const servers = new KnownServers({
+      configured: options.servers,
+      fabric: () => trust?.fabric ?? "",
+      random: Math.random,
+    });
+    const serversFile = new ServersFile(options.dataDir);
+    const saved = learnsServers ? serversFile.load(log) : undefined;
+    if (saved) servers.restore(saved);
     const logEvent = controlLog(log, (error) => wireguard?.refused(error));
     const failover = new Failover(servers, clock);
     const cache = storeViewCache(journal);
     const recordChanges = new Listeners();
     const lease = () => parts.hooks.find((hooks) => hooks.lease)?.lease;
-    const client = new ControlClient({
+    const client: ControlClient = new ControlClient({
       servers,
       limits: options.limits?.controlClient ?? {},
       ...(trust && { trust }),
@@ -77,6 +92,12 @@ export const connectionPart = agentPart({
       hasContainers: () => lease()?.hasContainers() ?? false,
       nodeCount: () => lease()?.nodeCount() ?? 0,
       onJoined: async (welcome) => await lease()?.onJoined(welcome),
+      onReport: (address, json) => {
+        // A node that has joined through a socket has no certificate for the other servers.
+        if (!learnsServers || isSocket(address)) return;
+        const report = readReport(directoryReportShape, json);
+        if (report) servers.learn(address, report.directory);
+      },
       onRenewed: (nodeLease) => lease()?.onRenewed(nodeLease),
       onEmptyBlocksWanted: (request) => lease()?.onEmptyBlocksWanted(request),
       onQuestion: (json) => answerByKind(parts.hooks, json),
@@ -88,18 +109,22 @@ export const connectionPart = agentPart({
       cache,
       log: (event) => {
         logEvent(event);
+        servers.follow(event);
         failover.follow(event);
         if (trust) joinProof?.follow(event, trust);
       },
     });
     teardown.add("control", () => client.close());
-    if (trust && servers.some((server) => !isSocket(server))) followAuthorities(trust, client);
+    if (trust && hasRemoteServer) followAuthorities(trust, client);
+    servers.onChange(() => client.serversChanged());
     const fabric = client.subscribe(fabricView);
     const reporter = new NodeReporter({ client, parts: parts.hooks, clock, log });
     teardown.add("report", () => reporter.close());
     return {
       value: {
         client,
+        servers,
+        serversFile,
         failover,
         fabric,
         trust,
@@ -108,7 +133,11 @@ export const connectionPart = agentPart({
         recordsChanged: () => recordChanges.notify(),
         reportChanged: () => reporter.changed(),
         ask: (target: string, json: string) =>
-          askOtherNode(client, { servers, ...(trust && { trust }) }, { target, json }),
+          askOtherNode(
+            client,
+            { servers: servers.others(client.state.address), ...(trust && { trust }) },
+            { target, json },
+          ),
       },
       start: () => {
         client.start();
@@ -151,15 +180,18 @@ export const rightsPart = agentPart({
 });
 
 async function openTrust(
-  { options: { servers, joinToken }, clock, log, teardown }: AgentContext,
+  { options: { joinToken }, clock, log, teardown }: AgentContext,
   node: string,
   directory: string,
   join: JoinProof | undefined,
+  servers: () => readonly string[],
 ): Promise<AgentTrust> {
   const trust = await AgentTrust.open({
     node,
     directory,
-    servers: servers.filter((server) => !isSocket(server)),
+    get servers() {
+      return servers().filter((server) => !isSocket(server));
+    },
     clock,
     ...(joinToken !== undefined && { token: joinToken }),
     ...(join && { clusterProof: () => join.proof() }),

@@ -4,28 +4,30 @@ import { lookup } from "node:dns/promises";
 import { type Ip, isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { type Clock, waitAtMost } from "../../../base/clock/index.ts";
 import { bgpLimits } from "../../../bgp/index.ts";
-import { isSocket } from "../../../control/index.ts";
+import { isSocket, splitHostPort } from "../../../control/index.ts";
 
 export class ServerAddresses {
   readonly #clock: Clock;
-  readonly #byHost: Map<string, readonly Ip[]>;
-  #dueMs: number | undefined;
+  readonly #servers: () => readonly string[];
+  #byHost = new Map<string, readonly Ip[]>();
+  #dueMs = 0;
 
-  /** `servers` are `HOST:PORT` or `unix:PATH`. */
-  constructor(servers: readonly string[], clock: Clock) {
-    const remote = servers.filter((server) => !isSocket(server));
+  /** `servers` returns addresses such as `HOST:PORT` and `unix:PATH`. */
+  constructor(servers: () => readonly string[], clock: Clock) {
+    this.#servers = servers;
     this.#clock = clock;
-    this.#byHost = new Map(remote.map((server) => [server.replace(/^\[|\]?:\d+$/g, ""), []]));
   }
 
-  /** Only the first call waits for the name server. */
+  /** Only a call that finds a new server waits for the name server. */
   async current(): Promise<readonly Ip[]> {
     const nowMs = this.#clock.monotonicMs();
-    const dueMs = this.#dueMs;
-    if (dueMs === undefined || nowMs >= dueMs) {
+    const hosts = this.#servers().flatMap((server) => (isSocket(server) ? [] : splitHostPort(server).host));
+    const hasNew = hosts.some((host) => !this.#byHost.has(host));
+    this.#byHost = new Map(hosts.map((host) => [host, this.#byHost.get(host) ?? []]));
+    if (hasNew || nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + bgpLimits.serverLookupMs;
       const resolved = Promise.allSettled(this.#byHost.keys().map((host) => this.#resolve(host)));
-      if (dueMs === undefined) await waitAtMost(this.#clock, bgpLimits.birdCheckMs, resolved);
+      if (hasNew) await waitAtMost(this.#clock, bgpLimits.birdCheckMs, resolved);
     }
     return [...this.#byHost.values()].flat().filter((ip) => !isLoopback(ip));
   }

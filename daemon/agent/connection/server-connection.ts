@@ -22,7 +22,7 @@ import type { Log } from "../../process/log.ts";
 const registrationSeenMs = 250;
 
 /** Returns the servers from `HOST:PORT` addresses, the connected one first; a Unix socket means this node. */
-export function knownServers(
+export function hostsOfServers(
   connected: string,
   all: readonly string[],
   own: string,
@@ -123,7 +123,10 @@ function logControl(log: Log, event: ControlEvent, refused: "debug" | "warn"): v
     case "disconnected":
       // Closed by this process at shutdown.
       if (event.error.code === "CONTROL_CLOSED") break;
-      log.warn({ address: event.address, error: event.error }, event.kind);
+      log[event.error.details["movesTo"] ? "info" : "warn"](
+        { address: event.address, error: event.error },
+        event.kind,
+      );
       break;
     case "refused":
       log[refused]({ address: event.address, error: event.error }, event.kind);

@@ -5,7 +5,7 @@ import { lostNamesShare } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { connectionPart, rightsPart } from "../connection/part.ts";
 import type { RightsNow } from "../connection/rights-now.ts";
-import { knownServers } from "../connection/server-connection.ts";
+import { hostsOfServers } from "../connection/server-connection.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -80,7 +80,8 @@ export const dnsPart = agentPart({
         datacenter,
         node: node.name,
         answers,
-        servers: () => knownServers(connection.client.state.address, options.servers, underlay.addresses[0]),
+        servers: () =>
+          hostsOfServers(connection.client.state.address, connection.servers.all(), underlay.addresses[0]),
         listen,
         pools: () => dataplane.view.pools,
         guard,

@@ -13,12 +13,13 @@ import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { type AgentTrust, type ControlClient, reportDeparture } from "../../../control/index.ts";
 import type { Log } from "../../process/log.ts";
+import type { KnownServers } from "../connection/known-servers.ts";
 import type { ContainerNames } from "../containers/container-names.ts";
 import type { Dataplane } from "../dataplane/dataplane.ts";
 
 export interface DepartureOptions {
   readonly client: Pick<ControlClient, "node" | "state" | "close">;
-  readonly servers: readonly string[];
+  readonly servers: Pick<KnownServers, "startingAt">;
   readonly trust: AgentTrust | undefined;
   readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "republish">;
   readonly names: Pick<ContainerNames, "leases">;
@@ -49,7 +50,12 @@ export class Departure {
       if (errors.length > 0) throw errors[0];
       // BIRD outlives the agent, and must not announce a block that another node gets.
       await dataplane.republish();
-      await reportDeparture({ node: left.node, epoch, servers: [client.state.address, ...servers], trust });
+      await reportDeparture({
+        node: left.node,
+        epoch,
+        servers: servers.startingAt(client.state.address),
+        trust,
+      });
     } catch (cause) {
       throw new FabricError(
         "DAEMON_LEAVE_FAILED",

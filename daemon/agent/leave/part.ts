@@ -8,7 +8,7 @@ import type { Departure } from "./departure.ts";
 export const leavePart = agentPart({
   name: "leave",
   needs: { connection: connectionPart, dataplane: dataplanePart, names: containerNamesPart },
-  open({ options: { servers }, server, log }, { connection: { client, trust }, dataplane, names }) {
+  open({ server, log }, { connection: { client, trust, servers }, dataplane, names }) {
     let departure: Departure | undefined;
     const leave = async (request: { readonly force: boolean }) => {
       const { Departure } = await import("./departure.ts");

@@ -1,6 +1,6 @@
 /** The part that reports the servers which this node could not fail over to. A node with one server sets no timer. */
 import { connect } from "node:net";
-import { every } from "../../../base/clock/index.ts";
+import { every, type Timer } from "../../../base/clock/index.ts";
 import { isSocket, splitHostPort } from "../../../control/index.ts";
 import { reportLimits } from "../../process/limits.ts";
 import { standbyShare } from "../../process/status/shares.ts";
@@ -12,24 +12,37 @@ import { type StandbyOptions, StandbyProbes } from "./standby-probes.ts";
 export const standbyPart = agentPart({
   name: "standby servers",
   needs: { connection: connectionPart, dataplane: dataplanePart },
-  open({ options: { servers }, clock, teardown }, { connection, dataplane }) {
-    if (servers.length < 2) return {};
+  open({ clock, teardown }, { connection, dataplane }) {
+    const { servers } = connection;
     const standby = new StandbyProbes({
-      probe,
+      // The servers know each other by their advertised addresses, which may be names.
+      probe: async (server) => {
+        const failure = await probe(server);
+        return failure && servers.advertisedAt(server) === server ? { ...failure, address: server } : failure;
+      },
       nodeCount: () => dataplane.view.nodes.size,
       random: Math.random,
     });
     const turn = async () => {
       const { connected, address } = connection.client.state;
       // Without a session, the node's own link is the likelier cause.
-      const others = connected ? servers.filter((server) => server !== address && !isSocket(server)) : [];
+      const others = connected ? servers.others(address).filter((server) => !isSocket(server)) : [];
       await standby.turn(others, clock.wallMs());
+      servers.setFailing(standby.failing);
       connection.reportChanged();
     };
     return {
       serve() {
-        const timer = every(reportLimits.standbyTurnMs, clock, turn);
-        teardown.add("standby servers", () => timer.cancel());
+        let timer: Timer | undefined;
+        const begin = () => {
+          if (servers.all().length > 1) timer ??= every(reportLimits.standbyTurnMs, clock, turn);
+        };
+        begin();
+        const stop = servers.onChange(begin);
+        teardown.add("standby servers", () => {
+          stop();
+          timer?.cancel();
+        });
       },
       report: () => (standby.unreachable.length > 0 ? { [standbyShare]: standby.unreachable } : {}),
     };

@@ -29,6 +29,11 @@ export class StandbyProbes {
     );
   }
 
+  /** The servers whose last probe has failed. */
+  get failing(): readonly string[] {
+    return [...this.#failing.keys()];
+  }
+
   /** Forgets the servers that are not in the list. */
   async turn(servers: readonly string[], nowMs: number): Promise<void> {
     const { probe, nodeCount, random } = this.#options;

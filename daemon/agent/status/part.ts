@@ -47,7 +47,16 @@ export const statusPart = agentPart({
       const { askForFabricStatus } = await import("./ask-servers.ts");
       const ownToken = rights.aclToken.current;
       return askForFabricStatus(
-        { ...options, client, trust, clock, parts, ownToken, rightsOf: rights.ofRequest },
+        {
+          ...options,
+          servers: connection.servers.all(),
+          client,
+          trust,
+          clock,
+          parts,
+          ownToken,
+          rightsOf: rights.ofRequest,
+        },
         request,
       );
     };

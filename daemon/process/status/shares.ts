@@ -61,11 +61,17 @@ export type NodeStatus = z.infer<typeof nodeStatusShape>;
 /** Name of the share with the servers that a node cannot fail over to; absent if there is none. */
 export const standbyShare = "standby";
 
-export const standbyShape = z.array(
-  z.object({ address: z.string(), reason: z.string(), sinceMs: z.number() }),
-);
+const unreachableShape = z.object({ address: z.string(), reason: z.string(), sinceMs: z.number() });
 
-export type UnreachableServer = z.infer<typeof standbyShape>[number];
+export const standbyShape = z.array(unreachableShape);
+
+export type UnreachableServer = z.infer<typeof unreachableShape>;
+
+/** Name of the share with the learned addresses that a node has never reached; absent if there is none. */
+export const unreachedShare = "unreachedServers";
+
+/** A schema of its own, because servers cache the shares of a report by schema. */
+export const unreachedShape = z.array(unreachableShape);
 
 /** Name of the share with the names that clients ask for and that have lost their last address; absent if there is none. */
 export const lostNamesShare = "lostNames";
@@ -93,6 +99,25 @@ export const announcedShape = z.object({
 export type Announced = z.infer<typeof announcedShape>;
 
 const rowShape = z.object({ state: z.enum(["ok", "degraded"]), summary: z.string() });
+
+export const advertisedAddressShape = z
+  .string()
+  .regex(/^(?:\[[0-9a-f:.]{2,45}\]|[a-z0-9.-]{1,253}):\d{1,5}$/)
+  .refine((address) => Number(address.split(":").at(-1)) <= 65_535);
+
+const directoryShape = z.object({
+  /** The advertised address of the sender. */
+  self: z.string(),
+  /** All servers that were not forgotten, one entry per advertised address. */
+  servers: z.array(
+    z.object({ address: advertisedAddressShape, isMissing: z.boolean(), isCrowded: z.boolean() }),
+  ),
+});
+
+export type ServerDirectory = z.infer<typeof directoryShape>;
+
+/** The member of a server's report from which agents learn the servers. Releases up to 0.6.0 send none. */
+export const directoryReportShape = z.object({ directory: directoryShape });
 
 /** The report of a server to its agents. */
 export const serverReportShape = z.object({

@@ -43,7 +43,7 @@ export const presencePart = serverPart({
   name: "presence",
   needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
   open(
-    { options: { grpc, datacenter }, clock, log, teardown },
+    { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
     { storage: { store, shared }, catalog, watch },
   ) {
     const presence = new ServerPresence({
@@ -56,7 +56,15 @@ export const presencePart = serverPart({
     teardown.add("presence", () => presence.close());
     const port = grpc?.port ?? consulServerPort;
     const announce = async (identity: ServerIdentity) => {
-      const self = { ...identity, port, datacenter, version, capabilities, startedAtMs: clock.wallMs() };
+      const self = {
+        ...identity,
+        port,
+        ...(advertised && { advertised }),
+        datacenter,
+        version,
+        capabilities,
+        startedAtMs: clock.wallMs(),
+      };
       await presence.announce(self);
       await watch.join(self);
     };

@@ -15,17 +15,21 @@ import { printHostPort } from "../../process/host-port.ts";
 import { type FailingRow, failingRowShape } from "../../process/status/row-watch.ts";
 import { readReport } from "../../process/status/shares.ts";
 import { Onsets } from "./onsets.ts";
+import type { AdvertisedServer } from "./server-directory.ts";
 
 const prefix = "reports/servers/";
 
 const recordShape = z.object({
   name: z.string(),
   address: z.string(),
+  /** `HOST:PORT` at which agents reach the server, if the operator has set it. */
+  advertised: z.string().exactOptional(),
   version: z.string(),
   /** Identifies the process that `rows` describe. */
   startedAtMs: z.number(),
   /** Absent if another server wrote the record. */
   rows: z.array(failingRowShape).exactOptional(),
+  isCrowded: z.boolean().exactOptional(),
 });
 
 export type ExpectedServer = FabricStatus["servers"][number] & {
@@ -39,6 +43,8 @@ export interface ServerRosterOptions {
   readonly store: Store | undefined;
   readonly registry: Pick<RegistryReads, "servers" | "contact">;
   readonly clock: Clock;
+  /** Returns true if this server has too many agents. It is called only while several servers are present. */
+  readonly isCrowded?: (presentServers: number) => boolean;
 }
 
 export class ServerRoster {
@@ -47,6 +53,7 @@ export class ServerRoster {
   readonly #missing = new Onsets();
   #self: ServerRecord | undefined;
   #rows: FailingRow[] = [];
+  #isCrowded = false;
 
   /** @throws STORE_UNAVAILABLE */
   static async open(options: ServerRosterOptions): Promise<ServerRoster> {
@@ -77,9 +84,12 @@ export class ServerRoster {
     );
     const { records } = this.#stored;
     const changes = new Map<string, string>();
-    for (const server of this.#running()) {
+    const running = this.#running();
+    this.#isCrowded = running.length > 1 && this.#options.isCrowded?.(running.length) === true;
+    const own = { rows, ...(this.#isCrowded && { isCrowded: true }) };
+    for (const server of running) {
       const isSelf = server.id === this.#self?.id;
-      const text = JSON.stringify({ ...recordOf(server), ...(isSelf && { rows }) });
+      const text = JSON.stringify({ ...recordOf(server), ...(isSelf && own) });
       // A server of this release, which has the capability, writes its own.
       const isOurs = isSelf || !server.capabilities?.includes("reports");
       if (isOurs && text !== records.get(server.id)) changes.set(server.id, text);
@@ -107,6 +117,17 @@ export class ServerRoster {
       ];
     });
     return servers.sort((a, b) => a.name.localeCompare(b.name) || a.address.localeCompare(b.address));
+  }
+
+  /** Returns the servers of `list` with the addresses at which agents reach them. */
+  advertised(): readonly AdvertisedServer[] {
+    const running = this.#running();
+    return this.list().map(({ id, name, address, state, isSelf }) => {
+      const stored = readReport(recordShape, this.#stored?.records.get(id));
+      const { advertised = address } = running.find((server) => server.id === id) ?? stored ?? {};
+      const isCrowded = isSelf ? this.#isCrowded : stored?.isCrowded === true;
+      return { name, address: advertised, state, isSelf, isCrowded };
+    });
   }
 
   /** @throws DAEMON_SERVER_NOT_FOUND, DAEMON_SERVER_RUNNING, errors of the store */
@@ -142,6 +163,12 @@ export class ServerRoster {
   }
 }
 
-function recordOf({ name, address: ip, port, version, startedAtMs }: ServerRecord) {
-  return { name, address: printHostPort({ ip, port }), version, startedAtMs };
+function recordOf({ name, address: ip, port, advertised, version, startedAtMs }: ServerRecord) {
+  return {
+    name,
+    address: printHostPort({ ip, port }),
+    ...(advertised && { advertised }),
+    version,
+    startedAtMs,
+  };
 }

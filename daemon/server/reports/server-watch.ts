@@ -17,6 +17,7 @@ import { publicAddressesRow, type ServerReport, statusShare } from "../../proces
 import { isLost, isPair, type MemberWatch, type WatchedStore } from "./member-watch.ts";
 import { NodeAbsences, type NodePresence } from "./node-absences.ts";
 import { endedShape, endedShare, type NodeReports } from "./node-reports.ts";
+import { directoryOf } from "./server-directory.ts";
 import type { ServerRoster } from "./server-roster.ts";
 
 const anyContent = z.object({});
@@ -139,6 +140,7 @@ export class ServerWatch {
     reportToAgents(
       JSON.stringify({
         servers,
+        directory: directoryOf(this.roster.advertised()),
         redundancy: this.redundancy(),
         publicAddresses: this.#publicAddresses,
         clock: this.#readClock(),

@@ -12,13 +12,7 @@ import { grpcChannels } from "../../../control/agent/channel.ts";
 import { Connection } from "../../../control/agent/connection.ts";
 import { helloOf, readWelcome } from "../../../control/agent/greeting.ts";
 import { RegistrationSync } from "../../../control/agent/registration-sync.ts";
-import {
-  afterSession,
-  firstChoice,
-  type ServerChoice,
-  type SessionEnd,
-  waitBeforeMs,
-} from "../../../control/agent/server-choice.ts";
+import { fixedServers, ServerChoice, type SessionEnd } from "../../../control/agent/server-choice.ts";
 import { type AgentIdentity, controlClientLimits, type ServerWelcome } from "../../../control/index.ts";
 import type { ServerMessage, ViewUpdate } from "../../../control/proto/gen/fabric_pb.ts";
 import { AgentTrust, type ServerTls } from "../../../control/trust/index.ts";
@@ -125,11 +119,13 @@ export class LightAgent {
   }
 
   async #run(): Promise<void> {
-    let choice: ServerChoice = firstChoice;
+    const choice = new ServerChoice(fixedServers([this.#server]));
     for (;;) {
-      const waitMs = waitBeforeMs(choice, 1, controlClientLimits, Math.random);
+      const waitMs = choice.waitMs(controlClientLimits, Math.random);
       if (waitMs > 0) await systemClock.sleep(waitMs);
-      choice = afterSession(choice, 1, await this.#session(), controlClientLimits);
+      const ended = await this.#session();
+      if (ended) choice.ended(this.#server, ended, controlClientLimits);
+      else choice.noneReached();
     }
   }
 

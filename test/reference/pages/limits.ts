@@ -64,6 +64,7 @@ const sections: readonly Section[] = [
       "hostChangeLimits",
       "resourceLimits",
       "reportLimits",
+      "learningLimits",
       "observationLimits",
       "fabricStatusLimits",
       "releaseLimits",

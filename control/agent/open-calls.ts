@@ -1,0 +1,46 @@
+/** Counts the calls of an agent that are in progress, to limit them and to find a moment at which no write would break. */
+import { FabricError } from "../../base/errors/index.ts";
+
+export class OpenCalls {
+  readonly #max: number;
+  readonly #streams: () => number;
+  #reads = 0;
+  #writes = 0;
+
+  /** `streams` returns the number of open HTTP streams, which count as calls. */
+  constructor(max: number, streams: () => number) {
+    this.#max = max;
+    this.#streams = streams;
+  }
+
+  /** True if every open call can be repeated at another server. */
+  get areRepeatable(): boolean {
+    return this.#writes + this.#streams() === 0;
+  }
+
+  /** @throws CONTROL_LIMIT */
+  assertRoom(action: string): void {
+    const max = this.#max;
+    if (this.#reads + this.#writes + this.#streams() < max) return;
+    throw new FabricError(
+      "CONTROL_LIMIT",
+      `${action}: ${max} calls are in progress; send fewer calls at a time`,
+      {
+        details: { limit: "callsMax", max },
+      },
+    );
+  }
+
+  /** Counts the call until it settles. Every request except a forwarded GET counts as a write. */
+  async during<T>(request: object, call: () => Promise<T>): Promise<T> {
+    const isRead = "method" in request && request.method === "GET";
+    if (isRead) this.#reads += 1;
+    else this.#writes += 1;
+    try {
+      return await call();
+    } finally {
+      if (isRead) this.#reads -= 1;
+      else this.#writes -= 1;
+    }
+  }
+}

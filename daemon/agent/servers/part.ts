@@ -1,0 +1,80 @@
+/**
+ * The part that keeps the learned servers useful: it verifies them, saves them, and leaves a crowded server. The connection
+ * loads and learns the list, because it needs the list before this part opens. An agent that learns nothing sets no timer.
+ */
+import { Runner } from "../../../base/clock/index.ts";
+import { isSocket, withOwnChannel } from "../../../control/index.ts";
+import { learningLimits } from "../../process/limits.ts";
+import { unreachedShare } from "../../process/status/shares.ts";
+import { agentPart } from "../agent-part.ts";
+import { connectionPart } from "../connection/part.ts";
+import { serversPath } from "../connection/servers-file.ts";
+import { dataplanePart } from "../dataplane/part.ts";
+import { leaveCrowdedServer } from "./rebalancing.ts";
+import { ServerVerifier } from "./server-verifier.ts";
+import { serversRow } from "./servers-row.ts";
+
+export const knownServersPart = agentPart({
+  name: "known servers",
+  needs: { connection: connectionPart, dataplane: dataplanePart },
+  open({ clock, log, teardown }, { connection, dataplane }) {
+    const { client, trust, servers: known, serversFile } = connection;
+    // A node that needs a new certificate asks a server that it knows, so an unverified address cannot hold that up.
+    const issuerFor = (address: string) =>
+      known.startingAt(client.state.address).find((each) => !isSocket(each)) ?? address;
+    const credentials = trust && { credentials: (address: string) => trust.credentials(issuerFor(address)) };
+    const reach = (address: string) => withOwnChannel(address, credentials, async () => undefined);
+    const nodeCount = () => dataplane.view.nodes.size;
+    const verifier = new ServerVerifier({ known, reach, nodeCount, clock, random: Math.random });
+    const saving = new Runner({
+      action: "save the list of servers",
+      clock,
+      retryMs: learningLimits.verifyRetryMs,
+      retryMaxMs: learningLimits.verifyMaxMs,
+      pass: () => serversFile.save(known.saved()),
+      onFailure: (error, failures) =>
+        failures === 1 && log.warn({ error }, "save the list of servers; retrying"),
+    });
+    const rebalancing = new Runner({
+      action: "leave a crowded server",
+      clock,
+      pass: () => leaveCrowdedServer({ client, known, reach }).then(scheduleTurn),
+    });
+    const scheduleTurn = () => {
+      if (known.lessCrowded(client.state.address) !== undefined) rebalancing.requestIn(turnDelayMs());
+    };
+    // Each agent keeps its phase, so a further directory gives it no further chance of an early turn.
+    const phaseMs = Math.random() * learningLimits.rebalanceMs;
+    const turnDelayMs = () =>
+      learningLimits.rebalanceMs - ((clock.monotonicMs() + phaseMs) % learningLimits.rebalanceMs);
+    return {
+      serve() {
+        const update = () => {
+          verifier.update();
+          scheduleTurn();
+        };
+        const stops = [
+          known.onChange(update),
+          known.onChange(() => saving.request()),
+          client.onState(({ connected }) => connected || verifier.hurry()),
+        ];
+        teardown.add("known servers", async () => {
+          for (const stop of stops) stop();
+          verifier.close();
+          await Promise.all([saving.close(), rebalancing.close()]);
+        });
+        update();
+        // The file stays until a server has answered, so a mistake in `--server` does not cost the list.
+        if (client.state.connected) saving.request();
+        else verifier.hurry();
+      },
+      status: () => serversRow(known, verifier.unreached),
+      report() {
+        // An operator who has configured as many addresses as there are servers does not depend on learned ones.
+        const isNeeded = known.configured.length < known.fabricSize;
+        return isNeeded && verifier.unreached.length > 0 ? { [unreachedShare]: verifier.unreached } : {};
+      },
+    };
+  },
+  purge: ({ dataDir }) => ({ files: [serversPath(dataDir)] }),
+});

@@ -1,0 +1,42 @@
+/** The list of servers that a server sends to its agents, and the rule by which a server has too many agents. Pure. */
+import { isIp, isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { splitHostPort } from "../../../control/index.ts";
+import { learningLimits } from "../../process/limits.ts";
+import type { ServerDirectory } from "../../process/status/shares.ts";
+
+export interface AdvertisedServer {
+  readonly name: string;
+  /** `HOST:PORT` at which agents reach the server. */
+  readonly address: string;
+  readonly state: "present" | "missing" | "unobserved";
+  readonly isSelf: boolean;
+  readonly isCrowded: boolean;
+}
+
+/** Returns undefined until this server is among the servers, because agents replace their list with the result. */
+export function directoryOf(servers: readonly AdvertisedServer[]): ServerDirectory | undefined {
+  const self = servers.find(({ isSelf }) => isSelf);
+  if (!self) return undefined;
+  // A loopback address means the agent's own host. Only a server on loopback knows that its agents run there.
+  const usable = servers.filter(
+    ({ name, address }) => !isOnLoopback(address) || (isOnLoopback(self.address) && name === self.name),
+  );
+  // Servers share an address behind a load balancer, and after one has replaced another.
+  const byAddress = [...Map.groupBy(usable, ({ address }) => address)].map(([address, sharing]) => ({
+    address,
+    isMissing: sharing.every(({ state }) => state === "missing"),
+    isCrowded: sharing.some(({ state, isCrowded }) => state === "present" && isCrowded),
+  }));
+  return { self: self.address, servers: byAddress };
+}
+
+/** Returns true if a server has so many more agents than its even share that some should move. */
+export function isCrowded(agents: number, liveNodes: number, presentServers: number): boolean {
+  const share = liveNodes / presentServers;
+  return agents > share * (1 + learningLimits.crowdedPercent / 100) + learningLimits.crowdedAgentsMin;
+}
+
+function isOnLoopback(address: string): boolean {
+  const { host } = splitHostPort(address);
+  return host === "localhost" || (isIp(host) && isLoopback(parseIp(host)));
+}

@@ -3,7 +3,7 @@
  * per machine, online, before the sandbox starts.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../rules/source-files.ts";
 
@@ -25,7 +25,7 @@ export function programOf(release: EarlierRelease): string {
   return join(directoryOf(release), "cli/heddle");
 }
 
-/** Takes about a minute per release the first time. */
+/** Takes up to half a minute per release the first time. */
 export function buildEarlierReleases(): void {
   for (const release of Object.values(earlierReleases)) if (!existsSync(directoryOf(release))) build(release);
 }
@@ -48,13 +48,30 @@ function build(release: EarlierRelease): void {
   try {
     run(projectRoot, "git", "archive", "--output", join(staging, "source.tar"), commit);
     run(staging, "tar", "--extract", "--file", "source.tar");
-    run(staging, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund");
+    install(staging);
     run(staging, process.execPath, "cli/bundle/build.ts");
     rmSync(join(staging, "source.tar"));
     renameSync(staging, directory);
   } finally {
     rmSync(staging, { recursive: true, force: true });
   }
+}
+
+/** A release that locks the same packages as one that is built already gets hard links to its files. */
+function install(directory: string): void {
+  const locked = lockedPackages(directory);
+  const same = Object.values(earlierReleases)
+    .map(directoryOf)
+    .find((other) => existsSync(other) && lockedPackages(other) === locked);
+  if (same) run(directory, "cp", "--archive", "--link", join(same, "node_modules"), ".");
+  else run(directory, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund");
+  rmSync(join(directory, "node_modules/.cache"), { recursive: true, force: true });
+}
+
+/** Omits the entry of the project itself, which has its version. */
+function lockedPackages(directory: string): string {
+  const { packages } = JSON.parse(readFileSync(join(directory, "package-lock.json"), "utf8"));
+  return JSON.stringify({ ...packages, "": undefined });
 }
 
 function run(cwd: string, program: string, ...args: readonly string[]): void {

@@ -11,8 +11,12 @@ import { join } from "node:path";
 export interface TestFiles {
   /** Unit tests that can share a process with others. Loading the modules again would take most of their time. */
   readonly sharedUnit: string[];
-  /** Unit tests that need their own process, because they replace modules, timers or other state of the process. */
+  /** Unit tests that need their own process, because they replace timers or other state of the process. */
   readonly isolatedUnit: string[];
+  /** Unit tests that replace modules with `vi.mock`. */
+  readonly mockingUnit: string[];
+  /** System tests that do so. */
+  readonly mockingSystem: string[];
   /** The other tests of `npm test`. Most of them need the sandbox. */
   readonly system: string[];
   /** The files of `test/long`, and the files that mark some of their tests with `test/suite.ts`. */
@@ -32,8 +36,9 @@ const slowFiles = new Set([
   "ipam/uniqueness.test.ts",
 ]);
 const systemImport = /^(?:node:child_process|test\/world\.ts|test\/lab\/.*)$/;
+const moduleChange = /\bvi\s*\.(?:mock|doMock|resetModules)\b/;
 const processChange =
-  /\bvi\s*\.(?:mock|doMock|spyOn|stub\w+|useFakeTimers|setSystemTime|resetModules)\b|\bprocess\.(?:env|on|once|emit|chdir|umask|exitCode)\b|\bglobalThis\b|\bsyncBuiltinESMExports\b/;
+  /\bvi\s*\.(?:spyOn|stub\w+|useFakeTimers|setSystemTime)\b|\bprocess\.(?:env|on|once|emit|chdir|umask|exitCode)\b|\bglobalThis\b|\bsyncBuiltinESMExports\b/;
 const importPattern =
   /^(?:import|export) (?!type )[^"';]*?from "([^"]+)"|^import "([^"]+)"|\bimport\("([^"]+)"\)/gm;
 
@@ -44,7 +49,15 @@ interface TestModule {
 
 export function testFiles(): TestFiles {
   const modules = new Map<string, TestModule>();
-  const files: TestFiles = { sharedUnit: [], isolatedUnit: [], system: [], long: [], programs: new Map() };
+  const files: TestFiles = {
+    sharedUnit: [],
+    isolatedUnit: [],
+    mockingUnit: [],
+    mockingSystem: [],
+    system: [],
+    long: [],
+    programs: new Map(),
+  };
   const paths = globSync("**/*.test.ts", { cwd: root, exclude: (name) => skippedFolders.has(name) });
   for (const path of paths.toSorted()) {
     // `npm run check` runs the rules.
@@ -54,8 +67,10 @@ export function testFiles(): TestFiles {
     if (path.startsWith("test/long/") || imports.includes("test/suite.ts")) files.long.push(path);
     if (imports.includes("test/lab/programs.ts")) files.programs.set(path, programsIn(code));
     if (path.startsWith("test/long/")) continue;
+    const isMocking = code.some(({ text }) => moduleChange.test(text));
     if (path.startsWith("test/") || slowFiles.has(path) || imports.some((each) => systemImport.test(each)))
-      files.system.push(path);
+      (isMocking ? files.mockingSystem : files.system).push(path);
+    else if (isMocking) files.mockingUnit.push(path);
     else if (code.some(({ text }) => processChange.test(text))) files.isolatedUnit.push(path);
     else files.sharedUnit.push(path);
   }

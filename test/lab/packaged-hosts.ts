@@ -4,11 +4,8 @@
  */
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { architectures } from "../../packaging/architecture.ts";
-import { buildDebian } from "../../packaging/debian.ts";
-import { stage } from "../../packaging/stage.ts";
-import { projectRoot } from "../rules/source-files.ts";
 import { DebianMachine } from "./debian-machine.ts";
+import { debianPackage } from "./debian-package.ts";
 import { containerDebian } from "./debian-root.ts";
 import { Lab } from "./lab.ts";
 
@@ -54,15 +51,13 @@ export class PackagedHost extends DebianMachine {
 export class PackagedHosts {
   readonly #lab = new Lab();
   readonly #hosts: PackagedHost[] = [];
-  #package: Promise<string> | undefined;
 
   /** Returns a running machine with the package installed and nothing enabled. `/srv/box.tar` is an image to import. */
   async add(name: string): Promise<PackagedHost> {
     const machine = new PackagedHost(this.#lab.addHost(name, 1), containerDebian);
     this.#hosts.push(machine);
     for (const [path, text] of Object.entries(engineSettings)) machine.write(path, text);
-    this.#package ??= this.#build();
-    const [file] = await Promise.all([this.#package, machine.boot()]);
+    const [, file] = await Promise.all([machine.boot(), debianPackage()]);
     copyFileSync(file, join(machine.root, "srv/heddle.deb"));
     machine.sh(`dpkg --install /srv/heddle.deb\n${makeImage}`);
     return machine;
@@ -76,12 +71,5 @@ export class PackagedHosts {
   async dispose(): Promise<void> {
     for (const machine of this.#hosts) await machine.dispose();
     await this.#lab.dispose();
-  }
-
-  async #build(): Promise<string> {
-    const architecture = architectures.find(({ npm }) => npm === process.arch);
-    if (!architecture) throw new Error(`there are no packages for ${process.arch}`);
-    await stage(projectRoot);
-    return buildDebian(projectRoot, architecture, { output: this.#lab.directory, fast: true });
   }
 }

@@ -1,9 +1,8 @@
 /** The guides to networks, services and keys work as they are written, on a host where Heddle runs. */
-import { afterAll, test } from "vitest";
+import { test } from "vitest";
 import { Reader } from "../manual/reader.ts";
 
 const reader = new Reader();
-afterAll(() => reader.dispose());
 
 const start = `
 apt-get install -y /root/heddle_*.deb bind9-dnsutils jq

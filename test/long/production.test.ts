@@ -1,9 +1,8 @@
 /** The production guide, and the replacement of a server after it, work as they are written. */
-import { afterAll, test } from "vitest";
+import { test } from "vitest";
 import { Reader } from "../manual/reader.ts";
 
 const reader = new Reader();
-afterAll(() => reader.dispose());
 
 test(
   "three empty machines become a fabric that survives the loss of one, and a fourth replaces one",

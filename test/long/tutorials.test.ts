@@ -1,12 +1,11 @@
 /** The tutorials work as they are written. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, test } from "vitest";
+import { test } from "vitest";
 import { Reader } from "../manual/reader.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const reader = new Reader();
-afterAll(() => reader.dispose());
 
 test.each(readdirSync(join(projectRoot, "docs/tutorials")))(
   "the commands of %s print what it shows",

@@ -3,12 +3,10 @@
  * ask of their reader: Heddle's package in the home folder, SSH access to the other machines, and Docker if required.
  * The lab's router stands in for the Internet of a page that names `api.example.org`.
  */
-import { copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { architectures } from "../../packaging/architecture.ts";
-import { buildDebian } from "../../packaging/debian.ts";
 import { waitFor } from "../lab/command.ts";
+import { debianPackage } from "../lab/debian-package.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames } from "../lab/outside-names.ts";
 import { PackagedHost } from "../lab/packaged-hosts.ts";
@@ -39,9 +37,6 @@ eval "$0"`;
 const commandMaxMs = 200_000;
 
 export class Reader {
-  readonly #directory = mkdtempSync(join(tmpdir(), "heddle-manual-"));
-  #package: Promise<string> | undefined;
-
   /**
    * Gives the hosts the addresses 10.77.1.10, 10.77.1.11 and so on. Each further page continues on the same machines.
    * @throws at the first step that differs from its page
@@ -87,19 +82,11 @@ export class Reader {
     }
   }
 
-  dispose(): void {
-    rmSync(this.#directory, { recursive: true, force: true });
-  }
-
   async #prepare(machine: PackagedHost): Promise<void> {
-    const architecture = architectures.find(({ npm }) => npm === process.arch);
-    if (!architecture) throw new Error(`there are no packages for ${process.arch}`);
     // The machine's files are on an overlay already, and it has no name server.
     machine.write("etc/docker/daemon.json", JSON.stringify({ "storage-driver": "vfs" }));
     machine.write("etc/resolv.conf", `nameserver ${machine.host.address.replace(/\d+$/, "1")}\n`);
-    const booted = machine.boot();
-    this.#package ??= buildDebian(projectRoot, architecture, { output: this.#directory, fast: true });
-    const [file] = await Promise.all([this.#package, booted]);
+    const [, file] = await Promise.all([machine.boot(), debianPackage()]);
     copyFileSync(file, join(machine.root, "root", basename(file)));
   }
 }

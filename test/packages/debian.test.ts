@@ -2,15 +2,12 @@
  * The Debian package on a machine with nothing but Debian: installed by apt, started by systemd, upgraded,
  * removed and purged. Each step builds on the previous one of its suite.
  */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { architectures } from "../../packaging/architecture.ts";
-import { buildDebian } from "../../packaging/debian.ts";
-import { stage } from "../../packaging/stage.ts";
 import { run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
+import { debianPackage } from "../lab/debian-package.ts";
 import { Lab } from "../lab/lab.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { longBeforeAll, longTest, shortTest } from "../suite.ts";
@@ -18,7 +15,6 @@ import { longBeforeAll, longTest, shortTest } from "../suite.ts";
 const lab = new Lab();
 const host = lab.addHost("debian", 1);
 const debian = new DebianMachine(host);
-const output = mkdtempSync(join(tmpdir(), "heddle-packages-"));
 const apt = (...args: readonly string[]) =>
   debian.run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-y", "--no-install-recommends", ...args]);
 const inMachine = (path: string) => join(debian.root, path);
@@ -29,13 +25,7 @@ let files: readonly string[];
 let container = { address: "", holder: "" };
 
 beforeAll(async () => {
-  const architecture = architectures.find(({ npm }) => npm === process.arch);
-  if (!architecture) throw new Error(`there are no packages for ${process.arch}`);
-  await stage(projectRoot);
-  const [file] = await Promise.all([
-    buildDebian(projectRoot, architecture, { output, fast: true }),
-    debian.boot(),
-  ]);
+  const [, file] = await Promise.all([debian.boot(), debianPackage()]);
   run(["cp", file, inMachine("srv/heddle.deb")]);
   network = host.snapshot();
   files = filesOf(debian.root);
@@ -44,7 +34,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await debian.dispose();
   await lab.dispose();
-  rmSync(output, { recursive: true, force: true });
 });
 
 shortTest("apt installs it with nftables and nothing else, and nothing starts or changes", () => {

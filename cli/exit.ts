@@ -63,8 +63,11 @@ export function reportError(thrown: unknown, json: boolean): void {
   // `journalctl -p warning` must show why a unit failed.
   if (logsToJournal()) process.stderr.write(priorityPrefixes.error);
   if (isFabricError(error)) {
+    const fix = missingRightFix(error.message);
     process.stderr.write(
-      json ? `${printableJson({ error })}\n` : `heddle: ${printable(error.message)} [${error.code}]\n`,
+      json
+        ? `${printableJson({ error, ...(fix && { fix }) })}\n`
+        : `heddle: ${printable(error.message)} [${error.code}]\n${fix ? `heddle: ${fix}\n` : ""}`,
     );
   } else {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -74,6 +77,14 @@ export function reportError(thrown: unknown, json: boolean): void {
         : `heddle: unexpected error: ${printableLines(text)}\n`,
     );
   }
+}
+
+/** The API refuses a token in Consul's words, which clients match and which name no fix. */
+function missingRightFix(message: string): string | undefined {
+  const access = /lacks permission '\w+:(\w+)'/.exec(message)?.[1];
+  if (access === undefined) return undefined;
+  const policy = access === "read" ? "builtin/global-read-only" : "global-management";
+  return `set HEDDLE_TOKEN to a token with this right; root on a server's host creates one with \`heddle acl token create --policy ${policy} --ttl 8h --http unix:/run/heddle/server.sock\``;
 }
 
 /** Converts a failed system call that no module handled. It is no defect of Heddle, so it is shown without a stack trace. */

@@ -6,16 +6,17 @@
  *
  * If there is no network of that name, it is created with Docker's subnets as its pools.
  */
-import { type Cidr, cidrFromIp, hostCidr, type Ip, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import { type Cidr, cidrFromIp, hostCidr, type Ip, parseCidr, parseIpWithPrefix } from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
-import { FabricError } from "../../../base/errors/index.ts";
-import type { DockerAddresses, FabricPlan, PlannedNetwork } from "./fabric-plan.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { shellLine } from "../../../host/index.ts";
+import type { DockerAddresses, FabricPlan, PlannedNetwork, PlannedSpec } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { IpamData, NetworkMessage } from "./messages.ts";
 import { type NetworkOptions, networkOptions } from "./network-options.ts";
 import { addressSpace } from "./pool-driver.ts";
 import type { DockerPool } from "./records.ts";
-import { subnetProblem } from "./subnets.ts";
+import { subnetProblem, subnetWords } from "./subnets.ts";
 
 interface Parts {
   readonly journal: DockerJournal;
@@ -41,7 +42,7 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   const name = nameOf(id, options, pools);
   const existing = plan.network(name);
   if (existing) requireSuits(id, existing, options, pools);
-  else await plan.create(specOf(name, options, pools));
+  else await create(plan, specOf(name, options, pools));
   // A block of this node keeps the network when the Docker network for which it was created is removed.
   if (existing && isMadeName(name)) await addresses.assertCanAllocate(name);
   const reserved = existing ? auxiliary(message) : [];
@@ -55,6 +56,33 @@ export async function makeNetwork(parts: Parts, message: NetworkMessage<"CreateN
   });
   for (const pool of pools) await journal.pools.put({ ...pool, network: name, takenBy: id });
   await journal.retired.delete(name);
+}
+
+/** Docker cannot send an ACL token, so a refusal names the command with which an operator creates the same network. */
+async function create(plan: FabricPlan, spec: PlannedSpec): Promise<void> {
+  try {
+    await plan.create(spec);
+  } catch (cause) {
+    if (!isFabricError(cause, "REGISTRY_PERMISSION_DENIED")) throw cause;
+    const subnets = subnetWords(spec.pools.map(({ cidr }) => parseCidr(cidr))).join(" ");
+    throw new FabricError(
+      cause.code,
+      `create network "${spec.name}": ACLs are on, and Docker cannot send a token; run \`${creationLine(spec)}\` on a server's host, then repeat this command with ${subnets}`,
+      { cause },
+    );
+  }
+}
+
+function creationLine({ name, pools, backend, mtu, masquerade, policy, labels = {} }: PlannedSpec): string {
+  // The driver deletes a network with a generated name together with its Docker network, which ACLs refuse too.
+  const lasting = isMadeName(name) ? name.replace(madePrefix, "net-") : name;
+  const words = ["heddle", "network", "create", lasting, "--pool", ...pools.map(({ cidr }) => cidr)];
+  if (backend) words.push("--backend", backend);
+  if (mtu !== undefined) words.push("--mtu", `${mtu}`);
+  if (masquerade === false) words.push("--no-masquerade");
+  if (policy) words.push("--policy", policy);
+  for (const [key, value] of Object.entries(labels)) words.push("--label", `${key}=${value}`);
+  return shellLine([words]);
 }
 
 /** Finds the pool by its block, because Docker sends nothing else. */

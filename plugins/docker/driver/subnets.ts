@@ -17,7 +17,8 @@ export function subnetProblem({ name, pools }: PlannedNetwork, cidr: Cidr | unde
   return `network "${name}" exists, and ${what}: docker network create -d heddle --ipam-driver heddle ${words} -o heddle.network=${name} …`;
 }
 
-function subnetWords(cidrs: readonly Cidr[]): readonly string[] {
+/** Returns the options of `docker network create` that select these pools. */
+export function subnetWords(cidrs: readonly Cidr[]): readonly string[] {
   const subnets = cidrs.map((cidr) => `--subnet ${cidr}`);
   return cidrs.some((cidr) => cidrFamily(cidr) === 6) ? ["--ipv6", ...subnets] : subnets;
 }

@@ -32,7 +32,8 @@ export async function buildDebian(
       cpSync(join(scripts, script), join(control, script));
       chmodSync(join(control, script), 0o755);
     }
-    writeFileSync(join(control, "conffiles"), `/${configuration}\n`);
+    // As a conffile, an edited file would stop every upgrade with a question. `first-installation` creates it instead.
+    rmSync(join(directory, configuration));
     const version = versionOf(manifest.version);
     writeFileSync(join(control, "control"), controlFile(architecture.debian, version, sizeKiB(directory)));
     const file = join(output, `heddle_${version}_${architecture.debian}.deb`);

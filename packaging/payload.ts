@@ -57,7 +57,8 @@ export function writePayload(
   symlinkSync("../lib/heddle/cli/heddle", to("usr/bin/heddle"));
   for (const unit of readdirSync(join(root, "examples/systemd")))
     copy(join(root, "examples/systemd", unit), `usr/lib/systemd/system/${unit}`);
-  copyFileSync(join(release, "heddle.yaml"), to(configuration));
+  for (const path of [configuration, "usr/share/heddle/heddle.yaml"])
+    copyFileSync(join(release, "heddle.yaml"), to(path));
   writeFileSync(to("usr/share/man/man1/heddle.1.gz"), gzipSync(readFileSync(join(release, "man/heddle.1"))));
   const completion = join(release, "completion");
   copy(join(completion, "heddle.bash"), "usr/share/bash-completion/completions/heddle");

@@ -50,6 +50,7 @@ export type {
   FabricBackend,
   JoinTokenInfo,
   LocalBackend,
+  NewJoinToken,
   ProcessStatus,
   RecoveryBackend,
   RecoveryReport,

@@ -63,7 +63,7 @@ export function reportError(thrown: unknown, json: boolean): void {
   // `journalctl -p warning` must show why a unit failed.
   if (logsToJournal()) process.stderr.write(priorityPrefixes.error);
   if (isFabricError(error)) {
-    const fix = missingRightFix(error.message);
+    const fix = missingRightFix(error);
     process.stderr.write(
       json
         ? `${printableJson({ error, ...(fix && { fix }) })}\n`
@@ -80,7 +80,9 @@ export function reportError(thrown: unknown, json: boolean): void {
 }
 
 /** The API refuses a token in Consul's words, which clients match and which name no fix. */
-function missingRightFix(message: string): string | undefined {
+function missingRightFix({ code, message }: FabricError): string | undefined {
+  // A Consul that serves as the store refuses Heddle's own token in the same words.
+  if (code !== "REGISTRY_PERMISSION_DENIED" && code !== "API_RESPONSE") return undefined;
   const access = /lacks permission '\w+:(\w+)'/.exec(message)?.[1];
   if (access === undefined) return undefined;
   const policy = access === "read" ? "builtin/global-read-only" : "global-management";

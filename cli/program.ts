@@ -33,6 +33,7 @@ import { defineProcesses } from "./definitions/processes.ts";
 import { defineRecover } from "./definitions/recover.ts";
 import { defineRender } from "./definitions/render.ts";
 import { defineService } from "./definitions/service.ts";
+import { defineSetup } from "./definitions/setup.ts";
 import { defineSnapshot } from "./definitions/snapshot.ts";
 import { defineServerForget, defineStatus } from "./definitions/status.ts";
 import { defineToken } from "./definitions/token.ts";
@@ -44,6 +45,7 @@ import { exitStatusOf, reportError } from "./exit.ts";
 
 /** In the order of the help text. */
 const definitions: readonly ((program: Command) => void)[] = [
+  defineSetup,
   defineProcesses,
   defineServerForget,
   defineStatus,
@@ -85,6 +87,7 @@ const sharedDefinitions: readonly (readonly [readonly string[], typeof definitio
     [...roles, "reload", "down"],
     [defineProcesses, defineServerForget],
   ],
+  [["init", "join"], [defineSetup]],
   [["plan", "apply", "set"], [defineDeclaration]],
   [["explain"], [defineDns]],
 ];
@@ -106,7 +109,8 @@ ${Object.entries(terms)
   .join("\n")}
 
 First steps:
-  heddle up                      # start a fabric on this host
+  heddle init                    # set up an installed package as the first machine of a fabric
+  heddle up                      # or run a fabric in this terminal
   heddle status                  # show its state
   heddle dns web.service.consul  # look up a name
 

@@ -1,9 +1,9 @@
-/** The two exchanges with systemd: a process reports that it is ready, and `heddle down` stops units. */
+/** The exchanges with systemd: a process reports that it is ready, and commands inspect and stop units. */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { FabricError } from "../base/errors/index.ts";
 
-const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-server.service"];
+export const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-server.service"];
 
 /**
  * Tells systemd that this process is ready (sd_notify(3)), so that units ordered after it start when it responds. Uses
@@ -54,12 +54,12 @@ function change(verb: "stop" | "disable", unit: string): void {
 }
 
 /** See sd_booted(3). */
-function hasSystemd(): boolean {
+export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
 /** Returns lines of `NAME=VALUE`; none if systemd does not respond. */
-function show(unit: string, properties: string): string {
+export function show(unit: string, properties: string): string {
   const { status, stdout } = spawnSync("systemctl", ["show", properties, "--", unit], { encoding: "utf8" });
   return status === 0 ? stdout.trim() : "";
 }

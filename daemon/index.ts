@@ -2,6 +2,7 @@
  * The interface of the processes for commands: options, logs, pid files and backups. Features also use the `index.ts` of agent/,
  * server/ and process/.
  */
+import type { Ip } from "../base/addr/index.ts";
 
 export {
   type Examination,
@@ -14,7 +15,7 @@ export { journalPath } from "./agent/node/agent-journal.ts";
 export { type PurgeOptions, type PurgeRun, purgeParts } from "./agent/node/purge.ts";
 export { assertMayRollBack } from "./agent/node/rollback.ts";
 export { descriptorShortageIn } from "./process/descriptor-watch.ts";
-export { type HostPort, parseHostPort } from "./process/host-port.ts";
+export { type HostPort, parseHostPort, printHostPort } from "./process/host-port.ts";
 export { fabricStatusLimits, type ProcessLimits, reportLimits } from "./process/limits.ts";
 export { LiveSetting } from "./process/live-setting.ts";
 export { type LogFormat, type LogLevel, openLog, type ProcessLog, standardError } from "./process/log.ts";
@@ -40,3 +41,8 @@ export {
 export { findingsOf } from "./process/status/row-findings.ts";
 export { version } from "./process/version.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
+
+/** Returns the address at which an agent on this host would be reached. @throws DAEMON_OPTION_INVALID, ADDR_INVALID_IP */
+export async function hostAddress(advertise?: string): Promise<Ip> {
+  return (await import("./agent/node/host-address.ts")).hostAddress(advertise);
+}

@@ -2,9 +2,11 @@
 
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
+import { printHostPort } from "../../daemon/index.ts";
 import { connect, connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print, printSecret } from "../print.ts";
+import { reachableServer } from "../setup/join-word.ts";
 import { table } from "../table.ts";
 
 export async function show(options: RemoteOptions): Promise<void> {
@@ -47,7 +49,9 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
       "reset the authority: this disconnects every node until its agent starts with the printed token; if the store was lost, restore its backup instead; otherwise add --force to confirm",
     );
   }
-  const token = await connectServer(options).resetAuthority();
+  const client = connectServer(options);
+  const token = await client.resetAuthority();
+  const server = await reachableServer(client);
   const { usesLeft, expiresAtMs, readmits, id } = token;
   const known = readmits
     ? "known nodes may join with any key"
@@ -58,7 +62,7 @@ export async function reset(options: RemoteOptions & { readonly force?: boolean 
   printSecret(
     options,
     token,
-    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server HOST:8502 --join-token TOKEN${after}`,
+    `The token admits ${count(usesLeft, "node")} until ${timeOf(expiresAtMs)}; ${known}. Nodes keep their addresses:\n  heddle agent --server ${server ? printHostPort(server) : "HOST:8502"} --join-token TOKEN${after}`,
   );
 }
 

@@ -40,8 +40,19 @@ const fabricGap: Gap = {
   reason: "other nodes, paths, servers and the store; run `heddle status --fabric`",
 };
 
+export interface Findings extends Examination {
+  /** Rows of the status that are not ok and name no fix. */
+  readonly degraded: readonly Row[];
+}
+
 export async function doctor(options: DoctorOptions): Promise<void> {
-  const { runDir, dataDir, fix = false } = options;
+  const found = await examine(options);
+  print(options, found, () => findingsText(found));
+  if (found.obstacles.length > 0) process.exitCode = 1;
+}
+
+/** @throws CLI_PERMISSION */
+export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): Promise<Findings> {
   if (fix && process.getuid?.() !== 0)
     throw new FabricError(
       "CLI_PERMISSION",
@@ -73,9 +84,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     silence ? [{ check: "process", ...silence, fixable: false }] : [],
   );
   const obstacles = [...silent, ...examined.obstacles, ...observed];
-  const found = { ...examined, obstacles, unknown: [...examined.unknown, ...gaps], degraded };
-  print(options, found, () => describe(found, degraded));
-  if (found.obstacles.length > 0) process.exitCode = 1;
+  return { ...examined, obstacles, unknown: [...examined.unknown, ...gaps], degraded };
 }
 
 async function askAgent(runDir: string, running: RunningProcess): Promise<Reported> {
@@ -111,7 +120,7 @@ async function rowsOf(runDir: string, role: "agent" | "server"): Promise<readonl
   return (await connect({ runDir, http: `unix:${join(runDir, apiSockets[role])}` }).status()).components;
 }
 
-function describe({ obstacles, unknown, fixed }: Examination, degraded: readonly Row[]): string {
+export function findingsText({ obstacles, unknown, fixed, degraded }: Findings): string {
   return [
     ...fixed.map(({ summary, done, undo, error }) =>
       error === undefined

@@ -59,7 +59,7 @@ async function ask(options: StatusOptions): Promise<ProcessStatus | undefined> {
   }
 }
 
-function notReady(components: readonly ComponentStatus[]): ComponentStatus | undefined {
+export function notReady(components: readonly ComponentStatus[]): ComponentStatus | undefined {
   const parts = needed.flatMap((name) => components.find((each) => each.name === name) ?? []);
   return parts.find(({ state }) => state !== "ok");
 }

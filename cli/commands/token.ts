@@ -1,8 +1,11 @@
 /** `heddle token create | ls | rm`: manages join tokens through a server's socket, so only on its host. */
+import type { ApiClient, NewJoinToken } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
+import { type HostPort, printHostPort } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import { duration, type RemoteOptions, wholeNumber } from "../options.ts";
 import { print, printSecret } from "../print.ts";
+import { printJoinWord, reachableServer } from "../setup/join-word.ts";
 import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
@@ -14,7 +17,8 @@ interface CreateOptions extends RemoteOptions {
 }
 
 export async function create(options: CreateOptions): Promise<void> {
-  const token = await connectServer(options).createToken({
+  const client = connectServer(options);
+  const token = await client.createToken({
     uses: wholeNumber("--uses", options.uses, 1, 10_000),
     ttlMs: duration("--ttl", options.ttl),
     ...(options.node !== undefined && { node: options.node }),
@@ -23,15 +27,36 @@ export async function create(options: CreateOptions): Promise<void> {
   });
   const { usesLeft, expiresAtMs, node, datacenter } = token;
   const nodes = node === undefined ? count(usesLeft, "node") : `node ${node}`;
-  const [whom, command] =
-    datacenter === undefined
-      ? [nodes, "heddle agent --server HOST:8502 --join-token TOKEN"]
-      : [`a link from datacenter ${datacenter}`, "heddle link add NAME --server HOST:8502 --token TOKEN"];
+  const whom = datacenter === undefined ? nodes : `a link from datacenter ${datacenter}`;
+  const { server, advice } = await tokenAdvice(client, token);
+  const join = server && datacenter === undefined && printJoinWord(token.token, server);
+  const shown = { ...token, ...(join && { join }) };
   printSecret(
     options,
-    token,
-    `The token admits ${whom} until ${timeOf(expiresAtMs)}. It is shown only once:\n  ${command}\nThe server must listen for other hosts, for example with \`grpc: 0.0.0.0:8502\`.`,
+    shown,
+    `The token admits ${whom} until ${timeOf(expiresAtMs)}. It is shown only once.\n${advice}`,
   );
+}
+
+/** Returns the commands that use the token, with the address of this server. */
+async function tokenAdvice(
+  client: ApiClient,
+  { token, datacenter }: NewJoinToken,
+): Promise<{ readonly server: HostPort | undefined; readonly advice: string }> {
+  const server = await reachableServer(client);
+  const address = server ? printHostPort(server) : "HOST:8502";
+  // A redirected token must not reach a log through standard error.
+  const secret = process.stdout.isTTY ? token : "TOKEN";
+  const word = server ? printJoinWord(secret, server) : `${secret}@${address}`;
+  const lines =
+    datacenter === undefined
+      ? [
+          `On a new machine with Heddle's package, run:\n  heddle join ${word}`,
+          `To start an agent yourself, run:\n  heddle agent --server ${address} --join-token ${secret}`,
+        ]
+      : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
+  if (!server) lines.push("The server must listen for other hosts, for example with `grpc: 0.0.0.0:8502`.");
+  return { server, advice: lines.join("\n") };
 }
 
 export async function list(options: RemoteOptions): Promise<void> {

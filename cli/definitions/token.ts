@@ -13,7 +13,7 @@ export function defineToken(program: Command): void {
     define(
       token,
       "create",
-      "create a token for `heddle agent --join-token` or `heddle link add`",
+      "create a token for `heddle join`, `heddle agent --join-token` or `heddle link add`",
       "heddle token create",
       "heddle token create --uses 10 --ttl 24h",
       "heddle token create --datacenter dc1",

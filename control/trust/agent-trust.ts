@@ -21,7 +21,7 @@ import {
 } from "./certificate-calls.ts";
 import type { IssuedCertificate } from "./certificate-issuer.ts";
 import { type IdentityFiles, loadIdentity, type NodeCertificate, saveIdentity } from "./identity-files.ts";
-import { fingerprintOf, parseToken } from "./join-token.ts";
+import { fingerprintOf, type JoinToken, parseToken } from "./join-token.ts";
 import { trustLimits } from "./limits.ts";
 import { identityOf, type PeerIdentity } from "./peer-identity.ts";
 import { type ServerTls, serverTls } from "./server-tls.ts";
@@ -223,10 +223,7 @@ export class AgentTrust {
   async #enroll(server: string, current: NodeCertificate | undefined): Promise<NodeCertificate> {
     const { node, token: text = "" } = this.#options;
     const token = parseToken(text);
-    const authorities = await askForAuthorities(server);
-    const authority = authorities.find((each) => fingerprintOf(each) === token.fingerprint);
-    if (authority === undefined) throw wrongAuthority(server);
-    const tls = serverTls(authority);
+    const tls = serverTls(await authorityOfToken(server, token));
     const join = async ({ key, request }: KeyPair) => {
       const reply = await askToEnroll(server, tls, {
         node,
@@ -307,6 +304,17 @@ export class AgentTrust {
     const delayMs = Math.max(0, dueMs - this.#options.clock.wallMs());
     this.#timer = this.#options.clock.setTimer(delayMs, () => this.#startRenewal());
   }
+}
+
+/**
+ * Returns the server's authority (PEM) that the token names. Sends no secret.
+ * @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED
+ */
+export async function authorityOfToken(server: string, token: JoinToken): Promise<string> {
+  const authorities = await askForAuthorities(server);
+  const authority = authorities.find((each) => fingerprintOf(each) === token.fingerprint);
+  if (authority === undefined) throw wrongAuthority(server);
+  return authority;
 }
 
 /** Creates a request signed with the node's current key. */

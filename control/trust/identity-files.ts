@@ -9,7 +9,7 @@ import * as z from "zod";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
-import { identityOf } from "./peer-identity.ts";
+import { identityOf, type PeerIdentity } from "./peer-identity.ts";
 
 /** Path of the directory. */
 export type IdentityFiles = string;
@@ -58,12 +58,17 @@ export async function loadIdentity(
 }
 
 /**
- * Returns the node named in the stored certificate; undefined when there is none.
+ * Returns the node and the fabric named in the stored certificate; undefined when there is none.
  * @throws CONTROL_IDENTITY_REFUSED when it cannot be read
  */
-export async function certifiedNode(directory: IdentityFiles): Promise<string | undefined> {
+export async function certifiedIdentity(directory: IdentityFiles): Promise<PeerIdentity | undefined> {
   const certificate = await loadIdentity(directory);
-  return certificate && identityOf(new X509Certificate(certificate.chain))?.name;
+  return certificate && identityOf(new X509Certificate(certificate.chain));
+}
+
+/** Returns the name of `certifiedIdentity`. */
+export async function certifiedNode(directory: IdentityFiles): Promise<string | undefined> {
+  return (await certifiedIdentity(directory))?.name;
 }
 
 /** Writes of one file take turns, because they share its temporary file. */

@@ -2,13 +2,13 @@
  * Authentication of nodes and servers: the fabric's certificate authority, join tokens, certificates, and their
  * verification.
  */
-export { AgentTrust, type AgentTrustEvent, type ClusterProof } from "./agent-trust.ts";
+export { AgentTrust, type AgentTrustEvent, authorityOfToken, type ClusterProof } from "./agent-trust.ts";
 export { fabricOfAuthorities } from "./authority.ts";
 export { AuthorityRotation } from "./authority-rotation.ts";
 export { stepOf, trustedAuthorities, waitedFor } from "./authority-state.ts";
 export { CertificateIssuer } from "./certificate-issuer.ts";
 export { ClusterMembers, type ClusterNode, clusterRefused } from "./cluster-members.ts";
-export { certifiedNode } from "./identity-files.ts";
+export { certifiedIdentity, certifiedNode } from "./identity-files.ts";
 export type { IssuedRecord } from "./issued.ts";
 export { fingerprintOf, parseToken } from "./join-token.ts";
 export type { TokenRecord, TokenSpec } from "./join-tokens.ts";

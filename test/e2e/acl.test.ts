@@ -152,7 +152,10 @@ describe("two hosts that deny by default", () => {
   });
 
   test("tell root on a node the command that gives it a missing right", () => {
-    for (const command of [["node", "ls"], ["kv", "put", "hinted", "1"]]) {
+    for (const command of [
+      ["node", "ls"],
+      ["kv", "put", "hinted", "1"],
+    ]) {
       const { stderr } = h2.tryRun(h2.heddle(...command));
       const [, fix = ""] = /set HEDDLE_TOKEN .*`heddle (.*)`/.exec(stderr) ?? [];
       const words = fix.replace("/run/heddle", h1.runDir).split(" ");
@@ -164,18 +167,34 @@ describe("two hosts that deny by default", () => {
   test("tell Docker the command that creates its network", async () => {
     const call = (method: string, message: object) =>
       JSON.parse(
-        h2.run(["curl", "-s", "--unix-socket", `${h2.runDir}/docker.sock`, "-d", JSON.stringify(message), `http://plugin/${method}`]),
+        h2.run([
+          "curl",
+          "-s",
+          "--unix-socket",
+          `${h2.runDir}/docker.sock`,
+          "-d",
+          JSON.stringify(message),
+          `http://plugin/${method}`,
+        ]),
       );
     const create = (): string | undefined => {
       const pool = { AddressSpace: "heddle", Pool: "10.50.0.0/16" };
       const { PoolID } = call("IpamDriver.RequestPool", pool);
       const options = { "heddle.backend": "vxlan", "heddle.policy": "internal", "heddle.label.stage": "dev" };
       const Options = { "com.docker.network.generic": options };
-      const { Err } = call("NetworkDriver.CreateNetwork", { NetworkID: "a".repeat(64), Options, IPv4Data: [pool], IPv6Data: [] });
+      const { Err } = call("NetworkDriver.CreateNetwork", {
+        NetworkID: "a".repeat(64),
+        Options,
+        IPv4Data: [pool],
+        IPv6Data: [],
+      });
       if (Err) call("IpamDriver.ReleasePool", { PoolID });
       return Err;
     };
-    const [, fix = ""] = /run `heddle (.*)` on a server's host, then repeat this command with --subnet 10.50.0.0\/16/.exec(create() ?? "") ?? [];
+    const [, fix = ""] =
+      /run `heddle (.*)` on a server's host, then repeat this command with --subnet 10.50.0.0\/16/.exec(
+        create() ?? "",
+      ) ?? [];
     expect(fix).toMatch(/^network create net-a{12} --pool 10.50.0.0\/16 /);
     h1.run(h1.heddle(...fix.split(" ")), { env: { HEDDLE_TOKEN: root } });
     await expect.poll(create).toBeUndefined();

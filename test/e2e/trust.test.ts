@@ -39,6 +39,13 @@ test("a token is created only on a server's socket, and is in no file that other
   expect(key).toContain("PRIVATE KEY");
 });
 
+test("token create names the server's address, and keeps the secret out of standard error", () => {
+  const { stdout, stderr } = h1.tryRun(h1.heddle("token", "create"));
+  expect(stderr).toContain(`heddle join TOKEN@${h1.address}:8502\n`);
+  expect(stderr).not.toContain(stdout.trim());
+  expect(stderr).not.toMatch(/HOST|must listen/);
+});
+
 test("a revoked node loses access immediately, and rejoins with its own token", async () => {
   cluster.fabric.ask(h1, "node", "revoke", "h2");
   await waitFor("h2 to be out", () => serverOf(h2)?.state === "degraded" || undefined);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { showsOutput, stepsOf } from "./page.ts";
+import { pasted, showsOutput, stepsOf } from "./page.ts";
 
 const block = (...lines: readonly string[]) => ["```sh", ...lines, "```", ""].join("\n");
 
@@ -19,6 +19,13 @@ test("a block runs on each host in turn, and later blocks keep the hosts", () =>
 test("loops and here-documents are one command each", () => {
   const commands = ["for a in b; do\n  echo\ndone", "cat <<END\n#> text\nEND", "true"];
   expect(stepsOf(block(...commands)).map(({ command }) => command)).toEqual(commands);
+});
+
+test("a command with an ellipsis is copied from the latest output that has it", () => {
+  const outputs = ["run:\n  join a@b\n", "  join c@b\njoin d@e\n"];
+  expect(pasted("join …@b", outputs)).toBe("  join c@b");
+  expect(pasted("status", outputs)).toBe("status");
+  expect(() => pasted("leave …", outputs)).toThrow("no earlier command");
 });
 
 test.each([

@@ -6,6 +6,7 @@
  *     heddle kv get color  # after a moment     repeated until its output matches
  *     #> blue                                   standard output and error; "…" is any text, or alone any lines
  *     heddle kv get shape  # fails              the exit status is not 0
+ *     heddle join heddle1.…                     copied from the output of an earlier command
  *
  * A command continues on indented lines, up to `done`, and in a here-document. Without `#>` lines it only has to
  * succeed. A block that begins with `# not tested: REASON` is left out.
@@ -67,6 +68,16 @@ export function showsOutput(shown: readonly string[], actual: string): boolean {
   );
   const text = normalLines(actual.split("\n")).map((line) => `${line}\n`);
   return new RegExp(`^${pattern.join("")}$`).test(text.join(""));
+}
+
+/** Returns the last line of the outputs that a command with "…" stands for, and any other command unchanged. */
+export function pasted(command: string, outputs: readonly string[]): string {
+  if (!command.includes("…")) return command;
+  const line = outputs
+    .flatMap((output) => output.split("\n"))
+    .findLast((each) => showsOutput([command], each));
+  if (line === undefined) throw new Error(`no earlier command has printed ${command}`);
+  return line;
 }
 
 function normalLines(lines: readonly string[]): readonly string[] {

@@ -12,7 +12,7 @@ import { OutsideNames } from "../lab/outside-names.ts";
 import { PackagedHost } from "../lab/packaged-hosts.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { manualDebian } from "./debian.ts";
-import { type Step, showsOutput, stepsOf } from "./page.ts";
+import { pasted, type Step, showsOutput, stepsOf } from "./page.ts";
 
 /** Stands in for the image `busybox` of Docker Hub. */
 const startDocker = `
@@ -53,6 +53,7 @@ export class Reader {
     const lab = new Lab();
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
+    const outputs: string[] = [];
     try {
       for (const name of new Set(steps.map(({ host }) => host).toSorted()))
         machines.set(name, new PackagedHost(lab.addHost(name, 1), manualDebian));
@@ -74,7 +75,7 @@ export class Reader {
           lab.cable(machine.host, false);
           await machine.cutPower();
           off.add(machine);
-        } else await perform(machine, step);
+        } else outputs.push(await perform(machine, { ...step, command: pasted(step.command, outputs) }));
       }
     } finally {
       for (const machine of machines.values()) await machine.dispose();
@@ -104,16 +105,16 @@ function allowSsh(machines: readonly PackagedHost[]): void {
   }
 }
 
-async function perform(machine: PackagedHost, step: Step): Promise<void> {
+/** Returns the output. */
+async function perform(machine: PackagedHost, step: Step): Promise<string> {
   const attempt = () => {
     const { status, stdout } = machine.tryRun(["bash", "-c", shell, step.command], {
       timeoutMs: commandMaxMs,
     });
     const isShown = step.output.length === 0 || showsOutput(step.output, stdout);
-    if (isShown && (status !== 0) === step.fails) return true;
+    if (isShown && (status !== 0) === step.fails) return { stdout };
     const shown = step.output.join("\n");
     throw new Error(`${step.host}: ${step.command}\nstatus ${status}:\n${stdout}the page shows:\n${shown}`);
   };
-  if (step.repeats) await waitFor("the output of the page", attempt, commandMaxMs);
-  else attempt();
+  return (step.repeats ? await waitFor("the output of the page", attempt, commandMaxMs) : attempt()).stdout;
 }

@@ -2,10 +2,10 @@
  * The Debian package on a machine with nothing but Debian: installed by apt, started by systemd, upgraded,
  * removed and purged. Each step builds on the previous one of its suite.
  */
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { run, waitFor } from "../lab/command.ts";
+import { ready, run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
 import { debianPackage } from "../lab/debian-package.ts";
 import { Lab } from "../lab/lab.ts";
@@ -18,6 +18,7 @@ const debian = new DebianMachine(host);
 const apt = (...args: readonly string[]) =>
   debian.run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-y", "--no-install-recommends", ...args]);
 const inMachine = (path: string) => join(debian.root, path);
+const settingsFile = inMachine("etc/heddle/heddle.yaml");
 const heddle = (...args: readonly string[]) => debian.run(["heddle", ...args]);
 
 let network: readonly string[];
@@ -69,11 +70,10 @@ shortTest("it serves names, and gives containers addresses", async () => {
 });
 
 shortTest("its log has the priorities of the journal, and a reload fails with a wrong file", () => {
-  const file = inMachine("etc/heddle/heddle.yaml");
-  const installed = readFileSync(file, "utf8");
-  writeFileSync(file, "zoen: b\n");
+  const installed = readFileSync(settingsFile, "utf8");
+  writeFileSync(settingsFile, "zoen: b\n");
   expect(debian.tryRun(["systemctl", "reload", "heddle"]).status).toBe(1);
-  writeFileSync(file, installed);
+  writeFileSync(settingsFile, installed);
   debian.run(["systemctl", "reload", "heddle"]);
   debian.run(["journalctl", "--sync"]);
   const warnings = debian.run(["journalctl", "--unit=heddle", "--priority=warning", "--output=cat"]);
@@ -136,6 +136,106 @@ longTest("a purge leaves no file, route, rule or setting", async () => {
   expect(host.snapshot()).toEqual(network);
   expect(filesOf(debian.root)).toEqual(files);
 });
+
+longTest("an upgrade from a release whose configuration is a conffile keeps it without a question", () => {
+  debian.run(["sh", "-ec", earlierPackage]);
+  writeFileSync(settingsFile, "zone: b\n");
+  apt("install", "/srv/heddle.deb");
+  expect(readFileSync(settingsFile, "utf8")).toBe("zone: b\n");
+});
+
+longTest("init changes nothing in a dry run, without root, or with a key of another set-up", () => {
+  const before = filesWithoutCache();
+  expect(heddle("init", "--dry-run")).toMatch(/^TCP 0.0.0.0:8502 .*^\S+\/18 +containers/ms);
+  const asNobody = debian.tryRun(["setpriv", "--reuid=65534", "heddle", "init"]);
+  expect(asNobody.stderr).toContain("run the command as root");
+  writeFileSync(settingsFile, "zone: b\ninsecure: true\n");
+  expect(refusal("init")).toContain("heddle.yaml, line 2 sets insecure; remove that line");
+  writeFileSync(settingsFile, "zone: b\n");
+  expect(filesWithoutCache()).toEqual(before);
+  expect(host.snapshot()).toEqual(network);
+});
+
+longTest("init continues after it was killed, and then has nothing more to change", () => {
+  killedAtSystemctl("init");
+  const first = setUp("init");
+  expect(first.changes.map(({ kind }) => kind)).toEqual(["enable", "acl", "token", "enable", "start"]);
+  expect(setUp("init")).toMatchObject({ changes: [], join: first.join, doctor: { obstacles: [] } });
+  expect(readFileSync(settingsFile, "utf8")).toMatch(/^zone: b\n/);
+  expect(readdirSync(inMachine("var/lib/heddle-backup")).join()).toContain(".snapshot");
+  expect(host.run(["dig", "+short", "@127.0.0.1", "-p8600", "debian.node.consul"]).trim()).toBe(host.address);
+  for (const path of ["kv/a", "acl/bootstrap"])
+    expect(host.run(["curl", "-si", "-XPUT", `http://127.0.0.1:8500/v1/${path}`])).toMatch(/^HTTP\S+ 403/);
+  expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
+});
+
+longTest("a purge removes the settings of init, and keeps the files of other programs", () => {
+  writeFileSync(inMachine("etc/heddle/etcd.key"), "");
+  apt("purge", "heddle");
+  expect(readdirSync(inMachine("etc/heddle"))).toEqual(["etcd.key"]);
+  expect(host.snapshot()).toEqual(network);
+});
+
+longTest(
+  "join leaves no trace of a refused token, continues after a kill, and readmits a revoked node",
+  async () => {
+    const server = lab.addHost("server", 1);
+    await ready(
+      server.start(server.heddle("server", "--grpc", "0.0.0.0:8502", "--data-dir", server.dataDir, "--json")),
+    );
+    const token = (...args: readonly string[]): { id: string; join: string } =>
+      JSON.parse(server.run(server.heddle("token", "create", "--json", ...args)));
+    apt("install", "/srv/heddle.deb");
+    const before = filesWithoutCache();
+    expect(refusal("join", token("--node", "other").join)).toContain('the token is for node "other"');
+    expect(filesWithoutCache()).toEqual(before);
+
+    // The killed command spends the token's only use.
+    const word = token().join;
+    killedAtSystemctl("join", word);
+    expect(setUp("join", word)).toMatchObject({ node: "debian", doctor: { obstacles: [] } });
+    expect(setUp("join", word).changes).toEqual([]);
+
+    server.run(server.heddle("node", "revoke", "debian"));
+    await waitFor("the node to be refused", () => /^server +degraded/m.test(heddle("status")) || undefined);
+    expect(setUp("join", token("--node", "debian").join).changes).toMatchObject([
+      { kind: "certificate" },
+      { kind: "restart" },
+    ]);
+  },
+);
+
+/** Installs a package that has only the conffile of the releases up to 0.6.0. */
+const earlierPackage = `
+  mkdir -p /tmp/earlier/DEBIAN /tmp/earlier/etc/heddle && cd /tmp/earlier
+  echo "# earlier" >etc/heddle/heddle.yaml
+  echo /etc/heddle/heddle.yaml >DEBIAN/conffiles
+  printf "Package: heddle\\nVersion: 0.0.1\\nArchitecture: all\\nMaintainer: none\\nDescription: earlier\\n" >DEBIAN/control
+  dpkg-deb --build . ../earlier.deb && dpkg --install ../earlier.deb`;
+
+/** Every command may leave compiled code in the cache. */
+function filesWithoutCache(): readonly string[] {
+  return filesOf(debian.root).filter((path) => !path.startsWith("/var/cache/heddle"));
+}
+
+function setUp(...args: readonly string[]): { changes: readonly { kind: string }[]; join: string } {
+  return JSON.parse(heddle(...args, "--json"));
+}
+
+function refusal(...args: readonly string[]): string {
+  const { status, stderr } = debian.tryRun(["heddle", ...args]);
+  expect(status).toBe(1);
+  return stderr;
+}
+
+/** Runs the command until it has written its files, and kills it when it first tries to change a unit. */
+function killedAtSystemctl(...args: readonly string[]): void {
+  const script = '#!/bin/sh\n[ $1 != show ] || exec /usr/bin/systemctl "$@"\nkill -9 $PPID\n';
+  mkdirSync(inMachine("srv/killing"), { recursive: true });
+  writeFileSync(inMachine("srv/killing/systemctl"), script, { mode: 0o755 });
+  const line = 'PATH=/srv/killing:$PATH heddle "$@" >&2; echo $?';
+  expect(debian.run(["sh", "-c", line, "sh", ...args])).toBe("137\n");
+}
 
 function startWithEarlierData(): void {
   run(["mkdir", "-p", inMachine("var/lib/heddle")]);

@@ -25,6 +25,18 @@ export const cliCodes = [
    */
   "CLI_PERMISSION",
   /**
+   * `heddle init` or `heddle join` could not start a unit, or the started process did not get ready. The settings stay
+   * in place.
+   * Fix: Correct the cause that the message names, and run the command again.
+   */
+  "CLI_SETUP_FAILED",
+  /**
+   * `heddle init` or `heddle join` changed nothing, because the machine lacks systemd, Heddle's units or a free port,
+   * or because it is already set up in another way.
+   * Fix: Follow the message. A machine that was set up by hand keeps working without these commands.
+   */
+  "CLI_SETUP_REFUSED",
+  /**
    * The operating system refused something that the command needs, such as a file or a terminal. The message
    * contains the system call, the path and the reason.
    * Fix: Correct that and run the command again.

@@ -71,7 +71,7 @@ export const controlPart = serverPart({
       reportToAgents: (json) => control.report(json),
       status: () => {
         const { sessions, views, gate } = control.status();
-        const details = { sessions, views, ...gate, port: grpc?.port ?? null };
+        const details = { sessions, views, ...gate, address: grpc?.ip ?? null, port: grpc?.port ?? null };
         return [{ name: "control", state: "ok", summary: `${count(sessions, "agent")} connected`, details }];
       },
     };

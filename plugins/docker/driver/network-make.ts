@@ -6,7 +6,14 @@
  *
  * If there is no network of that name, it is created with Docker's subnets as its pools.
  */
-import { type Cidr, cidrFromIp, hostCidr, type Ip, parseCidr, parseIpWithPrefix } from "../../../base/addr/index.ts";
+import {
+  type Cidr,
+  cidrFromIp,
+  hostCidr,
+  type Ip,
+  parseCidr,
+  parseIpWithPrefix,
+} from "../../../base/addr/index.ts";
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { shellLine } from "../../../host/index.ts";

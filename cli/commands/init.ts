@@ -1,0 +1,159 @@
+/**
+ * `heddle init`: sets up an installed package as the server and first node of a fabric, and prints the command for
+ * further nodes. `cli/setup/plan.ts` has the order of the changes, and decision 084 the reasons for the settings.
+ */
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { ApiClient, NewJoinToken } from "../../api/index.ts";
+import { familyOf, type Ip, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { readValue } from "../../base/files/index.ts";
+import { count } from "../../base/text/index.ts";
+import { parseToken } from "../../control/index.ts";
+import { type HostPort, hostAddress, printHostPort } from "../../daemon/index.ts";
+import { anonymousTokenId } from "../../registry/index.ts";
+import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
+import { isWildcard, printJoinWord } from "../setup/join-word.ts";
+import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
+import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
+import { defaultPools, listenersOf, poolsIn, portsOf, rangesOfNewFabric } from "../setup/resources.ts";
+import { refused, type Settings } from "../setup/settings.ts";
+import type { Grants } from "./acl-fields.ts";
+
+interface InitOptions extends SetupOptions {
+  readonly defaultPool?: readonly string[];
+}
+
+const controlPort = 8502;
+const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
+/** A repeated command prints the same join token while it is valid for this long. */
+const joinTokenLeftMinMs = 3600_000;
+const anonymousPath = `/v1/acl/token/${anonymousTokenId}`;
+const dnsTemplate = "builtin/dns";
+
+export async function init(options: InitOptions): Promise<void> {
+  const machine = await observeMachine("init");
+  assertSuits("init", machine);
+  const address = await hostAddress(options.advertise ?? machine.settings.value("advertise"));
+  const desired = desiredSettings(machine, options, address);
+  const server = serverOf(desired, address);
+  if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
+
+  const client = localClient(machine.runDir, "server");
+  // In the run directory, so that the secret is in no backup of the disk.
+  const tokenPath = join(machine.runDir, "join.token");
+  const isRunning = machine.status !== undefined;
+  let token = isRunning ? await keptToken(client, tokenPath) : undefined;
+  // The request fails while a changed key `acl` waits for the restart.
+  const hasDnsRights = isRunning && (await anonymous(client).then(mayReadNames, () => false));
+  const isDrawn =
+    !machine.hasStore && !options.defaultPool && machine.settings.value("default-pool") === undefined;
+  await carryOut(
+    {
+      machine,
+      desired,
+      changes: planInit(machine, desired, { hasDnsRights, hasJoinToken: token !== undefined }),
+      uses: [
+        ...portsOf(desired),
+        ...(machine.hasStore ? poolsIn(machine.status) : rangesOfNewFabric(desired)),
+      ],
+      notes: isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : [],
+      apply: {
+        secret: () => writePrivate(adminTokenPath, `${randomUUID()}\n`),
+        acl: () => grantNames(client),
+        async token() {
+          token = await client.createToken(joinTokenSpec);
+          writePrivate(tokenPath, `${token.token}\n`);
+        },
+      },
+      async conclude({ node }) {
+        if (!token)
+          throw new FabricError(
+            "CLI_SETUP_FAILED",
+            "print the join token: it is missing; run this command again",
+          );
+        const { usesLeft, expiresAtMs } = token;
+        const word = printJoinWord(token.token, server);
+        return {
+          fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs },
+          text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
+
+  heddle join ${word}
+
+Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.`,
+        };
+      },
+    },
+    options,
+  );
+}
+
+/** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
+function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Settings {
+  const { settings, hasStore, status } = machine;
+  const node = nodeName(machine, options.node);
+  const chosenPools = options.defaultPool?.join(" ");
+  const currentPools = settings.value("default-pool");
+  if (hasStore) {
+    assertUnchanged("init", "--node", status?.node ?? nodeName(machine, undefined), options.node && node);
+    assertUnchanged("init", "--default-pool", currentPools ?? "unset", chosenPools);
+  }
+  const isNew = settings.owner === undefined;
+  const setsListener = (isNew || options.advertise !== undefined) && !settings.isOperators("grpc");
+  // Without a chosen address the host's may change, or arrive after the start.
+  const isChosen = (options.advertise ?? settings.value("advertise")) !== undefined;
+  const ip = isChosen ? address : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
+  const port = listenersOf(settings)["grpc"]?.port ?? controlPort;
+  return settings.with("init", {
+    grpc: setsListener ? printHostPort({ ip, port }) : undefined,
+    acl: isNew ? "deny" : undefined,
+    "acl-initial-token-file": isNew ? adminTokenPath : undefined,
+    "default-pool": hasStore ? undefined : defaultPools(chosenPools ?? currentPools),
+    node: options.node === undefined || hasStore ? undefined : node,
+    advertise: options.advertise && address,
+  });
+}
+
+/** Returns the address at which nodes reach the server. @throws CLI_SETUP_REFUSED if there is none */
+function serverOf(settings: Settings, address: Ip): HostPort {
+  if (isLoopback(address))
+    throw refused(
+      "init",
+      "this machine has no address that other nodes can reach; connect it, or name one with --advertise",
+    );
+  const listen = listenersOf(settings)["grpc"];
+  if (!listen || isLoopback(listen.ip))
+    throw refused(
+      "init",
+      `the server would accept no other host; set \`grpc: 0.0.0.0:${controlPort}\` in ${settings.path}`,
+    );
+  return isWildcard(listen) ? { ip: address, port: listen.port } : listen;
+}
+
+/** Returns the token of an earlier run, unless it is revoked, used up, about to expire, or of a replaced authority. */
+async function keptToken(client: ApiClient, path: string): Promise<NewJoinToken | undefined> {
+  if (!existsSync(path)) return undefined;
+  const token = readValue("", path);
+  const { id, fingerprint } = parseToken(token);
+  const listed = (await client.tokens()).find((each) => each.id === id);
+  if (!listed || listed.expiresAtMs - Date.now() < joinTokenLeftMinMs) return undefined;
+  const [signing] = (await client.authorityStatus()).authorities;
+  return signing?.fingerprint === fingerprint ? { ...listed, token } : undefined;
+}
+
+function anonymous(client: ApiClient): Promise<Grants> {
+  return client.json("GET", anonymousPath);
+}
+
+function mayReadNames({ TemplatedPolicies = [] }: Grants): boolean {
+  return TemplatedPolicies.some(({ TemplateName }) => TemplateName === dnsTemplate);
+}
+
+/** Keeps the other rights of the anonymous token. */
+async function grantNames(client: ApiClient): Promise<void> {
+  const current = await anonymous(client);
+  if (mayReadNames(current)) return;
+  const TemplatedPolicies = [...(current.TemplatedPolicies ?? []), { TemplateName: dnsTemplate }];
+  await client.send("PUT", anonymousPath, JSON.stringify({ ...current, TemplatedPolicies }));
+}

@@ -1,0 +1,126 @@
+/**
+ * `heddle join TOKEN`: sets up an installed package as a further node. The command itself exchanges the token for the
+ * node's certificate, before it writes a setting. A refused token therefore changes nothing, and no file ever has the token.
+ */
+import { join as joinPath } from "node:path";
+import { systemClock } from "../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { readText } from "../../base/files/index.ts";
+import { AgentTrust, authorityOfToken, fabricOfAuthorities, parseToken } from "../../control/index.ts";
+import { hostAddress } from "../../daemon/index.ts";
+import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
+import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
+import { assertPortsFree, observeMachine } from "../setup/machine.ts";
+import {
+  assertSuits,
+  assertUnchanged,
+  isConnected,
+  type Machine,
+  otherFabric,
+  planJoin,
+} from "../setup/plan.ts";
+import { listenersOf, poolsIn, portsOf } from "../setup/resources.ts";
+import { table } from "../table.ts";
+
+export async function join(
+  text: string,
+  options: SetupOptions & { readonly force?: boolean },
+): Promise<void> {
+  const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
+  const { server } = word;
+  parseToken(word.token);
+  const machine = await observeMachine("join");
+  const { settings, certified, status } = machine;
+  assertSuits("join", machine);
+  const node = nodeName(machine, options.node);
+  assertUnchanged("join", "--node", certified?.name, node);
+  const address = await hostAddress(options.advertise ?? settings.value("advertise"));
+  const isListed = settings.value("server")?.split(" ").includes(server) ?? false;
+  // An agent without a journal takes the host name, whatever its certificate says.
+  const needsName = (!machine.hasJournal || options.node !== undefined) && node !== hostName();
+  const desired = settings.with("join", {
+    server: isListed ? undefined : server,
+    node: needsName ? node : undefined,
+    advertise: options.advertise && address,
+  });
+  if (machine.roles.length === 0) await assertPortsFree("join", listenersOf(desired));
+  // A connected node needs no token, so the command can be repeated with one that has expired.
+  const fabric = isListed && isConnected(status) ? certified?.fabric : await fabricOf(word);
+  const isOtherFabric = certified !== undefined && certified.fabric !== fabric;
+  if (isOtherFabric && !options.force) throw otherFabric(node);
+  const known = poolsIn(status);
+  await carryOut(
+    {
+      machine,
+      desired,
+      changes: planJoin(machine, desired, node, isOtherFabric),
+      uses: [...portsOf(desired), ...known],
+      notes: [
+        `Other nodes reach this one at ${address}; \`--advertise\` chooses another address.`,
+        "The node routes the address ranges of the fabric, which `heddle network ls` lists on the server.",
+      ],
+      apply: { certificate: () => enroll(machine, node, word, !isOtherFabric) },
+      async conclude(ready) {
+        const ranges = poolsIn(ready);
+        const rows = ranges.map(({ value, purpose }) => [value, purpose]);
+        const listed = known.length > 0 || rows.length === 0 ? "" : `\n\n${table(["RANGE", "USE"], rows)}`;
+        return {
+          fields: { server, uses: [...portsOf(desired), ...ranges] },
+          text: `Node ${ready.node} is in the fabric of the server at ${server}.${listed}`,
+        };
+      },
+    },
+    options,
+  );
+}
+
+/** Verifies the server by the token, without sending its secret. @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED */
+async function fabricOf({ server, token }: JoinWord): Promise<string | undefined> {
+  try {
+    return fabricOfAuthorities(await authorityOfToken(server, parseToken(token)));
+  } catch (cause) {
+    if (!isFabricError(cause, "CONTROL_UNAVAILABLE")) throw cause;
+    throw new FabricError(
+      cause.code,
+      `${cause.message.split(";", 1)[0]}; check the address after the @, and run \`heddle doctor\` on the server to find a firewall that blocks the port`,
+      { cause },
+    );
+  }
+}
+
+/**
+ * @param mayKeep whether a valid certificate that the node already has is enough if the token is refused
+ * @throws the server's refusal
+ */
+async function enroll(
+  { dataDir }: Machine,
+  node: string,
+  { server, token }: JoinWord,
+  mayKeep: boolean,
+): Promise<void> {
+  let refusal: unknown;
+  const trust = await AgentTrust.open({
+    node,
+    token,
+    directory: joinPath(dataDir, "identity"),
+    servers: [server],
+    clock: systemClock,
+    log: (event) => {
+      if (event.kind === "token refused") refusal = event.error;
+    },
+  });
+  try {
+    await trust.credentials(server);
+    if (refusal && !mayKeep) throw refusal;
+  } catch (cause) {
+    if (!isFabricError(cause, "CONTROL_TOKEN_REFUSED") || !cause.message.includes("in the catalog"))
+      throw cause;
+    throw new FabricError(
+      cause.code,
+      `join as node "${node}": the fabric has a node of this name; choose another with --node, or replace that node with a token from \`heddle token create --node ${node}\``,
+      { cause },
+    );
+  } finally {
+    await trust.close();
+  }
+}

@@ -1,0 +1,48 @@
+/** `heddle init` and `heddle join`. */
+import type { Command } from "commander";
+import { define } from "./options.ts";
+
+const epilog = `
+The command needs root, systemd and Heddle's package. It lists its changes first, and you can repeat it at any time.
+It ends with the findings of "heddle doctor". Exit status: 0 if the machine is set up and has no problem, otherwise 1 or more.`;
+
+export function defineSetup(program: Command): void {
+  setupOptions(
+    define(
+      program,
+      "init",
+      "set up this machine as the server and first node of a new fabric, with TLS, ACLs, DNS and hourly backups",
+      "heddle init",
+      "heddle init --advertise 192.0.2.10 --default-pool 10.72.0.0/16 --dry-run",
+    ).option(
+      "--default-pool <cidr...>",
+      "address pools of the network `default`; none creates no network (default: ranges that this host does not use)",
+    ),
+  ).action(async (options) => (await import("../commands/init.ts")).init(options));
+  setupOptions(
+    define(
+      program,
+      "join",
+      "set up this machine as a further node of a fabric",
+      "heddle join heddle1.ID.SECRET.FINGERPRINT@192.0.2.10:8502",
+      "heddle join @join.txt --node web1 --dry-run",
+    )
+      .argument("<token>", "join token with the server's address, as `heddle init` prints it, or @FILE")
+      .option(
+        "--force",
+        "replace a certificate of another fabric; needed after `heddle ca reset` has replaced a lost CA",
+      ),
+  ).action(async (token, options) => (await import("../commands/join.ts")).join(token, options));
+}
+
+function setupOptions(command: Command): Command {
+  return command
+    .option("--node <name>", "name of this node (default: the host name)")
+    .option(
+      "--advertise <ip>",
+      "address of this host at which other nodes reach it (default: that of the interface with the default route)",
+    )
+    .option("--dry-run", "print the changes without making them")
+    .option("--json", "print JSON")
+    .addHelpText("after", epilog);
+}

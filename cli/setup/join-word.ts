@@ -1,0 +1,64 @@
+/**
+ * The argument of `heddle join`: a join token and the address of a server, as `TOKEN@HOST:PORT`. The word has no character
+ * that a shell interprets, so an IPv6 address stands without brackets, and the port is always there. The word does not
+ * say what the token admits: that is in the token's record in the store.
+ */
+import type { ApiClient, ProcessStatus } from "../../api/index.ts";
+import { isIp, isLoopback, parseIp } from "../../base/addr/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { type HostPort, type HostUses, hostAddress } from "../../daemon/index.ts";
+import { serverAddress } from "../options.ts";
+
+export interface JoinWord {
+  readonly token: string;
+  /** In the form of `--server`. */
+  readonly server: string;
+}
+
+export function printJoinWord(token: string, { ip, port }: HostPort): string {
+  return `${token}@${ip}:${port}`;
+}
+
+/** Also accepts the whole printed command. @throws CLI_USAGE; the message does not contain the text, which is a secret */
+export function parseJoinWord(text: string): JoinWord {
+  const [, token, host, port] = /^(?:heddle join )?([^@\s]+)@([^@\s]+):(\d+)$/.exec(text.trim()) ?? [];
+  try {
+    if (token && host)
+      return { token, server: serverAddress(`${isIpv6(host) ? `[${host}]` : host}:${port}`) };
+  } catch {
+    // The error below names the right option.
+  }
+  throw new FabricError(
+    "CLI_USAGE",
+    "read the token: expected TOKEN@HOST:PORT, with the server's address; copy the whole line that `heddle init` or `heddle token create` prints",
+  );
+}
+
+function isIpv6(host: string): boolean {
+  return host.includes(":") && isIp(host);
+}
+
+export function isWildcard({ ip }: HostPort): boolean {
+  return ip === "0.0.0.0" || ip === "::";
+}
+
+/**
+ * Returns the address at which other hosts reach the server of this host; undefined if they cannot. Never rejects,
+ * because the caller must still print the token that it has created.
+ */
+export function reachableServer(client: ApiClient): Promise<HostPort | undefined> {
+  return client
+    .status()
+    .then(addressIn)
+    .catch(() => undefined);
+}
+
+async function addressIn({ components }: ProcessStatus): Promise<HostPort | undefined> {
+  const detailsOf = (row: string) => components.find(({ name }) => name === row)?.details ?? {};
+  const { address, port } = detailsOf("control");
+  if (typeof address !== "string" || typeof port !== "number") return undefined;
+  const listen = { ip: parseIp(address), port };
+  const uses = detailsOf("host")["uses"] as HostUses | undefined;
+  const ip = isWildcard(listen) ? (uses?.underlay[0] ?? (await hostAddress())) : listen.ip;
+  return isLoopback(ip) ? undefined : { ip, port };
+}

@@ -1,0 +1,121 @@
+/** Observes the machine that `heddle init` or `heddle join` is about to set up. Changes nothing. */
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { ApiClient, type ProcessStatus } from "../../api/index.ts";
+import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { readText } from "../../base/files/index.ts";
+import { certifiedIdentity } from "../../control/index.ts";
+import {
+  apiSockets,
+  type HostPort,
+  journalPath,
+  printHostPort,
+  runningProcesses,
+} from "../../daemon/index.ts";
+import { configPath } from "../config/configured.ts";
+import { hasSystemd, packagedUnits, show } from "../service-manager.ts";
+import { adminTokenPath, backupTimer, type Machine, type UnitState, unitOfCommand } from "./plan.ts";
+import { refused, Settings, type SetupCommand } from "./settings.ts";
+
+const environmentPath = "/etc/heddle/environment";
+const backupDir = "/var/lib/heddle-backup";
+
+/** @throws CLI_PERMISSION, CLI_SETUP_REFUSED, CLI_USAGE, FILES_READ_FAILED */
+export async function observeMachine(command: SetupCommand): Promise<Machine> {
+  assertCanSetUp(command);
+  const hasFile = existsSync(configPath);
+  const settings = new Settings(configPath, hasFile ? readText("", configPath) : "");
+  const dataDir = settings.value("data-dir") ?? "/var/lib/heddle";
+  const runDir = settings.value("run-dir") ?? "/run/heddle";
+  const status = await statusIn(runDir);
+  return {
+    settings,
+    dataDir,
+    runDir,
+    status,
+    hasNewerSettings: hasFile && status !== undefined && statSync(configPath).mtimeMs > status.startedAtMs,
+    hasStore: existsSync(join(dataDir, "store.sqlite")),
+    hasJournal: existsSync(journalPath(dataDir)),
+    certified: await certifiedIdentity(join(dataDir, "identity")),
+    hasAdminToken: existsSync(adminTokenPath),
+    hasBackup: existsSync(backupDir) && readdirSync(backupDir).some((name) => name.endsWith(".snapshot")),
+    roles: runningProcesses(runDir).map(({ role }) => role),
+    units: Object.fromEntries([...packagedUnits, backupTimer].map((unit) => [unit, unitState(unit)])),
+  };
+}
+
+function assertCanSetUp(command: SetupCommand): void {
+  const byHand = command === "init" ? "`heddle up`" : "`heddle agent`";
+  if (process.getuid?.() !== 0)
+    throw new FabricError(
+      "CLI_PERMISSION",
+      "set up this machine: root privileges are missing; run the command as root",
+    );
+  if (!hasSystemd()) throw refused(command, `systemd does not run on this machine; run ${byHand} instead`);
+  const unit = unitOfCommand[command];
+  const state = show(unit, "--property=LoadState");
+  if (state === "LoadState=masked")
+    throw refused(command, `${unit} is masked; run \`systemctl unmask ${unit}\``);
+  if (state !== "LoadState=loaded")
+    throw refused(
+      command,
+      `systemd has no unit ${unit}; install Heddle's Debian or RPM package, or run ${byHand}`,
+    );
+  const variables = existsSync(environmentPath) ? readText("", environmentPath) : "";
+  const variable = /^\s*(HEDDLE_(?:CONFIG|DATA_DIR|RUN_DIR|JOIN_TOKEN))=/m.exec(variables)?.[1];
+  if (variable)
+    throw refused(
+      command,
+      `${environmentPath} sets ${variable}, which overrides ${configPath}; remove that line`,
+    );
+}
+
+function unitState(unit: string): UnitState {
+  const properties = show(unit, "--property=UnitFileState,ActiveState");
+  return {
+    isEnabled: /^UnitFileState=enabled$/m.test(properties),
+    isActive: /^ActiveState=(?:active|activating|reloading)$/m.test(properties),
+  };
+}
+
+/** Connects to a socket of this host, whatever the environment says, and without the user's token. */
+export function localClient(runDir: string, role: keyof typeof apiSockets): ApiClient {
+  return new ApiClient({ kind: "unix", path: join(runDir, apiSockets[role]) });
+}
+
+/** Returns undefined while no agent responds. */
+export async function statusIn(runDir: string): Promise<ProcessStatus | undefined> {
+  try {
+    return await localClient(runDir, "agent").status();
+  } catch (error) {
+    if (isFabricError(error, "API_UNREACHABLE") || isFabricError(error, "API_TIMEOUT")) return undefined;
+    throw error;
+  }
+}
+
+/** Opens each TCP port for a moment. `listeners` are by their key in the configuration file. @throws CLI_SETUP_REFUSED */
+export async function assertPortsFree(
+  command: SetupCommand,
+  listeners: Readonly<Record<string, HostPort>>,
+): Promise<void> {
+  for (const [key, address] of Object.entries(listeners)) {
+    const errno = await listenError(address);
+    if (errno === undefined) continue;
+    const fix = `set another address with the key ${key} in ${configPath}`;
+    throw refused(
+      command,
+      errno === "EADDRINUSE"
+        ? `another program listens on ${printHostPort(address)}; stop the program that \`ss -lntp\` shows there, or ${fix}`
+        : `Heddle cannot listen on ${printHostPort(address)} (${errno}); ${fix}`,
+    );
+  }
+}
+
+function listenError({ ip, port }: HostPort): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code));
+    server.listen(port, ip, () => server.close(() => resolve(undefined)));
+  });
+}

@@ -1,0 +1,138 @@
+import { describe, expect, test } from "vitest";
+import type { ProcessStatus } from "../../api/index.ts";
+import { assertSuits, type Change, type Machine, planInit, planJoin, type StoreFacts } from "./plan.ts";
+import { Settings, type SetupCommand } from "./settings.ts";
+
+type State = Machine & StoreFacts;
+
+const settingsOf = (text: string) => new Settings("heddle.yaml", text);
+const running = { isEnabled: true, isActive: true };
+const connected = { components: [{ name: "server", state: "ok" }] } as unknown as ProcessStatus;
+const certified = { name: "n1", fabric: "f" };
+
+const fresh: State = {
+  settings: settingsOf("# options\n"),
+  dataDir: "/data",
+  runDir: "/run",
+  status: undefined,
+  hasNewerSettings: false,
+  hasStore: false,
+  hasJournal: false,
+  certified: undefined,
+  hasAdminToken: false,
+  hasBackup: false,
+  hasDnsRights: false,
+  hasJoinToken: false,
+  roles: [],
+  units: {},
+};
+
+function desiredOf(command: SetupCommand, { settings }: State, advertise?: string): Settings {
+  return settings.with(command, { ...(command === "init" ? { acl: "deny" } : { server: "a:1" }), advertise });
+}
+
+function plan(command: SetupCommand, state: State, advertise?: string): readonly Change[] {
+  assertSuits(command, state);
+  const desired = desiredOf(command, state, advertise);
+  return command === "init" ? planInit(state, desired, state) : planJoin(state, desired, "n1");
+}
+
+/** Returns the machine after the changes. */
+function changed(command: SetupCommand, state: State, changes: readonly Change[], advertise?: string): State {
+  const process = {
+    status: connected,
+    hasJournal: true,
+    hasStore: command === "init",
+    hasNewerSettings: false,
+  };
+  let now = state;
+  for (const { kind, target } of changes) {
+    const effects: Record<Change["kind"], Partial<State>> = {
+      secret: { hasAdminToken: true },
+      settings: { settings: desiredOf(command, now, advertise), hasNewerSettings: now.status !== undefined },
+      certificate: { certified },
+      enable: { units: { ...now.units, [target]: running }, ...(target.endsWith(".service") && process) },
+      restart: process,
+      start: { hasBackup: true },
+      acl: { hasDnsRights: true },
+      token: { hasJoinToken: true },
+    };
+    now = { ...now, ...effects[kind] };
+  }
+  return now;
+}
+
+const setUpBy = (command: SetupCommand) => changed(command, fresh, plan(command, fresh));
+const kinds = (changes: readonly Change[]) => changes.map(({ kind }) => kind);
+
+test("init writes its files before it starts anything, and makes the first backup last", () => {
+  expect(kinds(plan("init", fresh))).toEqual([
+    "secret",
+    "settings",
+    "enable",
+    "acl",
+    "token",
+    "enable",
+    "start",
+  ]);
+});
+
+test("join gets the certificate before it writes a setting", () => {
+  expect(kinds(plan("join", fresh))).toEqual(["certificate", "settings", "enable"]);
+});
+
+describe.each(["init", "join"] as const)("%s", (command) => {
+  test("reaches the same state when it is repeated after any of its changes", () => {
+    const changes = plan(command, fresh);
+    for (let made = 0; made <= changes.length; made++) {
+      const killed = changed(command, fresh, changes.slice(0, made));
+      expect(changed(command, killed, plan(command, killed))).toEqual(setUpBy(command));
+    }
+    expect(plan(command, setUpBy(command))).toEqual([]);
+  });
+
+  test("restarts the unit for a new setting, also if it was killed after writing it", () => {
+    const changes = plan(command, setUpBy(command), "192.0.2.1");
+    expect(kinds(changes)).toEqual(["settings", "restart"]);
+    const killed = changed(command, setUpBy(command), changes.slice(0, 1), "192.0.2.1");
+    expect(kinds(plan(command, killed, "192.0.2.1"))).toEqual(["restart"]);
+  });
+
+  test.each<[string, Partial<State>, Partial<State>]>([
+    ["/data has the data of a server .*apt purge", { hasStore: true }, { hasStore: false }],
+    ["/data has the data of a node .*apt purge", { hasJournal: true }, { hasJournal: false }],
+    [
+      "run `systemctl disable --now heddle-server.service`",
+      { units: { "heddle-server.service": running } },
+      { units: {} },
+    ],
+    ["heddle up runs outside of systemd; stop it with `heddle down`", { roles: ["up"] }, { roles: [] }],
+    [
+      "line 2 sets store; remove that line",
+      { settings: settingsOf("zone: b\nstore: memory\n") },
+      { settings: settingsOf("zone: b\n") },
+    ],
+  ])("refuses with: %s", (message, cause, fix) => {
+    expect(() => plan(command, { ...fresh, ...cause })).toThrow(new RegExp(message));
+    expect(plan(command, { ...fresh, ...cause, ...fix })).not.toEqual([]);
+  });
+
+  test("refuses a machine of the other command", () => {
+    const other = command === "init" ? "join" : "init";
+    expect(() => plan(command, setUpBy(other))).toThrow(`was set up by \`heddle ${other}\``);
+  });
+});
+
+test("init refuses a machine on which join was killed", () => {
+  expect(() => plan("init", { ...fresh, certified })).toThrow("has the data of a node");
+});
+
+test("init writes no new admin token after the operator has deleted the file", () => {
+  expect(plan("init", { ...setUpBy("init"), hasAdminToken: false })).toEqual([]);
+});
+
+test("init gives the anonymous token no rights if the agent has a token of its own", () => {
+  expect(
+    kinds(plan("init", { ...fresh, settings: settingsOf("acl-token-file: /dns.token\n") })),
+  ).not.toContain("acl");
+});

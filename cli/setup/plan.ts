@@ -1,0 +1,186 @@
+/**
+ * Decides what `heddle init` and `heddle join` change on a machine, or why they refuse it. Pure.
+ *
+ * Always holds: the plan depends only on what the machine shows, and no file records the progress. The changes are in such
+ * an order that the machine is accepted after each of them, so a command that was killed continues where it stopped. In
+ * particular the settings, which name the command, are written before a unit can create any data.
+ */
+import type { ProcessStatus } from "../../api/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
+import type { Role } from "../../daemon/index.ts";
+import { refused, type Settings, type SetupCommand } from "./settings.ts";
+
+export const adminTokenPath = "/etc/heddle/admin.token";
+export const backupTimer = "heddle-backup.timer";
+export const unitOfCommand = { init: "heddle.service", join: "heddle-agent.service" } as const;
+
+export interface UnitState {
+  readonly isEnabled: boolean;
+  readonly isActive: boolean;
+}
+
+export interface Machine {
+  readonly settings: Settings;
+  readonly dataDir: string;
+  readonly runDir: string;
+  /** Undefined while no agent responds. */
+  readonly status: ProcessStatus | undefined;
+  /** True if the settings changed after the running process had started. */
+  readonly hasNewerSettings: boolean;
+  readonly hasStore: boolean;
+  readonly hasJournal: boolean;
+  /** The content of the node's certificate. */
+  readonly certified: { readonly name: string; readonly fabric: string } | undefined;
+  readonly hasAdminToken: boolean;
+  readonly hasBackup: boolean;
+  /** The roles of the running processes. */
+  readonly roles: readonly Role[];
+  readonly units: Readonly<Record<string, UnitState>>;
+}
+
+export interface Change {
+  readonly kind: "secret" | "settings" | "certificate" | "enable" | "restart" | "start" | "acl" | "token";
+  /** A path, a unit, or the name of a record in the store. */
+  readonly target: string;
+  readonly summary: string;
+}
+
+/** Keys that show another kind of set-up. */
+const foreignKeys = {
+  init: ["store", "server", "join-token", "insecure", "acl", "acl-initial-token-file"],
+  join: ["store", "server", "join-token", "insecure", "grpc"],
+} as const;
+
+const startOver =
+  "keep it, or start over: `apt purge heddle` deletes Heddle's data on this machine, then install the package again";
+
+/** @throws CLI_SETUP_REFUSED unless the machine is new, or was set up by the same command */
+export function assertSuits(command: SetupCommand, machine: Machine): void {
+  const { settings, hasStore, hasJournal, certified, units, roles, dataDir } = machine;
+  const ownUnit = unitOfCommand[command];
+  const isNew = settings.owner === undefined;
+  if (!isNew && settings.owner !== command)
+    throw refused(command, `this machine was set up by \`heddle ${settings.owner}\`; ${startOver}`);
+  // `heddle join` gets the certificate before it writes the settings.
+  if (isNew && (hasStore || hasJournal || (certified && command === "init")))
+    throw refused(
+      command,
+      `${dataDir} has the data of a ${hasStore ? "server" : "node"} that was set up in another way; ${startOver}`,
+    );
+  for (const [unit, { isEnabled, isActive }] of Object.entries(units)) {
+    if (unit === backupTimer || (unit === ownUnit && !isNew) || !(isEnabled || isActive)) continue;
+    const fix = isNew
+      ? `run \`systemctl disable --now ${unit}\``
+      : "manage this machine without this command";
+    throw refused(command, `${unit} was ${isEnabled ? "enabled" : "started"} by hand; ${fix}`);
+  }
+  if (roles.length > 0 && !units[ownUnit]?.isActive)
+    throw refused(command, `heddle ${roles[0]} runs outside of systemd; stop it with \`heddle down\``);
+  const key = foreignKeys[command].find((each) => isNew && settings.value(each) !== undefined);
+  if (key) throw refused(command, `${settings.place(key)} sets ${key}; remove that line`);
+}
+
+/** A fabric that has replaced a lost authority has a new ID, and looks like another one. */
+export function otherFabric(node: string): FabricError {
+  return refused(
+    "join",
+    `this machine is node ${node} of another fabric; if \`heddle ca reset\` printed the token, add --force; otherwise ${startOver}`,
+  );
+}
+
+/** @throws CLI_SETUP_REFUSED if the operator asks for a value that only a first start can apply */
+export function assertUnchanged(
+  command: SetupCommand,
+  flag: string,
+  current?: string,
+  desired?: string,
+): void {
+  if (current !== undefined && desired !== undefined && desired !== current)
+    throw refused(command, `this machine is already set up with ${flag} ${current}; omit the option`);
+}
+
+/** What the store of `heddle init` already has. Both are false while the server does not run. */
+export interface StoreFacts {
+  readonly hasDnsRights: boolean;
+  readonly hasJoinToken: boolean;
+}
+
+export function planInit(machine: Machine, desired: Settings, store: StoreFacts): readonly Change[] {
+  const changes: Change[] = [];
+  // The operator may delete the file once the store has the token.
+  if (!machine.hasStore && !machine.hasAdminToken)
+    changes.push({
+      kind: "secret",
+      target: adminTokenPath,
+      summary: "write the ACL token that has all rights",
+    });
+  changes.push(...startWith("init", machine, desired));
+  const usesAnonymous = desired.value("acl") !== undefined && desired.value("acl-token-file") === undefined;
+  if (usesAnonymous && !store.hasDnsRights)
+    changes.push({
+      kind: "acl",
+      target: "anonymous ACL token",
+      summary: "let it read services and nodes, which DNS needs",
+    });
+  if (!store.hasJoinToken)
+    changes.push({
+      kind: "token",
+      target: "join token",
+      summary: "create a token that admits further nodes",
+    });
+  if (!isRunning(machine.units[backupTimer]))
+    changes.push({
+      kind: "enable",
+      target: backupTimer,
+      summary: "enable hourly backups to /var/lib/heddle-backup",
+    });
+  // After the join token, with which the server creates its authority.
+  if (!machine.hasBackup)
+    changes.push({ kind: "start", target: "heddle-backup.service", summary: "make the first backup" });
+  return changes;
+}
+
+export function planJoin(
+  machine: Machine,
+  desired: Settings,
+  node: string,
+  isOtherFabric = false,
+): readonly Change[] {
+  if (isConnected(machine.status) && !isOtherFabric) return startWith("join", machine, desired);
+  const verb =
+    machine.certified && !isOtherFabric ? "renew the certificate, if the token is new," : "get a certificate";
+  return [
+    { kind: "certificate", target: `${machine.dataDir}/identity`, summary: `${verb} for node ${node}` },
+    // An agent reads its certificate only at its start.
+    ...startWith("join", { ...machine, hasNewerSettings: true }, desired),
+  ];
+}
+
+export function isConnected(status: ProcessStatus | undefined): boolean {
+  return status?.components.some(({ name, state }) => name === "server" && state === "ok") ?? false;
+}
+
+/** Returns the changes after which the unit of the command runs with the desired settings. */
+function startWith(command: SetupCommand, machine: Machine, desired: Settings): readonly Change[] {
+  const { settings, units, hasNewerSettings } = machine;
+  const target = unitOfCommand[command];
+  const isEdited = desired.text !== settings.text;
+  const changes: Change[] = [];
+  if (isEdited) {
+    const lines = new Set(settings.text.split("\n"));
+    const added = desired.text.split("\n").filter((line) => /^[a-z]/.test(line) && !lines.has(line));
+    const keys = added.map((line) => line.split(":", 1)[0]);
+    changes.push({ kind: "settings", target: desired.path, summary: `set ${keys.join(", ")}` });
+  }
+  if (units[target]?.isActive && (isEdited || hasNewerSettings || machine.status === undefined))
+    changes.push({ kind: "restart", target, summary: "restart it; containers stay connected" });
+  if (!isRunning(units[target])) {
+    const processes = command === "init" ? "the server and the agent" : "the agent";
+    changes.push({ kind: "enable", target, summary: `start ${processes}, now and at every boot` });
+  }
+  return changes;
+}
+
+function isRunning(unit: UnitState | undefined): boolean {
+  return unit?.isEnabled === true && unit.isActive;
+}

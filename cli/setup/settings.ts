@@ -1,0 +1,100 @@
+/**
+ * The configuration file as `heddle init` and `heddle join` edit it. They own one block of lines at its end, whose first
+ * line names the command that set up the machine. All other lines belong to the operator and never change. Pure.
+ */
+import { FabricError } from "../../base/errors/index.ts";
+import { type ConfigEntry, parseConfig } from "../config/parse-config.ts";
+
+export type SetupCommand = "init" | "join";
+export type SettingValues = Readonly<Record<string, string | undefined>>;
+
+const beginLine = (command: SetupCommand) =>
+  `# Begin of the settings of \`heddle ${command}\`. You may edit them.`;
+const endLine = (command: SetupCommand) => `# End of the settings of \`heddle ${command}\`.`;
+
+export class Settings {
+  readonly path: string;
+  readonly text: string;
+  /** The command that wrote the block. */
+  readonly owner: SetupCommand | undefined;
+  readonly #entries: readonly ConfigEntry[];
+
+  /** @throws CLI_USAGE */
+  constructor(path: string, text: string) {
+    this.path = path;
+    this.text = text;
+    this.#entries = parseConfig(path, text).entries;
+    this.owner = (["init", "join"] as const).find((command) => text.includes(beginLine(command)));
+  }
+
+  /** Returns a list with spaces between its values, as the file may also have it. */
+  value(key: string): string | undefined {
+    const value = this.#entry(key)?.value;
+    return typeof value === "object" ? value.join(" ") : value;
+  }
+
+  /** Returns the place of a key for a message. */
+  place(key: string): string {
+    return `${this.path}, line ${this.#entry(key)?.line}`;
+  }
+
+  /** Returns true if the operator has set the key outside of the block. */
+  isOperators(key: string): boolean {
+    const line = this.#entry(key)?.line;
+    if (line === undefined) return false;
+    const { begin, end } = this.#block();
+    return line - 1 < begin || line - 1 > end;
+  }
+
+  /**
+   * Returns the settings with these values in the block. An undefined value changes nothing.
+   * @throws CLI_SETUP_REFUSED if the operator has set another value outside of the block, CLI_USAGE
+   */
+  with(command: SetupCommand, values: SettingValues): Settings {
+    let settings: Settings = this;
+    if (this.owner === undefined) {
+      const before = this.text === "" ? "" : `${this.text.replace(/\n?$/, "\n")}\n`;
+      settings = new Settings(this.path, `${before}${beginLine(command)}\n${endLine(command)}\n`);
+    }
+    for (const [key, value] of Object.entries(values))
+      if (value !== undefined && value !== settings.value(key)) settings = settings.#set(command, key, value);
+    return settings;
+  }
+
+  #set(command: SetupCommand, key: string, value: string): Settings {
+    if (this.isOperators(key))
+      throw refused(
+        command,
+        `${this.place(key)} sets ${key} to another value than ${value}; remove that line`,
+      );
+    const lines = this.text.split("\n");
+    const line = this.#entry(key)?.line;
+    const at = line === undefined ? this.#block().end : line - 1;
+    // A value continues on indented lines, or as a list.
+    const rest = lines.slice(at + 1).findIndex((each) => !/^(?:\s+\S|- )/.test(each));
+    lines.splice(at, line === undefined ? 0 : 1 + Math.max(0, rest), `${key}: ${JSON.stringify(value)}`);
+    return new Settings(this.path, lines.join("\n"));
+  }
+
+  /** Returns the indexes of the first and last line. A block without its last line reaches to the end of the file. */
+  #block(): { readonly begin: number; readonly end: number } {
+    const { owner } = this;
+    if (owner === undefined) return { begin: -1, end: -1 };
+    const lines = this.text.trimEnd().split("\n");
+    const end = lines.findIndex((line) => line.includes(endLine(owner)));
+    return {
+      begin: lines.findIndex((line) => line.includes(beginLine(owner))),
+      end: end === -1 ? lines.length : end,
+    };
+  }
+
+  #entry(key: string): ConfigEntry | undefined {
+    return this.#entries.find((entry) => entry.key === key);
+  }
+}
+
+/** Returns the error of a command that has changed nothing. */
+export function refused(command: SetupCommand, why: string): FabricError {
+  const operation = command === "init" ? "set up a new fabric" : "join the fabric";
+  return new FabricError("CLI_SETUP_REFUSED", `${operation}: ${why}`);
+}

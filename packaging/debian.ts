@@ -50,13 +50,14 @@ export function versionOf(release: string): string {
   return release.replace("-", "~");
 }
 
+/** nft looks up protocols in the /etc/protocols of netbase, which nftables only recommends. */
 function controlFile(architecture: string, version: string, installedKiB: number): string {
   return `Package: heddle
 Version: ${version}
 Architecture: ${architecture}
 Maintainer: Heddle contributors <root@localhost>
 Installed-Size: ${installedKiB}
-Depends: libc6 (>= 2.28), libstdc++6 (>= 5), nftables
+Depends: libc6 (>= 2.28), libstdc++6 (>= 5), nftables, netbase
 Suggests: bird2
 Section: net
 Priority: optional

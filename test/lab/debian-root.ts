@@ -18,9 +18,9 @@ export interface DebianRoot {
 
 /** A minimal Debian with Heddle's dependencies in the apt cache. */
 export const minimalDebian: DebianRoot = {
-  path: "/var/cache/heddle-test/debian-bookworm-1",
+  path: "/var/cache/heddle-test/debian-bookworm-2",
   packages: [],
-  lastStep: "apt-get install -y --download-only --no-install-recommends nftables",
+  lastStep: "apt-get install -y --download-only --no-install-recommends nftables netbase",
 };
 
 /** A host for containers. Docker, podman and etcd are installed, and their units are disabled. */

@@ -37,11 +37,11 @@ afterAll(async () => {
   await lab.dispose();
 });
 
-shortTest("apt installs it with nftables and nothing else, and nothing starts or changes", () => {
+shortTest("apt installs it with nftables, netbase and nothing else, and nothing starts or changes", () => {
   const installed = apt("install", "/srv/heddle.deb");
   expect(installed).toContain("systemctl enable --now heddle");
   const names = [...installed.matchAll(/^Setting up (\S+?)(?::\S+)? /gm)].map((match) => match[1] ?? "");
-  expect(names.filter((name) => !/^(lib.*|nftables)$/.test(name))).toEqual(["heddle"]);
+  expect(names.filter((name) => !/^(lib.*|nftables|netbase)$/.test(name))).toEqual(["heddle"]);
   expect(debian.tryRun(["systemctl", "is-enabled", "heddle"]).stdout).toBe("disabled\n");
   expect(debian.tryRun(["heddle", "status"])).toMatchObject({ status: 3 });
   expect(host.snapshot()).toEqual(network);
@@ -67,6 +67,7 @@ shortTest("it serves names, and gives containers addresses", async () => {
   container = attachContainer();
   expect(container.address).toMatch(/^10\.90\./);
   expect(answers(container.address)).toBe(true);
+  expect(heddle("status")).toMatch(/^overlay +ok/m);
 });
 
 shortTest("its log has the priorities of the journal, and a reload fails with a wrong file", () => {

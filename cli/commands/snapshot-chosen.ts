@@ -75,10 +75,7 @@ export async function restoreChosen(
   // A server that refuses a long upload closes the connection, and its reason is lost. A dry run without records gets it.
   const empty = await buffer(packSnapshot({ datacenter, revision, at }, []));
   await client.send("PUT", `${path}true`, empty).catch((error: unknown) => {
-    if (isFabricError(error, "REGISTRY_SNAPSHOT_NO_MATCH")) return;
-    if (!isFabricError(error, "REGISTRY_PERMISSION_DENIED")) throw error;
-    const message = `restore ${file}: ${error.message.replace(/\.$/, "")}; set HEDDLE_TOKEN to a token with this permission. Nothing was changed`;
-    throw new FabricError(error.code, message, { details: error.details });
+    if (!isFabricError(error, "REGISTRY_SNAPSHOT_NO_MATCH")) throw error;
   });
   const { body } = await client.upload(
     "PUT",

@@ -87,7 +87,7 @@ describe("with a server and an agent", () => {
 
   test("a dry run shows the changes, and the restore makes them once the token has the right", () => {
     const restore = ["snapshot", "restore", backup, "--prefix", "shop/", "--policy", "db"];
-    expect(onNode("", ...restore).stderr).toMatch(/lacks permission 'operator:write'.*set HEDDLE_TOKEN/);
+    expect(onNode("", ...restore).stderr).toMatch(/lacks permission 'operator:write'.*set HEDDLE_TOKEN/s);
     expect(onNode(rootToken, ...restore, "--dry-run").stdout.split("\n")).toEqual([
       "create   policy default/db",
       "create   key shop/color",

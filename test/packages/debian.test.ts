@@ -28,6 +28,8 @@ let container = { address: "", holder: "" };
 beforeAll(async () => {
   const [, file] = await Promise.all([debian.boot(), debianPackage()]);
   run(["cp", file, inMachine("srv/heddle.deb")]);
+  // Every real machine has this file. netbase would otherwise create it, and leave it at a purge.
+  writeFileSync(inMachine("etc/hosts"), "127.0.0.1 localhost\n");
   network = host.snapshot();
   files = filesOf(debian.root);
 });
@@ -133,7 +135,8 @@ longTest("a purge leaves no file, route, rule or setting", async () => {
   heddle("cni", "install", "--network", "shop");
   await end(attachContainer());
   expect(host.snapshot()).not.toEqual(network);
-  apt("purge", "--autoremove", "heddle");
+  // --autoremove keeps netbase, although only Heddle has brought it.
+  apt("purge", "--autoremove", "heddle", "netbase");
   expect(host.snapshot()).toEqual(network);
   expect(filesOf(debian.root)).toEqual(files);
 });

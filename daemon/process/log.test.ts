@@ -32,7 +32,7 @@ test("text has no stack trace; only an error without a code names its place", ()
     'steps=[{"error":"connect ::1 [ECONNREFUSED]"}]',
   );
   expect(line(loggedFields({ error: new TypeError("no x") }))).toMatch(
-    /error="no x \(at \S*log\.test\.ts[:\d]+\)"\n$/,
+    /error="no x \(at \S*log\.test\.ts(?:\?vitest=\d+)?[:\d]+\)"\n$/,
   );
 });
 

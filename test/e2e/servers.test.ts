@@ -71,6 +71,10 @@ async function arrivesWhileAlive(service: string): Promise<void> {
     if (!answer.ok) return false;
     counts.add(((await answer.json()) as unknown[]).length);
     return (await passing(second, service)) === 1;
+  }).catch((cause) => {
+    throw new Error(`web had [${[...counts]}] instances\n${agent.stderr}\n${second.process.stderr}`, {
+      cause,
+    });
   });
   expect([...counts]).toEqual([1]);
 }

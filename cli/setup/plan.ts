@@ -99,7 +99,7 @@ export function assertUnchanged(
     throw refused(command, `this machine is already set up with ${flag} ${current}; omit the option`);
 }
 
-/** What the store of `heddle init` already has. Both are false while the server does not run. */
+/** The records that an earlier run has created in the store. Both fields are false while the server is not running. */
 export interface StoreFacts {
   readonly hasDnsRights: boolean;
   readonly hasJoinToken: boolean;

@@ -61,6 +61,20 @@ test("a node that is down is the only problem, not its checks, paths and BGP ses
   expect(nodes.map(({ state }) => state)).toEqual(["ok", "down", "ok"]);
 });
 
+test("a path that had failed is a problem again with its node's return, before the witness knows of that", async () => {
+  const fabric = await start("h1", "h2");
+  const suspended = failingPaths(["h2", "forgotten"]).paths?.failing ?? [];
+  await fabric.stop("h2");
+  fabric.report("h1", { paths: { probed: 0, unprobed: 2, failingCount: 0, failing: [], suspended } });
+  expect((await fabric.read()).problems).toMatchObject([{ kind: "node", subject: "h2" }]);
+  await fabric.connect("h2");
+  fabric.report("h2", {});
+  expect(await fabric.read()).toMatchObject({
+    problems: [{ kind: "path", subject: "h1 and h2" }],
+    paths: { probed: 1, unprobed: 1, failingCount: 1 },
+  });
+});
+
 describe("a node with a session and no report", () => {
   const starting = [
     { kind: "node", subject: "h1", summary: expect.stringContaining("has not reported yet") },

@@ -47,7 +47,7 @@ import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
 import { examineNodes, isExplained, type NodeFacts } from "./nodes.ts";
-import { examineBgp, examinePaths, withoutConsequences } from "./paths.ts";
+import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { examineServers } from "./servers.ts";
 import { examineStandby } from "./standby.ts";
@@ -118,7 +118,7 @@ export class FabricObserver {
     const isRead = registry.contact().following && (await this.#refreshStored());
     const { following, lastContactMs } = registry.contact();
     const nowMs = clock.wallMs();
-    const nodes = withoutConsequences(this.#nodes());
+    const nodes = withoutConsequences(withResumedPaths(this.#nodes()));
     const links = federation.linked().map((link) => link.status());
     const clocks = this.#shares(nodes, clockRow, nodeClockShape).map(({ node, value }) => ({
       ...value,

@@ -19,6 +19,25 @@ const commonCausePeers = 2;
 const notProbed =
   "each is new, or one of its nodes is down or runs an earlier release; `heddle node ls` has the reasons";
 
+/** Counts a suspended path as failing from the moment at which its other node is live again. */
+export function withResumedPaths(nodes: readonly NodeFacts[]): readonly NodeFacts[] {
+  if (!nodes.some(({ status }) => status?.paths?.suspended)) return nodes;
+  const live = new Set(nodes.flatMap(({ isLive, name }) => (isLive ? name : [])));
+  return nodes.map((node) => {
+    if (!node.status?.paths?.suspended) return node;
+    const { failing, failingCount, unprobed, probed, suspended } = node.status.paths;
+    const resumed = suspended.filter((path) => live.has(path.node));
+    const paths = {
+      ...node.status.paths,
+      failing: [...failing, ...resumed],
+      failingCount: failingCount + resumed.length,
+      probed: probed + resumed.length,
+      unprobed: unprobed - resumed.length,
+    };
+    return { ...node, status: { ...node.status, paths } };
+  });
+}
+
 /** Removes the paths and BGP sessions to nodes that are down, and the rows that have no other cause. */
 export function withoutConsequences(nodes: readonly NodeFacts[]): readonly NodeFacts[] {
   const down = new Set(nodes.flatMap(({ isLive, name, underlay }) => (isLive ? [] : [name, ...underlay])));

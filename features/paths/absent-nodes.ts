@@ -9,6 +9,8 @@ import type { MonitoredPath } from "../../overlay/index.ts";
 /** Time after the last question for which the view stays open. */
 const lingerMs = 5 * 60_000;
 
+export const nodeIsDown = "the node is down";
+
 export class AbsentNodes {
   readonly #client: Pick<ControlClient, "subscribe">;
   readonly #clock: Clock;
@@ -27,7 +29,7 @@ export class AbsentNodes {
     this.#linger = this.#clock.setTimer(lingerMs, () => this.close());
     if (!this.#view.confirmed) return undefined;
     const node = this.#view.items.get(remote.name) as NodeListItem | undefined;
-    if (!node?.up) return "the node is down";
+    if (!node?.up) return nodeIsDown;
     return backend === "bgp" && node.inMaintenance
       ? "the node is in maintenance and withdraws its blocks"
       : undefined;

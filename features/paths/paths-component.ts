@@ -3,6 +3,7 @@ import { type ComponentStatus, counter, gauge, type Metric } from "../../api/ind
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
 import type { MeshPath, PathObservation } from "../../overlay/index.ts";
+import { nodeIsDown } from "./absent-nodes.ts";
 import { type FailingPath, failingPath } from "./failing-path.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
@@ -14,6 +15,8 @@ export type PathsDetails = {
   readonly unprobed: number;
   readonly failingCount: number;
   readonly failing: readonly FailingPath[];
+  /** Paths that were failing when their other node went down, and have not answered since. */
+  readonly suspended?: readonly FailingPath[];
   /** The row `host` explains why paths are silent. */
   readonly isHostAtFault?: true;
   /** The worst path to each node, failing ones first; at most `nodePathsMax`. */
@@ -36,11 +39,16 @@ export function pathsComponent(
     .slice(0, failingPathsMax)
     .map(failingPath);
   const excused = unprobed.filter(({ reason }) => reason !== undefined);
+  const suspended = excused
+    .flatMap(({ path, reason, suspended: fault }) => (fault && reason === nodeIsDown ? { path, fault } : []))
+    .slice(0, failingPathsMax)
+    .map((each) => failingPath({ ...each, state: "failing", hasRoute: true }));
   const details: PathsDetails = {
     probed: working.length + failing.length,
     unprobed: unprobed.length,
     failingCount: failing.length,
     failing: listed,
+    ...(suspended.length > 0 && { suspended }),
     ...(isHostAtFault && { isHostAtFault }),
     nodes: worstPerNode([...failing, ...excused, ...working, ...unprobed]),
   };

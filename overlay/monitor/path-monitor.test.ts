@@ -204,20 +204,24 @@ shortDescribe("a path", () => {
     expect(rig.run(1)).toMatchObject({ state: "failing" });
   });
 
-  test("through WireGuard that had failed fails again as soon as the other node is back", () => {
-    const rig = new Rig([
-      { ...node(1, []), tunnel: { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: false } },
-    ]);
-    rig.meshBytes = 0;
+  test.each([
+    ["with containers", [blockOf(1)]],
+    ["without containers", []],
+  ])("through WireGuard %s that had failed fails again as soon as the other node is back", (_, blocks) => {
+    const tunnel = { probeAddress: parseIp("254.0.0.1"), avoidsVxlan: false };
+    const rig = new Rig([{ ...node(1, blocks), tunnel }], "wireguard");
+    const carry = (bytes: number) => Object.assign(rig, { meshBytes: bytes, passes: () => bytes > 0 });
+    carry(0);
     expect(rig.run(newPathTurnsMax + 1)).toMatchObject({ state: "failing" });
     rig.excuse = "the node is down";
-    expect(rig.run(5)).toMatchObject({ state: "unprobed", reason: "the node is down" });
+    expect(rig.run(5)).toMatchObject({ state: "unprobed", suspended: { cause: "silent" } });
     rig.excuse = undefined;
     expect(rig.run(1)).toMatchObject({ state: "failing", fault: { cause: "silent" } });
-    rig.meshBytes = 1500;
+    carry(1500);
     expect(rig.run(2)).toMatchObject({ state: "working" });
-    rig.meshBytes = 0;
-    expect(rig.run(newPathTurnsMax - 1)).toMatchObject({ state: "working" });
+    carry(0);
+    const turnsMax = blocks.length > 0 ? missedTurnsMax : newPathTurnsMax;
+    expect(rig.run(turnsMax - 1)).toMatchObject({ state: "working" });
   });
 
   test("fails if one of the other node's blocks has no route", () => {

@@ -55,8 +55,13 @@ export type PathObservation = { readonly path: MonitoredPath } & (
       /** The permanent neighbour entry on which a silent path depends. */
       readonly pinned?: PinnedNeighbour;
     }
-  /** Without a reason, the path has not had its turn yet. */
-  | { readonly state: "unprobed"; readonly reason: string | undefined }
+  | {
+      readonly state: "unprobed";
+      /** Undefined if the path has not had its turn yet. */
+      readonly reason: string | undefined;
+      /** The fault that counts again as soon as the reason ends. */
+      readonly suspended?: PathFault;
+    }
 );
 
 interface Target {
@@ -68,8 +73,11 @@ interface Target {
   errno?: string | undefined;
   /** Why silence says nothing about the path. */
   excuse: string | undefined;
-  /** True from a fault until the next answer of full size. Unlike the check, it outlasts an excuse. */
-  hadFailed?: boolean;
+  /**
+   * The last fault of a path through WireGuard, until the next answer of full size. Unlike the check, it outlasts an
+   * excuse, because the mesh may take longer to repair a path than the other node takes to reach a server again.
+   */
+  lastFault?: PathFault | undefined;
 }
 
 type QueueName = "suspect" | "failing" | "busy" | "idle";
@@ -110,8 +118,8 @@ export class PathMonitor {
 
   *observations(): Generator<PathObservation> {
     for (const target of this.#targets.values()) {
-      const { path, check, errno, excuse } = target;
-      const { fault } = check;
+      const { path, check, errno, excuse, lastFault } = target;
+      const fault = faultOf(target);
       const pinned = isSilent(target) && this.#pinned.get(nextHopOf(path));
       if (fault)
         yield {
@@ -121,7 +129,8 @@ export class PathMonitor {
           hasRoute: errno !== "EHOSTUNREACH" && errno !== "ENETUNREACH",
           ...(pinned && { pinned }),
         };
-      else yield check.hasWorked ? { path, state: "working" } : { path, state: "unprobed", reason: excuse };
+      else if (check.hasWorked) yield { path, state: "working" };
+      else yield { path, state: "unprobed", reason: excuse, ...(lastFault && { suspended: lastFault }) };
     }
   }
 
@@ -145,7 +154,7 @@ export class PathMonitor {
     }
     for (const target of gone.values()) {
       for (const queue of Object.values(this.#queues)) queue.delete(target);
-      if (target.check.fault) this.#options.onChange(target.path.remote.name);
+      if (faultOf(target)) this.#options.onChange(target.path.remote.name);
     }
     if (gone.size === 0) return;
     const isCurrent = (target: Target) => this.#targets.get(target.path.key) === target;
@@ -244,15 +253,16 @@ export class PathMonitor {
 
   #conclude(target: Target): void {
     const { path, check } = target;
-    const before = check.fault?.cause;
+    const before = faultOf(target)?.cause;
     check.end(turnsMaxOf(target), this.#beganAtMs);
     if (check.missedTurns === 0) target.block++;
-    target.hadFailed = check.missedTurns > 0 && (target.hadFailed || check.fault !== undefined);
+    const keepsFault = path.backend === "wireguard" && check.missedTurns > 0;
+    target.lastFault = keepsFault ? (check.fault ?? target.lastFault) : undefined;
     const isDoubtful = check.missedTurns >= (target.excuse === undefined ? excuseAfterTurns : 1);
     target.excuse = isDoubtful ? this.#excuseOf(target) : undefined;
     if (target.excuse !== undefined) target.check = new PathCheck();
     this.#enqueue(target, true);
-    if (target.check.fault?.cause !== before) this.#options.onChange(path.remote.name);
+    if (faultOf(target)?.cause !== before) this.#options.onChange(path.remote.name);
   }
 
   #excuseOf({ path, check, errno }: Target): string | undefined {
@@ -272,24 +282,28 @@ export class PathMonitor {
     this.#queues[name].add(target);
   }
 
-  #queueOf({ check, path }: Target): QueueName {
-    if (check.fault) return "failing";
+  #queueOf(target: Target): QueueName {
+    const { check, path } = target;
+    if (faultOf(target)) return "failing";
     if (check.missedTurns > 0 || check.losses.isCounting) return "suspect";
     return this.#busyNodes.has(path.remote.name) ? "busy" : "idle";
   }
 }
 
 /** Returns the number of turns without an answer after which the path fails. An excuse makes its check a new one. */
-function turnsMaxOf({ path, check, hadFailed }: Target): number {
-  if (path.ends) return check.hasWorked ? missedTurnsMax : monitorLimits.newPathTurnsMax;
-  // The mesh's probes stop while the other agent restarts, so silence needs time. A path that had failed needs none:
-  // the mesh may take longer to repair it than the other node takes to reach a server again.
-  return hadFailed ? 1 : monitorLimits.newPathTurnsMax;
+function turnsMaxOf({ path, check }: Target): number {
+  // The mesh's probes stop while the other agent restarts, so their silence needs more time.
+  return path.ends && check.hasWorked ? missedTurnsMax : monitorLimits.newPathTurnsMax;
+}
+
+function faultOf({ check, excuse, lastFault }: Target): PathFault | undefined {
+  return check.fault ?? (excuse === undefined ? lastFault : undefined);
 }
 
 /** Returns true if Linux sends the probes, and none is answered. */
-function isSilent({ check: { fault }, errno }: Target): boolean {
-  return fault?.cause === "silent" && fault.lossPercent === undefined && errno === undefined;
+function isSilent(target: Target): boolean {
+  const fault = faultOf(target);
+  return fault?.cause === "silent" && fault.lossPercent === undefined && target.errno === undefined;
 }
 
 function canAnswer({ ends, remote }: MonitoredPath): boolean {

@@ -38,6 +38,7 @@ function pathsOf(details: Details): Paths | undefined {
     unprobed = 0,
     failing = [],
     failingCount = failing.length,
+    suspended,
     isHostAtFault,
   } = (details ?? {}) as Partial<Paths>;
   if (probed === undefined) return undefined;
@@ -46,12 +47,17 @@ function pathsOf(details: Details): Paths | undefined {
     unprobed,
     failingCount,
     ...(isHostAtFault && { isHostAtFault }),
-    failing: first(failing).map((path) => ({
-      ...path,
-      summary: shortened(path.summary),
-      fix: shortened(path.fix),
-    })),
+    failing: reported(failing),
+    ...(suspended && { suspended: reported(suspended) }),
   };
+}
+
+function reported(paths: Paths["failing"]): Paths["failing"] {
+  return first(paths).map((path) => ({
+    ...path,
+    summary: shortened(path.summary),
+    fix: shortened(path.fix),
+  }));
 }
 
 function bgpOf(details: Details, isFailing: boolean): NodeStatus["bgp"] {

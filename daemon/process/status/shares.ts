@@ -12,6 +12,19 @@ export const statusShare = "status";
 /** The row `conntrack` begins with these words when it is more than a warning. */
 export const conntrackFullWords = "the connection tracking table is full";
 
+const failingPathShape = z.object({
+  node: z.string(),
+  backend: z.string(),
+  family: z.number(),
+  cause: z.enum(["silent", "size"]),
+  sizeBytes: z.number().exactOptional(),
+  /** The node has found the likely cause on its own host. */
+  isCauseLocal: z.boolean().exactOptional(),
+  sinceMs: z.number(),
+  summary: z.string(),
+  fix: z.string(),
+});
+
 export const nodeStatusShape = z.object({
   rows: z.array(failingRowShape),
   paths: z
@@ -21,20 +34,9 @@ export const nodeStatusShape = z.object({
       failingCount: z.int(),
       /** The row `host` explains why paths from and to this node are silent. */
       isHostAtFault: z.boolean().exactOptional(),
-      failing: z.array(
-        z.object({
-          node: z.string(),
-          backend: z.string(),
-          family: z.number(),
-          cause: z.enum(["silent", "size"]),
-          sizeBytes: z.number().exactOptional(),
-          /** The node has found the likely cause on its own host. */
-          isCauseLocal: z.boolean().exactOptional(),
-          sinceMs: z.number(),
-          summary: z.string(),
-          fix: z.string(),
-        }),
-      ),
+      failing: z.array(failingPathShape),
+      /** Failing paths to nodes that this node still takes for down. The server learns of their return first. */
+      suspended: z.array(failingPathShape).exactOptional(),
     })
     .exactOptional(),
   bgp: z

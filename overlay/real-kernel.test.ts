@@ -149,7 +149,8 @@ function stateOf(netns: string): string {
   ];
   const sysctls = "sysctl net.ipv4.ip_forward net.ipv6.conf.all.forwarding net.ipv4.conf.eth0.rp_filter";
   const all = [...commands, sysctls, "nft list ruleset"].map((command) => inside(netns, command).output);
-  return all.join("\n").replace(/ pref medium| expires \d+sec| packets \d+ bytes \d+/g, "");
+  const byTraffic = / pref medium| expires \d+sec| packets \d+ bytes \d+|\tset record_.*?\n\t}/gs;
+  return all.join("\n").replace(byTraffic, "");
 }
 
 async function until(what: string, isSo: () => boolean | Promise<boolean>): Promise<number> {

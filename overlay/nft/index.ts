@@ -7,6 +7,7 @@ export { frameFamily, frameTable } from "./segment.ts";
 export { readSourceDrops, type SourceDrops } from "./source-drops.ts";
 export { ownUdpPorts } from "./source-scope.ts";
 export { type NftObject, tunnelLinks } from "./syntax.ts";
+export { changeTable } from "./table-changes.ts";
 export {
   hasUserChain,
   userChainCommands,

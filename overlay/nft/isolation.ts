@@ -15,6 +15,7 @@
  * only, so an endpoint costs no rule and no element. The chains are absent when all networks are open. One set
  * of pairs of pools would be shorter, but nft 0.9.3 refuses it, and 0.9.8 lists its IPv6 prefixes wrongly.
  */
+import { hash } from "node:crypto";
 import { type Cidr, cidrFamily, type Family, outermostCidrs } from "../../base/addr/index.ts";
 import type { FabricNetwork } from "../desired.ts";
 import { gateway4, hostPrefix } from "../entry/index.ts";
@@ -149,7 +150,8 @@ function ownPools(family: Family, protocol: "ip" | "ip6", networks: readonly Fab
     // The address plan has no overlaps; nft would refuse a whole map that had one.
     const own = pools.filter((pool) => unused.delete(pool));
     if (own.length === 0) continue;
-    const target = `${name}_${chains.length}`;
+    // A packet that meets a change of the table finds the old rules by the new map, so a name keeps its network.
+    const target = `${name}_${hash("sha256", network.name).slice(0, 12)}`;
     chains.push(plainChain(target));
     for (const pool of own) {
       sources.set(pool, target);

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import {
   type Cidr,
   cidrFromIp,
@@ -19,6 +19,8 @@ import type { FabricNetwork } from "../desired.ts";
 import { canonicalTable } from "./canonical.ts";
 import { deleteTable, nodeTable, replaceTable, type TableInput } from "./ruleset.ts";
 import { frameTable } from "./segment.ts";
+import type { NftObject } from "./syntax.ts";
+import { changeTable } from "./table-changes.ts";
 
 requireSandbox();
 const directory = suiteDirectory();
@@ -47,11 +49,20 @@ function listed(family = "inet"): unknown[] {
   return JSON.parse(result.stdout).nftables;
 }
 
+/** Changes the table that the previous case has left. */
+function change(desired: readonly NftObject[]): void {
+  const commands = changeTable(canonicalTable(listed()), desired);
+  expect(commands).toBeDefined();
+  nft(commands ?? []);
+}
+
 function areDisjoint(pools: readonly Cidr[]): boolean {
   return pools.every((pool, i) => pools.slice(i + 1).every((other) => !cidrOverlaps(pool, other)));
 }
 
 describe("nodeTable", () => {
+  beforeEach(() => nft(replaceTable(desiredTable([web]))));
+
   test("gives packets from a container's pool the address of the node when they leave the fabric", () => {
     nft(replaceTable(desiredTable([web])));
     const { stdout } = spawnSync("nft", ["list", "table", "inet", "heddle"], { encoding: "utf8" });
@@ -79,7 +90,7 @@ describe("nodeTable", () => {
     fc.assert(
       fc.property(networks, (parts) => {
         const desired = desiredTable(parts.map((part, i) => ({ ...web, name: `n${i}`, ...part })));
-        nft(replaceTable(desired));
+        change(desired);
         expect(canonicalTable(listed())).toBe(canonicalTable(desired));
       }),
       { numRuns: 40 },
@@ -105,7 +116,7 @@ describe("nodeTable", () => {
     fc.assert(
       fc.property(published, (ports) => {
         const desired = desiredTable([web], [...ports, sixth]);
-        nft(replaceTable(desired));
+        change(desired);
         expect(canonicalTable(listed())).toBe(canonicalTable(desired));
       }),
       { numRuns: 20 },
@@ -155,6 +166,24 @@ describe("nodeTable", () => {
     nft(replaceTable(desired));
     spawnSync("nft", ["add", "rule", "inet", "heddle", "antispoof", "accept"]);
     expect(canonicalTable(listed())).not.toBe(canonicalTable(desired));
+  });
+
+  test("publishes a port without touching a set or a chain that filters", () => {
+    const port = { protocol: "tcp", hostPort: 80, ip: parseIp("10.1.0.1"), port: 8080 } as const;
+    const commands = changeTable(canonicalTable(listed()), desiredTable([web], [port]));
+    const names = JSON.stringify(commands).matchAll(/"(?:name|chain)":"(\w+)"/g);
+    expect(new Set(names.map(([, name]) => name))).toEqual(
+      new Set(["source_nat", "publish", "publish_local"]),
+    );
+  });
+
+  test.each([
+    "add table inet heddle { flags dormant; }",
+    "add chain inet heddle antispoof { policy drop; }",
+    "add counter inet heddle other",
+  ])("cannot be changed in place after: %s", (command) => {
+    spawnSync("nft", [command]);
+    expect(changeTable(canonicalTable(listed()), desiredTable([web]))).toBeUndefined();
   });
 
   test("can be deleted as a whole, and repeatedly", () => {

@@ -9,7 +9,7 @@ export interface SourceDrops {
   readonly name: string;
   /** The packets that the rules match. */
   readonly text: string;
-  /** Counted since the table was last replaced. */
+  /** Counted since the chain of the rules last changed. */
   readonly packets: number;
 }
 

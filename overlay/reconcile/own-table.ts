@@ -6,6 +6,7 @@ import type { Kernel, NftTopic } from "../../kernel/index.ts";
 import { nftTableName } from "../entry/index.ts";
 import {
   canonicalTable,
+  changeTable,
   lacksRecording,
   type NftObject,
   replaceTable,
@@ -28,6 +29,8 @@ export class OwnTable {
   #replaced: string | undefined;
   /** How this version of nft lists a table, where that differs from the form that Heddle writes. */
   #spelling: { readonly listed: string; readonly written: string } | undefined;
+  /** The last change failed. An object of another program may be the cause, so the next one replaces the table. */
+  #wasRefused = false;
 
   #lacksRecording = false;
   /** Why refused packets are not recorded. They are refused anyway. */
@@ -49,8 +52,9 @@ export class OwnTable {
 
   /** Returns the commands that give the table these objects; none while its contents are unknown. */
   commands(desired: readonly NftObject[]): readonly unknown[] {
-    const isLoaded = this.#contents === undefined || this.#contents === canonicalTable(desired);
-    return isLoaded ? [] : replaceTable(desired, this.family);
+    if (this.#contents === undefined || this.#contents === canonicalTable(desired)) return [];
+    const change = this.#wasRefused ? undefined : changeTable(this.#contents, desired);
+    return change ?? replaceTable(desired, this.family);
   }
 
   /** Runs commands after which the table has these objects. After a refusal it is unknown until it is listed again. */
@@ -69,6 +73,7 @@ export class OwnTable {
       await this.#kernel.nftApply(commands);
       return desired;
     });
+    this.#wasRefused = problems.length > 0;
     if (before !== this.#contents) await this.#learnSpelling(before);
     return problems;
   }

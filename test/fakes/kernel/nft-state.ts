@@ -45,7 +45,9 @@ export class NftState {
   list(family: string, name: string): readonly unknown[] | undefined {
     const entries = this.#tables.get(tableKey(family, name));
     if (!entries) return undefined;
-    const sorted = entries.toSorted((a, b) => listOrder.indexOf(a.kind) - listOrder.indexOf(b.kind));
+    const chains = entries.flatMap(({ kind, fields }) => (kind === "chain" ? [fields["name"]] : []));
+    const rank = ({ kind, fields }: Entry) => listOrder.indexOf(kind) + chains.indexOf(fields["chain"]);
+    const sorted = entries.toSorted((a, b) => rank(a) - rank(b));
     return structuredClone(sorted.map(({ kind, fields }) => ({ [kind]: fields })));
   }
 

@@ -57,8 +57,15 @@ export class FilterDesigner {
   #usesDns = false;
   #networks = "";
   #chains: Readonly<Record<Direction, WeakMap<NetworkPolicy, PolicyChain>>> = newChains();
-  readonly #selections = new Selections();
+  readonly #taken: ReadonlySet<number>;
+  readonly #selections: Selections;
   #portNumbers: ReadonlyMap<string, number> = new Map();
+
+  /** `taken`: numbers that mean something else in the kernel's table, and that no selection or port may get. */
+  constructor(taken: ReadonlySet<number> = new Set()) {
+    this.#taken = taken;
+    this.#selections = new Selections(taken);
+  }
 
   /** Whether a policy of the last design has a rule by name, or limits queries. */
   get usesDns(): boolean {
@@ -113,7 +120,7 @@ export class FilterDesigner {
     let last = 0;
     const freeNumber = () => {
       do last++;
-      while (taken.has(last));
+      while (taken.has(last) || this.#taken.has(last));
       return last;
     };
     const present = new Set<string>();

@@ -22,7 +22,6 @@ import {
   difference,
   elementChanges,
   families,
-  removeTable,
   type Script,
   packetTable as table,
 } from "./script.ts";
@@ -45,10 +44,10 @@ const emptyTable: FilterTable = {
 const resolvers = "resolvers";
 const memberSets = ["peers", "ports"] as const;
 
-/** Replaces whatever the table contains. */
-export function replaceFilter(after: FilterTable): Script {
+/** Creates the tables, which must not exist. */
+export function createFilter(after: FilterTable): Script {
   const segments = after.segments ? segmentFrame(after.segments) : [];
-  return [...removeTable(table), ...frame(), ...segments, ...changeFilter(emptyTable, after).flat()];
+  return [...frame(), ...segments, ...changeFilter(emptyTable, after).flat()];
 }
 
 interface ListedObject {
@@ -58,8 +57,8 @@ interface ListedObject {
 }
 
 /**
- * Like `replaceFilter`, but keeps the chains and sets, so that no packet is lost. Returns undefined unless the listed
- * table has the same chains: the numbers of its selections and ports could mean something else.
+ * Replaces the rules and elements of the listed table in one transaction. Returns undefined unless it has the same
+ * chains: the numbers of its selections and ports could mean something else (take-over.ts).
  */
 export function refillFilter(listed: readonly unknown[], after: FilterTable): Script | undefined {
   const names = (kind: keyof ListedObject) =>

@@ -7,6 +7,8 @@ import { labelSelector } from "../../policy/index.ts";
 import { Background, run } from "../../test/lab/command.ts";
 import { bySuite, shortTest } from "../../test/suite.ts";
 import { requireSandbox } from "../../test/world.ts";
+import { canonicalTable, nodeTable } from "../nft/index.ts";
+import { OwnTable } from "../reconcile/own-table.ts";
 import type { FilterInput } from "./filter-input.ts";
 import { PolicyFilter } from "./policy-filter.ts";
 
@@ -48,9 +50,18 @@ async function restart(input = inputOf()): Promise<void> {
   await filter.stop();
 }
 
+/** Lists all tables without the numbers of selections and ports, which a restart may choose anew. */
+function listed(): string[] {
+  const text = canonicalTable(JSON.parse(sh("nft --json list ruleset")).nftables);
+  return text
+    .replace(/e_p\w+|\b\d\b/g, "N")
+    .split("\n")
+    .sort();
+}
+
 async function underFlood(rounds: number, change: () => Promise<void>) {
   sh(`nft 'add table ip tally; delete table ip tally; table ip tally {
-    chain before { type filter hook forward priority -9; udp dport 81 counter; }
+    chain before { type filter hook prerouting priority -500; udp dport 81 counter; }
     chain after { type filter hook forward priority 9; udp dport 81 counter; udp dport 80 counter; drop; }
   }'`);
   const counts = () =>
@@ -72,10 +83,53 @@ shortTest("restarts neither lose nor leak a packet", async () => {
   expect(await underFlood(50, restart)).toEqual({ lost: 0, leaked: 0 });
 });
 
-test("restarts that recreate the table leak no packet", async () => {
-  const recreate = () => restart(inputOf(81, true));
-  await recreate();
-  expect(await underFlood(bySuite({ short: 20, long: 200 }), recreate)).toMatchObject({ leaked: 0 });
+test.each(["routed", "layer-2"])(
+  "restarts with a changed policy in a %s network neither lose nor leak a packet",
+  async (kind) => {
+    let last = 81;
+    const change = () => restart(inputOf(last++, kind === "layer-2"));
+    await change();
+    const handle = () => /handle \d+/.exec(sh("nft --handle list table inet heddle_policy"))?.[0];
+    const before = handle();
+    expect(await underFlood(bySuite({ short: 20, long: 100 }), change)).toEqual({ lost: 0, leaked: 0 });
+    expect(handle()).toBe(before);
+  },
+);
+
+test("published ports and new networks cost an isolated network no packet", async () => {
+  const own = new OwnTable(kernel, "inet");
+  const network = (name: string, pool: string) =>
+    ({ name, pools: [parseCidr(pool)], backend: "vxlan", masquerade: true, policy: "isolated" }) as const;
+  let round = 0;
+  const change = async () => {
+    const isOdd = round++ % 2 === 1;
+    const table = nodeTable({
+      self: { underlay: [], vxlanPort: 4789 },
+      networks: [network("b", "10.1.0.0/24"), ...(isOdd ? [network("a", "10.0.0.0/24")] : [])],
+      published: isOdd ? [] : [{ protocol: "tcp", hostPort: 80, ip: db, port: 80 }],
+    });
+    expect(await own.load(own.commands(table), table)).toEqual([]);
+  };
+  await Promise.all([own.refresh(), restart()]);
+  await change();
+  expect(await underFlood(bySuite({ short: 20, long: 100 }), change)).toEqual({ lost: 0, leaked: 0 });
+});
+
+shortTest.each([
+  ["routed", "routed"],
+  ["routed", "layer-2"],
+  ["layer-2", "routed"],
+  ["layer-2", "layer-2"],
+])("a restart from a %s to a %s network leaves nothing of the former tables", async (from, to) => {
+  const after = inputOf(90, to === "layer-2");
+  sh("nft flush ruleset");
+  await restart(after);
+  const fresh = listed();
+  sh("nft flush ruleset");
+  await restart(inputOf(81, from === "layer-2"));
+  sh("nft 'add set inet heddle_policy other { type mark; }; add chain inet heddle_policy other'");
+  await restart(after);
+  expect(listed()).toEqual(fresh);
 });
 
 test.each(["routed", "layer-2"])(
@@ -103,10 +157,10 @@ shortTest.each([
   "add chain inet heddle_policy other { type filter hook forward priority 0; policy drop; }",
   "add table inet heddle_policy { flags dormant; }",
 ])("a restart undoes: %s", async (command) => {
-  const listed = () => sh("nft --stateless list table inet heddle_policy");
+  sh("nft flush ruleset");
   await restart();
   const before = listed();
   run(["nft", command]);
   await restart();
-  expect(listed()).toBe(before);
+  expect(listed()).toEqual(before);
 });

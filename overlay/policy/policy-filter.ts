@@ -1,7 +1,7 @@
 /**
  * Keeps the packet filter of network policies in the desired state. It sends the difference to the last table that the
- * kernel accepted. It replaces the whole table, in one transaction, when that is unknown: at start, after a failure, and
- * when another program changed the table.
+ * kernel accepted. It lists the table and rewrites all of it when that is unknown: at start, after a failure, and when
+ * another program changed the table.
  *
  * Learned addresses are written between passes, in transactions of their own, so a DNS answer costs no design of the table.
  *
@@ -18,7 +18,7 @@ import { type Problem, problemOf } from "../problem.ts";
 import { auditRecording } from "./audit-recording.ts";
 import { FilterDesigner } from "./design-filter.ts";
 import { isAuditChain, isRestricting } from "./endpoint-chain.ts";
-import { changeFilter, refillFilter, replaceFilter } from "./filter-changes.ts";
+import { changeFilter, createFilter, refillFilter } from "./filter-changes.ts";
 import type { FilterInput, LearnedAddress } from "./filter-input.ts";
 import {
   type Direction,
@@ -30,6 +30,7 @@ import {
 } from "./filter-table.ts";
 import { LearnedSets } from "./learned-sets.ts";
 import { frameTable, packetTable, removeTable, type Script, segmentFamily } from "./script.ts";
+import { type Listings, numbersIn, takeOver } from "./take-over.ts";
 
 const policyTopic: NftTopic = `nft ${nftFamily} ${policyTableName}`;
 const segmentTopic: NftTopic = `nft ${segmentFamily} ${policyTableName}`;
@@ -59,9 +60,13 @@ interface Applied {
   readonly table: FilterTable | undefined;
 }
 
+interface Design extends Applied {
+  readonly learned: FilterInput["learned"];
+}
+
 export class PolicyFilter {
   readonly #options: PolicyFilterOptions;
-  readonly #designer = new FilterDesigner();
+  #designer = new FilterDesigner();
   readonly #learned: LearnedSets;
   readonly #stopped = new AbortController();
   #applied: Applied | undefined;
@@ -195,18 +200,19 @@ export class PolicyFilter {
   }
 
   async #pass(): Promise<void> {
-    const { clock, input } = this.#options;
+    const { clock } = this.#options;
     this.#retry?.cancel();
     let isRepair = this.#isDamaged;
     this.#isDamaged = false;
     try {
-      const facts = input();
-      const table = this.#designer.design(facts);
       const before = this.#isStale ? undefined : this.#applied;
       this.#isStale = false;
-      const inherited = table && !this.#applied ? await this.#listTable() : undefined;
-      isRepair ||= inherited !== undefined && !hasRules(inherited);
-      const changed = await this.#load(before, table, facts.learned, inherited);
+      const design = this.#design();
+      const changed = hasSameSegments(before?.table, design.table) ? before?.table : undefined;
+      const isUnknown = design.table && !changed && (!before || before.table);
+      const listings = isUnknown ? await this.#list() : undefined;
+      isRepair ||= !this.#applied && listings !== undefined && !hasRules(listings.get(packetTable) ?? []);
+      const table = await (changed ? this.#change(changed, design) : this.#rewrite(before, design, listings));
       this.#refusals = table?.refusals;
       if (table && isRepair) this.#repairs.notify();
       if (table) await this.#record(table, changed);
@@ -239,44 +245,61 @@ export class PolicyFilter {
     for (const script of scripts) if (script.length > 0) await this.#apply(script, true);
   }
 
-  /** Returns undefined if nft cannot list the table, which is then replaced. */
-  #listTable(): Promise<readonly unknown[] | undefined> {
-    return this.#options.kernel.nftTable(nftFamily, policyTableName).then(
-      (listed) => listed ?? [],
-      () => undefined,
-    );
+  /** Returns undefined if nft cannot list the tables, which are then replaced. */
+  async #list(): Promise<Listings | undefined> {
+    const listings = new Map<string, readonly unknown[]>();
+    try {
+      for (const family of [nftFamily, segmentFamily]) {
+        const listed = await this.#options.kernel.nftTable(family, policyTableName);
+        if (listed) listings.set(`${family} ${policyTableName}`, listed);
+      }
+      return listings;
+    } catch {
+      return undefined;
+    }
   }
 
-  /** Takes over the table of the previous process. Returns false if it has to be recreated. */
-  async #refill(listed: readonly unknown[], table: FilterTable, elements: Script): Promise<boolean> {
+  /** Returns false if the tables have to be replaced. */
+  async #tryEach(scripts: readonly Script[]): Promise<boolean> {
     try {
-      const script = refillFilter(listed, table);
-      if (script) await this.#apply([...script, ...elements]);
-      return script !== undefined;
+      for (const script of scripts) if (script.length > 0) await this.#apply(script);
+      return true;
     } catch {
       // Another program changed the table. Any other cause fails again, and is reported then.
       return false;
     }
   }
 
-  /** Returns the previous table if it was changed in place. */
-  async #load(
+  #design(): Design {
+    const facts = this.#options.input();
+    return { table: this.#designer.design(facts), learned: facts.learned };
+  }
+
+  /** Returns the table that the kernel has afterwards, as `#rewrite` does. */
+  async #change(before: FilterTable, { table = before, learned }: Design): Promise<FilterTable> {
+    const { additions, removals } = this.#learned.follow(table.named, learned, false);
+    await this.#applyEach([additions, ...changeFilter(before, table), removals]);
+    return table;
+  }
+
+  /** Loads or removes the whole table. A table in `listings` is changed in place, so that no packet is lost. */
+  async #rewrite(
     before: Applied | undefined,
-    table: FilterTable | undefined,
-    learned: FilterInput["learned"],
-    inherited: readonly unknown[] | undefined,
+    design: Design,
+    listings: Listings = new Map(),
   ): Promise<FilterTable | undefined> {
-    const isChange =
-      before?.table && table && before.table.segments?.pools.join() === table.segments?.pools.join();
-    const { additions, removals } = this.#learned.follow(table?.named ?? new Map(), learned, !isChange);
+    const listed = listings.size === 1 ? listings.get(packetTable) : undefined;
+    const refill = listed && design.table && refillFilter(listed, design.table);
+    const isTakeOver = listings.size > 0 && !refill;
+    if (isTakeOver) this.#designer = new FilterDesigner(numbersIn(listings));
+    const { table, learned } = isTakeOver ? this.#design() : design;
+    const { additions } = this.#learned.follow(table?.named ?? new Map(), learned, true);
     if (!table && (before ? !before.table : await this.#isAbsent())) return undefined;
-    if (isChange) {
-      await this.#applyEach([additions, ...changeFilter(before.table, table), removals]);
-      return before.table;
-    }
-    if (!table || !inherited || !(await this.#refill(inherited, table, additions)))
-      await this.#replace(before, table, additions);
-    return undefined;
+    if (refill && (await this.#tryEach([[...refill, ...additions]]))) return table;
+    const whole = table ? [...createFilter(table), ...additions] : [];
+    const steps = isTakeOver ? takeOver(listings, whole) : undefined;
+    if (!steps || !(await this.#tryEach(steps))) await this.#replace(before, table, whole);
+    return table;
   }
 
   /** Fills the chains for counts and samples that `before` lacks. */
@@ -294,12 +317,12 @@ export class PolicyFilter {
     });
   }
 
-  async #replace(
-    before: Applied | undefined,
-    table: FilterTable | undefined,
-    elements: Script,
-  ): Promise<void> {
-    const commands = table ? [...replaceFilter(table), ...elements] : removeTable(packetTable);
+  async #replace(before: Applied | undefined, table: FilterTable | undefined, whole: Script): Promise<void> {
+    const commands = [
+      ...removeTable(packetTable),
+      ...(table?.segments ? removeTable(frameTable) : []),
+      ...whole,
+    ];
     const hasLeftover = !table?.segments && (!before || before.table?.segments !== undefined);
     try {
       await this.#apply(hasLeftover ? [...removeTable(frameTable), ...commands] : commands);
@@ -309,6 +332,15 @@ export class PolicyFilter {
       await this.#apply(commands);
     }
   }
+}
+
+/** Without that, the base chains differ, and `changeFilter` cannot be used. */
+function hasSameSegments(before: FilterTable | undefined, after: FilterTable | undefined): boolean {
+  return (
+    before !== undefined &&
+    after !== undefined &&
+    before.segments?.pools.join() === after.segments?.pools.join()
+  );
 }
 
 /** False for a table that was deleted or flushed. */

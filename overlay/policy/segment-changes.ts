@@ -27,7 +27,6 @@ import {
   frameTable,
   packetTable,
   quoted,
-  removeTable,
   type Script,
 } from "./script.ts";
 
@@ -119,13 +118,12 @@ function tagsOf({ number, ingress }: SegmentPort): readonly string[] {
   return isAuditChain(ingress) ? [auditTagOf(number), tagOf(number)] : [tagOf(number)];
 }
 
-/** Replaces the bridge table, and extends a new `inet` table. All sets are empty. */
+/** Creates the bridge table, and extends a new `inet` table. All sets are empty. */
 export function segmentFrame({ pools }: SegmentTable): Script {
   const sets = portSets.map(
     ({ table, name, type }) => `add ${type.includes(":") ? "map" : "set"} ${table} ${name} { type ${type}; }`,
   );
   return [
-    ...removeTable(frameTable),
     `add table ${frameTable}`,
     ...refusalChainsText(frameTable),
     ...sets,

@@ -16,12 +16,18 @@ interface KnownMembers {
 export class Selections {
   /** By what they select. A number never gets another meaning, so compiled policies stay valid. */
   readonly #byContent = new Map<string, Selection>();
+  readonly #taken: ReadonlySet<number>;
   #lastNumber = 0;
   readonly #known = new WeakMap<Selection, KnownMembers>();
 
+  /** `taken`: numbers that no selection may get. */
+  constructor(taken: ReadonlySet<number>) {
+    this.#taken = taken;
+  }
+
   of(selected: Selected): Selection {
     const key = selected.kind === "peers" ? selected.groups.join() : JSON.stringify(selected);
-    const selection = this.#byContent.get(key) ?? { ...selected, number: ++this.#lastNumber };
+    const selection = this.#byContent.get(key) ?? { ...selected, number: this.#nextNumber() };
     this.#byContent.set(key, selection);
     return selection;
   }
@@ -47,6 +53,12 @@ export class Selections {
       ports.set(selection.number, this.#union(selection, own, remote));
     }
     return { peers, ports };
+  }
+
+  #nextNumber(): number {
+    do this.#lastNumber++;
+    while (this.#taken.has(this.#lastNumber));
+    return this.#lastNumber;
   }
 
   #union(

@@ -1,7 +1,8 @@
 /** The record that marks the prefix of a shared engine as a Heddle store and identifies the store. */
 import { FabricError } from "../../base/errors/index.ts";
 
-const format = 1;
+/** Only a moved store has format 2. Earlier releases must refuse it, because they would report etcd's own revisions. */
+const formats = { plain: 1, moved: 2 } as const;
 
 export interface StoreRecord {
   readonly id: string;
@@ -11,10 +12,15 @@ export interface StoreRecord {
   readonly term?: number;
   /** Ids of the engine's voting members, as a server saw them last. */
   readonly members?: readonly string[];
+  /** Id of the move that brought the data from an embedded store. */
+  readonly move?: string;
+  /** Set while the embedded store may still be the fabric's store. */
+  readonly isCopy?: boolean;
 }
 
-export function encodeStoreRecord({ id, history, term, members }: StoreRecord): Buffer {
-  return Buffer.from(JSON.stringify({ format, id, history, term, members }));
+export function encodeStoreRecord({ id, history, term, members, move, isCopy }: StoreRecord): Buffer {
+  const format = move === undefined ? formats.plain : formats.moved;
+  return Buffer.from(JSON.stringify({ format, id, history, term, members, move, isCopy }));
 }
 
 /** @throws STORE_CORRUPT, STORE_SCHEMA_NEWER */
@@ -25,20 +31,23 @@ export function decodeStoreRecord(value: Uint8Array, prefix: string): StoreRecor
   } catch {
     record = {};
   }
-  const { format: version, id, history, term, members } = record;
-  if (typeof version === "number" && version > format) {
+  const { format: version, id, history, term, members, move, isCopy } = record;
+  if (typeof version === "number" && version > formats.moved) {
     throw new FabricError(
       "STORE_SCHEMA_NEWER",
-      `open store "${prefix}": its format ${version} is newer than the supported format ${format}; install a newer release`,
-      { details: { prefix, version, known: format } },
+      `open store "${prefix}": its format ${version} is newer than the supported format ${formats.moved}; install a newer release`,
+      { details: { prefix, version, known: formats.moved } },
     );
   }
+  const format = typeof move === "string" ? formats.moved : formats.plain;
   if (version === format && typeof id === "string" && typeof history === "string")
     return {
       id,
       history,
       ...(typeof term === "number" && { term }),
       ...(Array.isArray(members) && { members: members.map(String) }),
+      ...(typeof move === "string" && { move }),
+      ...(isCopy === true && { isCopy }),
     };
   throw new FabricError(
     "STORE_CORRUPT",

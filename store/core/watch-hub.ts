@@ -7,7 +7,7 @@
  */
 import { FabricError } from "../../base/errors/index.ts";
 import { partitionPoint } from "../../base/search/index.ts";
-import type { StoreEvent, WatchBatch } from "../store.ts";
+import type { Store, StoreEvent, WatchBatch } from "../store.ts";
 import { itemBytes, type StoreLimits } from "./limits.ts";
 import { RevisionWaiters } from "./revision-waiters.ts";
 
@@ -31,6 +31,7 @@ export class WatchHub {
   #watchers = 0;
   #ended: FabricError | undefined;
   #lost: FabricError | undefined;
+  #successor: Pick<Store, "watch"> | undefined;
 
   /** `revision` is the last one that exists. In an untouched store, a watch may begin at any revision. */
   constructor(limits: StoreLimits, revision: number, untouched: boolean) {
@@ -99,6 +100,12 @@ export class WatchHub {
     this.#lost = undefined;
   }
 
+  /** Ends the history here. A watch that has read all of it continues in the successor. */
+  handOver(successor: Pick<Store, "watch">): void {
+    this.#successor = successor;
+    this.#wakeAll();
+  }
+
   /** Watches end with STORE_CLOSED. */
   close(): void {
     this.#ended = new FabricError("STORE_CLOSED", "watch: the store is closed; open it and read again");
@@ -126,6 +133,8 @@ export class WatchHub {
         if (batch) {
           next = batch.revision + 1;
           yield batch;
+        } else if (this.#successor) {
+          return yield* this.#successor.watch(prefix, Math.max(next, this.#last + 1), signal);
         } else {
           // No batch so far concerns this watch, and the first one that does will wake it, so sleeping does not count
           // as lag.

@@ -14,16 +14,11 @@
  * Always holds: the store contract, for any number of processes over one prefix. Source: etcd's v3 API.
  */
 import { randomUUID } from "node:crypto";
-import { createSecureContext } from "node:tls";
 import { create } from "@bufbuild/protobuf";
-import { credentials } from "@grpc/grpc-js";
-import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { tlsTrust } from "../../base/files/index.ts";
 import { Quota } from "../../base/queue/index.ts";
 import { LeaseTimers } from "../core/lease-timers.ts";
-import { checkItems, checkTxn, defaultStoreLimits, newLease, type StoreLimits } from "../core/limits.ts";
-import type { StoreOptions } from "../core/options.ts";
+import { checkItems, checkTxn, newLease } from "../core/limits.ts";
 import { replacementWrites, restoring } from "../core/replacement.ts";
 import { type RollbackOptions, rolledBack } from "../core/rollback.ts";
 import { isReadOnly } from "../core/state.ts";
@@ -42,7 +37,8 @@ import type {
   WatchBatch,
 } from "../store.ts";
 import { calls } from "./calls.ts";
-import { Cluster, type ClusterOptions } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
+import { type Connection, connectionOf, type EtcdStoreOptions } from "./connection.ts";
 import {
   type Identity,
   identify,
@@ -51,9 +47,7 @@ import {
   renameStore,
   storeRecordIn,
 } from "./identity.ts";
-import { Keyspace } from "./keyspace.ts";
 import { LeaseStream } from "./lease-stream.ts";
-import { type EtcdLimits, etcdLimits } from "./limits.ts";
 import { probeMembers } from "./member-probe.ts";
 import { isForced, mayBeForced, votersIn } from "./membership.ts";
 import { OwnRevisions } from "./own-revisions.ts";
@@ -68,28 +62,19 @@ import { Restorer } from "./restore/restorer.ts";
 import { guardedTxn, leaseNumber, planTxn, wrote } from "./txn-plan.ts";
 import { WatchFeed } from "./watch-feed.ts";
 
-export interface EtcdStoreOptions extends StoreOptions, Pick<ClusterOptions, "addresses" | "user"> {
-  /** Absent: no TLS. */
-  readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
-  readonly prefix: string;
-  readonly etcdLimits?: Partial<EtcdLimits>;
-}
+export type { EtcdStoreOptions };
 
-interface Parts {
+interface Parts extends Connection {
   readonly cluster: Cluster;
-  readonly space: Keyspace;
-  readonly limits: StoreLimits;
-  readonly etcdLimits: EtcdLimits;
-  readonly clock: Clock;
   readonly restorer: Restorer;
-  /** Opens another client for the same members. */
-  readonly connect: () => Cluster;
   readonly newId: () => string;
   readonly rollback: RollbackOptions;
 }
 
 export class EtcdStore implements Store {
   readonly id: string;
+  /** True if the data came from an embedded store. Its users then need the revisions of moved/continued-store.ts. */
+  readonly isMoved: boolean;
   readonly #leaseQuota: Quota;
   readonly #parts: Parts;
   readonly #hub: WatchHub;
@@ -106,6 +91,7 @@ export class EtcdStore implements Store {
   private constructor(parts: Parts, identity: Identity) {
     const { cluster, space, limits, clock } = parts;
     this.id = identity.id;
+    this.isMoved = identity.isMoved;
     this.#parts = parts;
     this.#leaseQuota = new Quota(parts.limits.leasesMax, () => this.#granted.size);
     this.#hub = new WatchHub(limits, identity.revision, identity.created);
@@ -144,36 +130,22 @@ export class EtcdStore implements Store {
     });
   }
 
-  /** @throws STORE_UNAVAILABLE, STORE_DENIED, STORE_CORRUPT, STORE_SCHEMA_NEWER, STORE_INVALID_PREFIX */
+  /** @throws STORE_UNAVAILABLE, STORE_DENIED, STORE_CORRUPT, STORE_SCHEMA_NEWER, STORE_INVALID_PREFIX, STORE_MOVED */
   static async open(options: EtcdStoreOptions): Promise<EtcdStore> {
-    const clock = options.clock ?? systemClock;
-    const limits = { ...defaultStoreLimits, ...options.limits };
-    const times = { ...etcdLimits, ...options.etcdLimits };
-    const space = new Keyspace(options.prefix);
-    const { tls } = options;
-    const channel = tls
-      ? credentials.createFromSecureContext(createSecureContext({ ...tls, ...tlsTrust(tls.ca) }))
-      : credentials.createInsecure();
-    const connect = () =>
-      new Cluster({
-        ...options,
-        storeKey: space.storeKey,
-        credentials: channel,
-        clock,
-        limits: times,
-        pendingMax: limits.pendingTxnsMax,
-      });
+    const connection = connectionOf(options);
+    const { space, limits, etcdLimits: times, clock, connect } = connection;
     const cluster = connect();
     const restorer = new Restorer({ cluster, space, clock, stallMs: limits.restoreStallMs });
     const { newId = randomUUID, rollback = { marks: () => [] } } = options;
-    const parts = { cluster, space, limits, etcdLimits: times, clock, restorer, connect, newId, rollback };
+    const parts = { ...connection, cluster, restorer, newId, rollback };
     try {
       await cluster.connected();
       for (;;) {
-        const identity = await identify(cluster, space, newId, rollback);
+        const identity = await identify(cluster, space, newId, rollback, options.move);
+        const { historyAfter: revision = identity.revision } = options;
         // The state at the first revision must not be in the middle of a replacement.
         const marker = await restorer.readMarker(identity.revision);
-        if (!marker) return new EtcdStore(parts, identity);
+        if (!marker) return new EtcdStore(parts, { ...identity, revision });
         restorer.saw(marker.modRevision);
         await clock.sleep(times.retryMaxMs);
       }

@@ -6,6 +6,9 @@
  *
  * A restore in place keeps the cluster id and starts again at term 1 (etcd's etcdutl/snapshot/v3_snapshot.go).
  * `--force-new-cluster` keeps both, so the record also lists etcd's members (membership.ts).
+ *
+ * A move from an embedded store creates the record as that of a copy. Only a process that has seen the switch names the
+ * move, and so turns the copy into the store.
  */
 
 import { create } from "@bufbuild/protobuf";
@@ -24,7 +27,7 @@ import {
   TxnRequestSchema,
   type TxnResponse,
 } from "./proto/gen/etcd_pb.ts";
-import { putRequest, wireCompare } from "./txn-plan.ts";
+import { deleteRequest, putRequest, wireCompare } from "./txn-plan.ts";
 
 const attemptsMax = 5;
 
@@ -34,39 +37,81 @@ export interface Identity {
   readonly revision: number;
   /** True when this call created the record, so the store has no history. */
   readonly created: boolean;
+  readonly isMoved: boolean;
 }
 
 type Etcd = Pick<Cluster, "call" | "clusterId">;
 
-/** @throws STORE_CORRUPT, STORE_SCHEMA_NEWER, and errors of the calls */
+/** @throws STORE_CORRUPT, STORE_SCHEMA_NEWER, STORE_MOVED, and errors of the calls */
 export async function identify(
   cluster: Etcd,
   space: Keyspace,
   newId: () => string,
   rollback?: RollbackOptions,
+  move?: string,
 ): Promise<Identity> {
   const action = `open store "${space.prefix}"`;
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const { kvs, header } = await readRecord(cluster, space, action);
     const [kv] = kvs;
     const stored = kv && decodeStoreRecord(kv.value, space.prefix);
+    assertMove(stored, move, action);
+    if (stored?.isCopy) {
+      const { isCopy: _, ...record } = stored;
+      await writeRecord(cluster, space, kv, record, [], action);
+      continue;
+    }
+    const isMoved = stored?.move !== undefined;
     const members = await votingMembers(cluster);
     const isOther =
       stored && (isRolledBack(stored, header, cluster.clusterId) || isForced(stored.members, members));
     if (kv && stored && !rollback?.isKnown && !isOther) {
       await noteProgress(cluster, space, kv, header, members);
-      return { id: stored.id, revision: Number(header?.revision), created: false };
+      return { id: stored.id, revision: Number(header?.revision), created: false, isMoved };
     }
-    if (!kv) await assertEmpty(cluster, space, header?.revision ?? 0n, action);
-    const record = newRecord(newId(), cluster, header, members);
+    if (!kv && !(await isEmpty(cluster, space, header, action))) throw foreignKeys(space.prefix);
+    const record = newRecord(newId(), cluster, header, members, stored?.move);
     const marks = kv && rollback ? rollback.marks() : [];
     const made = await writeRecord(cluster, space, kv, record, marks, action);
-    if (made?.succeeded) return { id: record.id, revision: Number(made.header?.revision), created: !kv };
+    if (made?.succeeded)
+      return { id: record.id, revision: Number(made.header?.revision), created: !kv, isMoved };
   }
   throw new FabricError(
     "STORE_UNAVAILABLE",
     `${action}: the identity record could not be written; try again`,
   );
+}
+
+/**
+ * Creates the record of a copy of the store `id`, and deletes an unfinished copy of it. Returns the record's revision.
+ * @throws STORE_MOVE_REFUSED if the prefix has anything else, and errors of the calls
+ */
+export async function claimForMove(
+  cluster: Etcd,
+  space: Keyspace,
+  id: string,
+  move: string,
+): Promise<number> {
+  const action = `claim the prefix "${space.prefix}" in etcd`;
+  const { kvs, header } = await readRecord(cluster, space, action);
+  const [kv] = kvs;
+  const stored = kv && storeRecordIn(kv);
+  if ((stored?.isCopy && stored.id === id) || (await isEmpty(cluster, space, header, action))) {
+    const record = { ...newRecord(id, cluster, header, await votingMembers(cluster), move), isCopy: true };
+    const request = create(TxnRequestSchema, {
+      compare: [wireCompare(space.storeKey, { modRevision: Number(kv?.modRevision ?? 0n) })],
+      success: [
+        deleteRequest(space.range("")),
+        deleteRequest(space.origins()),
+        putRequest(space.storeKey, encodeStoreRecord(record)),
+      ],
+    });
+    const claimed = await cluster.call(calls.txn, request, { action, repeatable: false });
+    if (claimed.succeeded) return Number(claimed.header?.revision);
+  }
+  throw new FabricError("STORE_MOVE_REFUSED", `${action}: it already has other data; use an empty etcd`, {
+    details: { prefix: space.prefix },
+  });
 }
 
 /**
@@ -84,8 +129,9 @@ export async function renameStore(
   for (;;) {
     const { kvs, header } = await readRecord(cluster, space, action);
     const [kv] = kvs;
-    if (kv && decodeStoreRecord(kv.value, space.prefix).id !== id) return;
-    const record = newRecord(newId(), cluster, header, await votingMembers(cluster));
+    const stored = kv && decodeStoreRecord(kv.value, space.prefix);
+    if (stored && stored.id !== id) return;
+    const record = newRecord(newId(), cluster, header, await votingMembers(cluster), stored?.move);
     const made = await writeRecord(cluster, space, kv, record, marks(), action);
     if (made?.succeeded) return;
   }
@@ -140,8 +186,21 @@ function newRecord(
   cluster: Etcd,
   header: ResponseHeader | undefined,
   members: readonly string[] | undefined,
+  move: string | undefined,
 ): StoreRecord {
-  return { id, history: cluster.clusterId, term: Number(header?.raftTerm), ...(members && { members }) };
+  const term = Number(header?.raftTerm);
+  return { id, history: cluster.clusterId, term, ...(members && { members }), ...(move && { move }) };
+}
+
+/** `move` is the move that the caller has seen completed, if any. */
+function assertMove(stored: StoreRecord | undefined, move: string | undefined, action: string): void {
+  if (move !== undefined && stored?.move !== move)
+    throw new FabricError("STORE_MOVED", `${action}: etcd does not have the moved store`);
+  if (move === undefined && stored?.isCopy)
+    throw new FabricError(
+      "STORE_UNAVAILABLE",
+      `${action}: the move of an embedded store to this etcd has not finished; start the first server, and repeat the move`,
+    );
 }
 
 function votingMembers(cluster: Etcd): Promise<readonly string[] | undefined> {
@@ -183,9 +242,14 @@ async function writeRecord(
 }
 
 /** Checks the revision that had no record: another server may have created it since and started to write. */
-async function assertEmpty(cluster: Etcd, space: Keyspace, revision: bigint, action: string): Promise<void> {
+async function isEmpty(
+  cluster: Etcd,
+  space: Keyspace,
+  header: ResponseHeader | undefined,
+  action: string,
+): Promise<boolean> {
+  const revision = header?.revision ?? 0n;
   const request = create(RangeRequestSchema, { ...space.all(), revision, limit: 1n, keysOnly: true });
   const { kvs } = await cluster.call(calls.range, request, { action, repeatable: true });
-  if (kvs.length === 0) return;
-  throw foreignKeys(space.prefix);
+  return kvs.length === 0;
 }

@@ -4,6 +4,7 @@
  *   <prefix>store      record with the store's identity, see identity.ts
  *   <prefix>fence      written to learn the progress of the watch
  *   <prefix>restore    exists during a replacement, whose writes are at <prefix>restore/N, see restore/
+ *   <prefix>origins/N  the earlier revisions and lease ids of a store that was moved here, see moved/
  *   <prefix>data/KEY   the keys of the contract, as UTF-8
  */
 import { FabricError } from "../../base/errors/index.ts";
@@ -53,6 +54,15 @@ export class Keyspace {
 
   restoreChunks(): KeyRange {
     const key = Buffer.from(`${this.prefix}restore/`);
+    return { key, rangeEnd: endOf(key) };
+  }
+
+  origin(index: number): Uint8Array {
+    return Buffer.from(`${this.prefix}origins/${`${index}`.padStart(8, "0")}`);
+  }
+
+  origins(): KeyRange {
+    const key = Buffer.from(`${this.prefix}origins/`);
     return { key, rangeEnd: endOf(key) };
   }
 

@@ -1,5 +1,5 @@
 /**
- * The store's file, and the only module that loads `node:sqlite`. Runs in the disk thread.
+ * The store's file. Runs in the disk thread.
  *
  * Always holds: only one process uses the file (exclusive lock from open to close; the kernel releases it when the
  * process ends). `commit` returns after fsync of the write-ahead log (WAL, synchronous=FULL); if it throws, the file
@@ -13,10 +13,10 @@ import { DatabaseSync, type StatementSync } from "node:sqlite";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { compact, createItems } from "./layout.ts";
+import { applicationId } from "./move-marker.ts";
 import type { Changes, DiskOptions, Durability, ItemRow, LeaseRow, Opened } from "./protocol.ts";
 
-/** "HDDL": distinguishes a store from other SQLite files, also for the program `file`. */
-const applicationId = 0x4844444c;
+/** Schema 2 is taken by move-marker.ts. */
 const schemaVersion = 1;
 
 export class Database {

@@ -59,11 +59,18 @@ function serve(send: (reply: DiskReply) => void): void {
         }
         return;
       }
+      case "retire":
+        try {
+          kept.retire(request.marker);
+          return send({ kind: "committed" });
+        } catch (error) {
+          return fail(error, "replace store", !kept.isRetired);
+        }
       case "close":
         clearInterval(watch);
         restore();
         try {
-          kept.database.close();
+          kept.close();
           send({ kind: "closed" });
         } catch (error) {
           fail(error, "close store");

@@ -9,6 +9,7 @@ import { Worker } from "node:worker_threads";
 import { FabricError } from "../../base/errors/index.ts";
 import { announceRestoration } from "../../base/files/index.ts";
 import type { CommitOutcome, Disk } from "./group-commit.ts";
+import type { MoveMarker } from "./move-marker.ts";
 import type { Changes, DiskOptions, DiskReply, DiskRequest, ItemRow, Opened } from "./protocol.ts";
 
 export interface OpenedDisk {
@@ -53,9 +54,18 @@ export class WorkerDisk implements Disk {
     throw disk.#failure(reply);
   }
 
-  async commit(changes: Changes): Promise<CommitOutcome> {
+  commit(changes: Changes): Promise<CommitOutcome> {
+    return this.#change({ kind: "commit", changes });
+  }
+
+  /** Replaces the file by the marker. No commit may be in progress. */
+  retire(marker: MoveMarker): Promise<CommitOutcome> {
+    return this.#change({ kind: "retire", marker });
+  }
+
+  async #change(request: DiskRequest): Promise<CommitOutcome> {
     try {
-      const reply = await this.#ask({ kind: "commit", changes });
+      const reply = await this.#ask(request);
       if (reply.kind === "committed") return { kind: "committed" };
       const undone = reply.kind === "failed" && reply.undone;
       return { kind: undone ? "undone" : "unknown", error: this.#failure(reply) };

@@ -6,11 +6,12 @@
  * the path is never overwritten. Cost: four calls of stat(2) per commit. Runs in the disk thread.
  * Source: sqlite.org/howtocorrupt.html#_unlinking_or_renaming_a_database_file_while_in_use.
  */
-import { closeSync, fsyncSync, linkSync, openSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { linkSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { makeDirectory } from "../../base/files/index.ts";
 import { Database } from "./database.ts";
+import { type MoveMarker, syncPath, writeMarker } from "./move-marker.ts";
 import type { Changes, DiskOptions } from "./protocol.ts";
 
 export class KeptDatabase {
@@ -18,6 +19,7 @@ export class KeptDatabase {
   readonly #onRestored: () => void;
   #database: Database;
   #inodes: ReturnType<typeof inodesAt>;
+  #isRetired = false;
 
   /** Throws as `Database.open` does. */
   constructor(options: DiskOptions, onRestored: () => void) {
@@ -31,8 +33,14 @@ export class KeptDatabase {
     return this.#database;
   }
 
+  /** True once a marker has replaced the file, even if `retire` failed afterwards. */
+  get isRetired(): boolean {
+    return this.#isRetired;
+  }
+
   /** Writes the files again if they are gone. @throws STORE_UNAVAILABLE */
   ensurePresent(): void {
+    if (this.#isRetired) return;
     const { path } = this.#options;
     try {
       const { file, log } = inodesAt(path);
@@ -55,6 +63,31 @@ export class KeptDatabase {
     this.ensurePresent();
   }
 
+  /** Replaces the file by the marker in one rename, while this process still has its lock. */
+  retire(marker: MoveMarker): void {
+    this.ensurePresent();
+    const path = realpathSync(this.#options.path);
+    const beside = `${path}.moving`;
+    try {
+      writeMarker(beside, marker);
+      // SQLite would apply a log with content to the marker, also one that a power failure brings back.
+      this.#database.checkpoint();
+      syncPath(`${path}-wal`);
+      renameSync(beside, path);
+    } catch (error) {
+      rmSync(beside, { force: true });
+      throw error;
+    }
+    this.#isRetired = true;
+    syncPath(dirname(path));
+    this.#database.close();
+    rmSync(`${path}-wal`, { force: true });
+  }
+
+  close(): void {
+    if (!this.#isRetired) this.#database.close();
+  }
+
   /** The copy appears at the path as a whole, and without the log of the removed file. */
   #copyToPath(): void {
     const { path } = this.#options;
@@ -63,13 +96,13 @@ export class KeptDatabase {
     try {
       writeFileSync(copy, "", { mode: 0o600 });
       this.#database.copyTo(copy);
-      sync(copy);
+      syncPath(copy);
       rmSync(`${path}-wal`, { force: true });
       linkSync(copy, path);
     } finally {
       rmSync(copy, { force: true });
     }
-    sync(dirname(path));
+    syncPath(dirname(path));
   }
 }
 
@@ -77,15 +110,6 @@ export class KeptDatabase {
 function inodesAt(path: string) {
   const inodeOf = (name: string) => statSync(name, { bigint: true, throwIfNoEntry: false })?.ino;
   return { file: inodeOf(path), log: inodeOf(`${path}-wal`) };
-}
-
-function sync(path: string): void {
-  const handle = openSync(path, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }
 
 function replaced(path: string): FabricError {

@@ -2,6 +2,7 @@
  * Messages between the main thread and the disk thread. Only plain values, since they are copied by structured clone.
  */
 import type { ErrorCode } from "../../base/errors/index.ts";
+import type { MoveMarker } from "./move-marker.ts";
 
 export interface ItemRow {
   readonly key: string;
@@ -54,7 +55,11 @@ export interface DiskOptions {
   readonly isEarlierCopy: boolean;
 }
 
-export type DiskRequest = { readonly kind: "commit"; readonly changes: Changes } | { readonly kind: "close" };
+export type DiskRequest =
+  | { readonly kind: "commit"; readonly changes: Changes }
+  /** Replaces the file by the marker. The reply is that of a commit, and no commit may follow. */
+  | { readonly kind: "retire"; readonly marker: MoveMarker }
+  | { readonly kind: "close" };
 
 export type DiskReply =
   | { readonly kind: "rows"; readonly rows: readonly ItemRow[] }

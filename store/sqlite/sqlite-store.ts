@@ -10,12 +10,15 @@
  * so that an older watch ends with STORE_COMPACTED. Source: etcd's v3 semantics.
  */
 import { randomUUID } from "node:crypto";
+import { FabricError } from "../../base/errors/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
 import type { StoreOptions } from "../core/options.ts";
-import { restoreState, type Step, type StoreState } from "../core/state.ts";
+import { emptyState, restoreState, type Step, type StoreState } from "../core/state.ts";
 import { type LeaseChange, StateStore } from "../core/state-store.ts";
+import type { Store } from "../store.ts";
 import { type OpenedDisk, WorkerDisk } from "./disk.ts";
 import { GroupCommit } from "./group-commit.ts";
+import type { MoveMarker } from "./move-marker.ts";
 import type { Durability, ItemRow } from "./protocol.ts";
 
 export class SqliteStore extends StateStore {
@@ -26,6 +29,8 @@ export class SqliteStore extends StateStore {
   readonly #group: GroupCommit;
   #committed: StoreState;
   #head: StoreState;
+  #isHeld = false;
+  #isRetired = false;
 
   private constructor({ disk, opened, rows }: OpenedDisk, options: StoreOptions) {
     const restored = restoreState(opened.revision, opened.leases, rows.map(itemOf));
@@ -52,18 +57,61 @@ export class SqliteStore extends StateStore {
     return new SqliteStore(await WorkerDisk.open({ path, fileBytesMax, newId, isEarlierCopy }), options);
   }
 
+  /** The state that is on disk. Later writes do not change the returned object. */
+  get state(): StoreState {
+    return this.#committed;
+  }
+
+  /** Refuses writes and delays the end of leases until `release`. Resolves when `state` is final. */
+  async hold(): Promise<void> {
+    this.#isHeld = true;
+    await this.#group.settled();
+    // After a commit with an unknown outcome, the file may have more than `state`.
+    this.#group.assertRoom();
+  }
+
+  /** Has no effect after `retire`. */
+  release(): void {
+    this.#isHeld = this.#isRetired;
+  }
+
+  /** Replaces the file of a held store by the marker. @throws STORE_UNAVAILABLE if the file is unchanged, STORE_AMBIGUOUS */
+  async retire(marker: MoveMarker): Promise<void> {
+    const outcome = await this.#disk.retire(marker);
+    if (outcome.kind === "undone") throw outcome.error;
+    this.#isRetired = true;
+    if (outcome.kind === "committed") return;
+    throw new FabricError(
+      "STORE_AMBIGUOUS",
+      `switch to etcd: the outcome is unknown (${outcome.error.message}); check the disk and restart`,
+      { cause: outcome.error },
+    );
+  }
+
+  /** Frees the state of a retired store. Its watches deliver their history, and continue in the successor. */
+  handOver(successor: Store): void {
+    this.hub.handOver(successor);
+    this.#committed = emptyState;
+    this.#head = emptyState;
+  }
+
   protected get committed(): StoreState {
     return this.#committed;
   }
 
   protected get broken(): boolean {
-    return this.#group.broken !== undefined;
+    return this.#isRetired || this.#group.broken !== undefined;
   }
 
   protected async submit<Result>(
     apply: (state: StoreState) => Step<Result>,
     lease: LeaseChange = {},
   ): Promise<Result> {
+    if (this.#isHeld)
+      throw new FabricError(
+        "STORE_UNAVAILABLE",
+        "write to store: its move to etcd has not finished; check the disk and restart",
+      );
     this.#group.assertRoom();
     const { state, events, result } = apply(this.#head);
     // The step wrote nothing, and the state that it was computed on is on disk.

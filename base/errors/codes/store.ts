@@ -66,6 +66,18 @@ export const storeCodes = [
    */
   "STORE_LOCKED",
   /**
+   * The embedded store has moved to etcd, and its file now only names that etcd. That etcd does not respond, or does
+   * not have the store. Nothing was changed.
+   * Fix: Start etcd on its data. If that data is lost, remove the file and restore a complete backup to its path.
+   */
+  "STORE_MOVED",
+  /**
+   * Only an SQLite store can move, and only to an etcd that has no other data under the prefix. The store stays where
+   * it is.
+   * Fix: Use an empty etcd. A store in etcd or Consul needs no move: start further servers with the same `--store`.
+   */
+  "STORE_MOVE_REFUSED",
+  /**
    * A newer release of Heddle wrote the store. Nothing was changed.
    * Fix: Install that release or a later one.
    */

@@ -9,12 +9,14 @@ import type { RunningUp, UpOptions } from "../daemon/up.ts";
 
 /** @throws errors of `startServer` and `startAgent` */
 export async function startUp(options: UpOptions): Promise<RunningUp> {
-  const [{ startUp: start }, { serverParts }, { agentParts }] = await Promise.all([
-    import("../daemon/up.ts"),
-    import("./server-parts.ts"),
-    import("./agent-parts.ts"),
-  ]);
-  return start(serverParts, agentParts, options);
+  const [{ startUp: start }, { restartUntilStarted: startAgain }, { serverParts }, { agentParts }] =
+    await Promise.all([
+      import("../daemon/up.ts"),
+      import("../daemon/server/restart-until-started.ts"),
+      import("./server-parts.ts"),
+      import("./agent-parts.ts"),
+    ]);
+  return startAgain((onRolledBack) => start(serverParts, agentParts, options, onRolledBack), options.log);
 }
 
 /** @throws DAEMON_INSECURE, and errors of components that cannot start */

@@ -44,8 +44,8 @@ export interface RegistryOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly datacenter: string;
-  /** Set if other processes write to the store, so that memory may lag behind it. */
-  readonly shared?: boolean;
+  /** Set if other processes write to the store, so that memory may lag behind it. A promise: from when it resolves. */
+  readonly shared?: boolean | Promise<void>;
   /** Closes the registry when it aborts. */
   readonly signal?: AbortSignal;
   readonly random?: () => number;

@@ -4,6 +4,7 @@ import type { ApiOptions, ComponentStatus, LocalBackend, Meter, TrustBackend } f
 import type { Cidr } from "../../base/addr/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import type { Registry } from "../../registry/index.ts";
+import type { StoreLocation } from "../../store/index.ts";
 import type { HostPort } from "../process/host-port.ts";
 import type { ServerIdentity } from "./server-identity.ts";
 
@@ -15,6 +16,8 @@ export interface LocalServer {
   readonly registry: Pick<Registry, "onChange">;
   /** Lists this server in the service `consul` until it stops. */
   announce(identity: ServerIdentity): Promise<void>;
+  /** `ServerStore.moveTo`, for callers that are not parts. */
+  moveStore(target: StoreLocation): Promise<void>;
   status(): Promise<readonly ComponentStatus[]>;
   readonly metrics: Meter;
   /** The backends that parts add to the routes about this process. An agent has its own. */

@@ -14,7 +14,7 @@ import type { LocalServer } from "./local-server.ts";
 import { apiPart, issuerPart } from "./parts/backends.ts";
 import { controlPart } from "./parts/control.ts";
 import { presencePart } from "./parts/duties.ts";
-import { poolsPart } from "./parts/state.ts";
+import { poolsPart, storePart } from "./parts/state.ts";
 import { selfOf, serverIdentity } from "./server-identity.ts";
 import type { ServerPart } from "./server-part.ts";
 
@@ -27,6 +27,8 @@ export async function runServer(
 ): Promise<LocalServer> {
   const { log, grpc } = options;
   const parts = await Parts.run(list, { options, onRolledBack, clock: systemClock, log, teardown });
+  const storage = parts.get(storePart);
+  teardown.add("move of the store", () => storage.stopSharing());
   const api = parts.get(apiPart);
   const { issuer, trust } = parts.get(issuerPart);
   return {
@@ -37,6 +39,7 @@ export async function runServer(
     grpc,
     localAddress: parts.get(controlPart).localAddress,
     containerPools: parts.get(poolsPart).containerPools,
+    moveStore: (target) => storage.moveTo(target),
     announce: parts.get(presencePart),
     status: () => parts.status(),
     metrics: () => parts.metrics(),
@@ -46,6 +49,7 @@ export async function runServer(
 
 export interface RunningServer {
   readonly containerPools: readonly Cidr[];
+  readonly moveStore: LocalServer["moveStore"];
   stop(): Promise<void>;
 }
 
@@ -100,6 +104,7 @@ export function startServer(
     );
     return {
       containerPools: server.containerPools,
+      moveStore: server.moveStore,
       stop: () => teardown.stop(options.log),
     };
   });

@@ -12,7 +12,7 @@ import { Election, type Store } from "../../store/index.ts";
 
 export interface LockOptions {
   readonly store: Store;
-  /** True if other servers may use the same store. */
+  /** True if other servers may use the same store. It is read for each task, because the store can move. */
   readonly shared: boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -36,7 +36,7 @@ export class SetLock {
 
   /** The caller limits the number of tasks. @throws SET_BUSY, and what the task throws */
   run<T>(task: (turn: Turn) => Promise<T>): Promise<T> {
-    const { store, shared, clock, log } = this.#options;
+    const { store, clock, log } = this.#options;
     const { setLockWaitMs } = setLimits;
     const untilMs = clock.monotonicMs() + setLockWaitMs;
     const late = () => busy(`another apply did not end within ${formatDuration(setLockWaitMs)}`);
@@ -46,7 +46,7 @@ export class SetLock {
     };
     return this.#queue.run("", async () => {
       if (clock.monotonicMs() > untilMs) throw late();
-      if (!shared) return task({ store, assertHeld });
+      if (!this.#options.shared) return task({ store, assertHeld });
       const elected = Promise.withResolvers<Store>();
       const election = new Election({
         store,
@@ -71,6 +71,11 @@ export class SetLock {
         await election.close();
       }
     });
+  }
+
+  /** Resolves when the tasks that are running or queued now have ended. */
+  earlierTasks(): Promise<void> {
+    return this.#queue.run("", async () => undefined);
   }
 
   /** The running task ends before its next write. */

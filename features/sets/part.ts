@@ -15,20 +15,30 @@ import { currentReport } from "./records.ts";
 export const setsPart = serverPart({
   name: "sets",
   needs: { storage: storePart, api: backendsPart, policies: policyPart },
-  async open({ options, clock, log, teardown }, { storage: { store, shared }, api, policies }) {
+  async open({ options, clock, log, teardown }, { storage, api, policies }) {
+    const { store } = storage;
     const mirror = await PrefixMirror.open(store, setsPrefix, clock);
     let opened: ReturnType<typeof openSets> | undefined;
     const load = () =>
       (opened ??= import("./open-sets.ts").then((module) =>
         module.openSets(
           { ...api, policies, networksMax: options.limits?.ipam?.networksMax },
-          { store, shared, clock, log },
+          {
+            store,
+            get shared() {
+              return storage.shared;
+            },
+            clock,
+            log,
+          },
         ),
       ));
     teardown.add("sets", async () => {
       mirror.close();
       (await opened)?.lock.close();
     });
+    // An apply that began on the embedded store holds no lock that other servers see.
+    storage.onShared(async () => (await opened)?.lock.earlierTasks());
     const sets: SetBackend = {
       list: async () => (await load()).sets.list(),
       plan: async (...input) => (await load()).sets.plan(...input),

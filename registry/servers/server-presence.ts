@@ -28,20 +28,33 @@ export interface ServerPresenceOptions {
 
 export class ServerPresence {
   readonly #options: ServerPresenceOptions;
-  readonly #ending = new AbortController();
+  #ending = new AbortController();
   #running: Promise<void> = Promise.resolve();
   #lease: string | undefined;
   #isFailing = false;
+  #isShared: boolean;
+  #server: ServerRecord | undefined;
 
   constructor(options: ServerPresenceOptions) {
     this.#options = options;
+    this.#isShared = options.shared;
   }
 
   /** Resolves after the first attempt. Never rejects: a server that cannot write can still answer reads. */
   async announce(server: ServerRecord): Promise<void> {
-    const first = this.#attempt(server);
-    this.#running = first.then(() => this.#repeat(server));
+    this.#server = server;
+    const { signal } = this.#ending;
+    const first = this.#running.then(() => this.#attempt(server));
+    this.#running = first.then(() => this.#repeat(server, signal));
     await first;
+  }
+
+  /** Gives the record a lease, because the store has become shared. Never rejects. */
+  async share(): Promise<void> {
+    this.#isShared = true;
+    this.#ending.abort();
+    this.#ending = new AbortController();
+    if (this.#server) await this.announce(this.#server);
   }
 
   async close(): Promise<void> {
@@ -52,10 +65,9 @@ export class ServerPresence {
     await waitAtMost(clock, serverLeaveMaxMs, leaving).catch(() => undefined);
   }
 
-  async #repeat(server: ServerRecord): Promise<void> {
-    const { shared, clock } = this.#options;
-    const { signal } = this.#ending;
-    while (shared || this.#isFailing) {
+  async #repeat(server: ServerRecord, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (this.#isShared || this.#isFailing) {
       await pause(clock, renewEveryMs, signal);
       if (signal.aborted) return;
       await this.#attempt(server);
@@ -73,9 +85,9 @@ export class ServerPresence {
   }
 
   async #write(server: ServerRecord): Promise<void> {
-    const { store, shared, registry } = this.#options;
+    const { store, registry } = this.#options;
     const put = { op: "put", key: serverKey(server.id), value: encodeServer(server) } as const;
-    if (!shared) {
+    if (!this.#isShared) {
       await store.txn({ success: [{ op: "deletePrefix", prefix: serversPrefix }, put] });
       return;
     }

@@ -30,8 +30,8 @@ const inContact: StoreContact = { following: true, lastContactMs: 0 };
 export interface FreshnessOptions {
   readonly store: Pick<Store, "range">;
   readonly clock: Clock;
-  /** Whether other processes write to the store. */
-  readonly shared: boolean;
+  /** Whether other processes write to the store. A promise: they do from when it resolves. */
+  readonly shared: boolean | Promise<void>;
   /** Ends the probes, and all waits with its reason. */
   readonly ending: AbortSignal;
   onLost(error: FabricError): void;
@@ -46,6 +46,7 @@ export class Freshness {
   #revision = 0;
   #confirmedAtMs: number;
   #isWatching = true;
+  #isShared: boolean;
   #loss = new AbortController();
   /** Runs from the first probe without an answer. */
   #silence: Timer | undefined;
@@ -53,6 +54,8 @@ export class Freshness {
   /** The registry must load the store after this call. */
   constructor(options: FreshnessOptions) {
     this.#options = options;
+    this.#isShared = options.shared === true;
+    if (options.shared instanceof Promise) void options.shared.then(() => this.#share());
     this.#confirmedAtMs = options.clock.monotonicMs();
     options.ending.addEventListener("abort", () => {
       this.#silence?.cancel();
@@ -66,7 +69,7 @@ export class Freshness {
   }
 
   get isAlwaysCurrent(): boolean {
-    return !this.#options.shared && this.#isWatching;
+    return !this.#isShared && this.#isWatching;
   }
 
   get loss(): AbortSignal {
@@ -104,8 +107,8 @@ export class Freshness {
 
   /** Keeps the age low, and notices a loss of the store. Never rejects. */
   async probe(): Promise<void> {
-    const { clock, shared, ending: signal } = this.#options;
-    while (shared && !signal.aborted) {
+    const { clock, ending: signal } = this.#options;
+    while (this.#isShared && !signal.aborted) {
       const dueMs = Math.ceil(storeProbeMs - this.#ageMs());
       if (dueMs > 0) {
         await pause(clock, dueMs, signal);
@@ -114,6 +117,12 @@ export class Freshness {
       this.#silence ??= clock.setTimer(confirmTimeoutMs, () => this.#lose());
       await this.#confirm({ probe: true }).catch(() => pause(clock, storeProbeMs, signal));
     }
+  }
+
+  #share(): void {
+    if (this.isAlwaysCurrent) this.#confirmedAtMs = this.#options.clock.monotonicMs();
+    this.#isShared = true;
+    void this.probe();
   }
 
   #ageMs(): number {

@@ -34,7 +34,7 @@ const replyShape = z.union([z.object({ json: z.string() }), z.object({ reason: z
 export type Reply = z.infer<typeof replyShape>;
 
 export interface AgentQuestionsOptions {
-  /** Undefined if no other server uses the store. */
+  /** Undefined if no other server uses the store. It is read at each use; call `serve` again when it appears. */
   readonly store: Store | undefined;
   readonly clock: Clock;
   /** Asks an agent of this server. @throws CONTROL_NODE_UNREACHED, CONTROL_LIMIT, CONTROL_TIMEOUT, the agent's error */

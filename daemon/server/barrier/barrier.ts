@@ -22,7 +22,7 @@ const rounds = 3;
 const servicesPerTurn = 256;
 
 export interface BarrierOptions {
-  /** Undefined if no other server uses the store. */
+  /** Undefined if no other server uses the store. It is read at each use, because the store can move. */
   readonly store: Store | undefined;
   readonly registry: RegistryReads;
   readonly clock: Clock;
@@ -45,16 +45,21 @@ interface Waiting {
 export class Barrier {
   readonly #options: BarrierOptions;
   readonly #agents: OwnAgents;
-  readonly #others: OtherServers | undefined;
+  #otherServers: OtherServers | undefined;
   #requests = 0;
 
   constructor(options: BarrierOptions) {
-    const { store, clock, parts } = options;
+    const { clock, parts } = options;
     const sessions = parts.find((hooks) => hooks.sessions)?.sessions;
     if (!sessions) throw stopped();
     this.#options = options;
     this.#agents = new OwnAgents(sessions, clock);
-    this.#others = store && new OtherServers(store, clock);
+  }
+
+  get #others(): OtherServers | undefined {
+    const { store, clock } = this.#options;
+    this.#otherServers ??= store && new OtherServers(store, clock);
+    return this.#otherServers;
   }
 
   /** Receives a key of another server's barrier, or its deletion. */

@@ -9,7 +9,7 @@ import type { Barrier } from "./barrier.ts";
 export const barrierPart = serverPart({
   name: "barrier",
   needs: { storage: storePart, catalog: registryPart, questions: questionsPart },
-  open({ clock, log, parts, teardown }, { storage: { store, shared }, catalog: { registry }, questions }) {
+  open({ clock, log, parts, teardown }, { storage, catalog: { registry }, questions }) {
     const ending = new AbortController();
     teardown.add("barrier", () => ending.abort());
     let opened: Promise<Barrier> | undefined;
@@ -17,7 +17,9 @@ export const barrierPart = serverPart({
       (opened ??= import("./barrier.ts").then(
         (module) =>
           new module.Barrier({
-            store: shared ? store : undefined,
+            get store() {
+              return storage.sharedStore;
+            },
             registry,
             clock,
             parts: parts.hooks,

@@ -14,6 +14,17 @@ export const singletonsPart = serverPart({
   needs: { storage: storePart, catalog: registryPart, plan: poolsPart, sessions: controlPart },
   open({ options: { serviceRanges }, clock, log, teardown }, { storage, catalog, plan, sessions }) {
     let singletons: Singletons | undefined;
+    const run = () =>
+      runSingletons({
+        store: storage.store,
+        shared: storage.shared,
+        registry: catalog.registry,
+        pools: plan.pools,
+        name: sessions.name,
+        clock,
+        log,
+        ...(serviceRanges && { serviceRanges }),
+      });
     return {
       value: {
         get working() {
@@ -22,17 +33,7 @@ export const singletonsPart = serverPart({
       },
       // A server that cannot listen must not mark nodes as failed.
       start: () => {
-        singletons = runSingletons({
-          store: storage.store,
-          shared: storage.shared,
-          registry: catalog.registry,
-          pools: plan.pools,
-          name: sessions.name,
-          clock,
-          log,
-          ...(serviceRanges && { serviceRanges }),
-        });
-        teardown.add("singletons", () => singletons?.close());
+        teardown.add("singletons", storage.restartWhenShared(() => (singletons = run())).close);
       },
     };
   },
@@ -44,16 +45,17 @@ export const presencePart = serverPart({
   needs: { storage: storePart, catalog: registryPart, watch: serverWatchPart },
   open(
     { options: { grpc, grpcAdvertise: advertised, datacenter }, clock, log, teardown },
-    { storage: { store, shared }, catalog, watch },
+    { storage, catalog, watch },
   ) {
     const presence = new ServerPresence({
-      store,
-      shared,
+      store: storage.store,
+      shared: storage.shared,
       registry: catalog.registry,
       clock,
       onFailure: (error) => log.warn({ error }, "list this server in the service consul; retrying"),
     });
     teardown.add("presence", () => presence.close());
+    storage.onShared(() => presence.share());
     const port = grpc?.port ?? consulServerPort;
     const announce = async (identity: ServerIdentity) => {
       const self = {

@@ -8,10 +8,12 @@ import { registryPart, storePart } from "./state.ts";
 export const questionsPart = serverPart({
   name: "questions",
   needs: { storage: storePart, catalog: registryPart },
-  open({ clock, parts, teardown }, { storage: { store, shared }, catalog: { registry } }) {
+  open({ clock, parts, teardown }, { storage, catalog: { registry } }) {
     const sessions = () => parts.hooks.find((hooks) => hooks.askNode);
     const questions = new AgentQuestions({
-      store: shared ? store : undefined,
+      get store() {
+        return storage.sharedStore;
+      },
       clock,
       askHere: (node, json) =>
         sessions()?.askNode?.(node, json) ??
@@ -21,6 +23,7 @@ export const questionsPart = serverPart({
       onEmptyBlocksWanted: (request) => void sessions()?.askForEmptyBlocks?.(request),
     });
     teardown.add("questions", () => questions.close());
+    storage.onShared(() => void questions.serve());
     return {
       value: questions,
       start: () => void questions.serve(),

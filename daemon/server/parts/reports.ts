@@ -11,14 +11,12 @@ import { poolsPart, storePart } from "./state.ts";
 export const overviewPart = serverPart({
   name: "overview",
   needs: { storage: storePart, api: backendsPart, sessions: controlPart, singletons: singletonsPart },
-  open(
-    { options: { store: engine, datacenter }, clock, parts },
-    { storage, api, sessions: { control }, singletons },
-  ) {
+  open({ options: { datacenter }, clock, parts }, { storage, api, sessions: { control }, singletons }) {
     const meters = parts.earlier("overviewMetrics");
     return {
       status: () => {
         const { following, lastContactMs } = api.registry.status();
+        const engine = storage.location.spec;
         return [
           {
             name: "store",

@@ -1,36 +1,22 @@
 /** The parts with the server's state: the store, its copy in memory, and the address plan. */
 
 import { count } from "../../../base/text/index.ts";
-import { gatheringMark, PoolAuthority } from "../../../ipam/index.ts";
+import { PoolAuthority } from "../../../ipam/index.ts";
 import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
-import { isShared, openStore } from "../../../store/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
-import { WriteWatch } from "../../process/write-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
 import { NodeReports } from "../reports/node-reports.ts";
 import { serverPart } from "../server-part.ts";
+import { ServerStore } from "../server-store.ts";
 import { chooseServiceRanges } from "../service-ranges.ts";
-import { StoreTimes } from "../timed-store.ts";
 
 export const storePart = serverPart({
   name: "store",
-  async open({ options, onRolledBack, clock, log, teardown }) {
-    const opened = await openStore(options.store, {
-      clock,
-      // After a rollback the address plan is outdated: the nodes report their inventory before one of them joins.
-      rollback: {
-        marks: () => [gatheringMark(clock.wallMs())],
-        ...(onRolledBack && { onClosed: onRolledBack }),
-      },
-      ...(options.storeAccess && { access: options.storeAccess }),
-    });
-    const writes = new WriteWatch(opened, { name: "store", clock, log });
-    const times = new StoreTimes();
-    const store = times.of(writes.store);
-    teardown.add("store", () => store.close());
-    const probeMembers = opened.members?.bind(opened);
-    return { value: { store, shared: isShared(options.store), writes, times, probeMembers } };
+  async open(context) {
+    const storage = await ServerStore.open(context);
+    context.teardown.add("store", () => storage.store.close());
+    return { value: storage };
   },
 });
 
@@ -39,7 +25,9 @@ export const descriptorsPart = serverPart({ name: "descriptors", open: openDescr
 export const registryPart = serverPart({
   name: "registry",
   needs: { storage: storePart },
-  async open({ options: { datacenter, limits }, clock, log, teardown }, { storage: { store, shared } }) {
+  async open({ options: { datacenter, limits }, clock, log, teardown }, { storage }) {
+    const { store } = storage;
+    const shared = storage.shared || new Promise<void>((resolve) => storage.onShared(resolve));
     const ending = new AbortController();
     const registry = await Registry.open({
       store,
@@ -83,9 +71,10 @@ export const registryPart = serverPart({
 export const nodeReportsPart = serverPart({
   name: "node reports",
   needs: { storage: storePart, catalog: registryPart },
-  async open({ clock, teardown }, { storage: { store, shared }, catalog: { registry } }) {
-    const reports = await NodeReports.open({ store: shared ? store : undefined, registry, clock });
+  async open({ clock, teardown }, { storage, catalog: { registry } }) {
+    const reports = await NodeReports.open({ store: storage.sharedStore, registry, clock });
     teardown.add("node reports", () => reports.close());
+    storage.onShared(() => reports.storeIn(storage.store));
     return { value: reports };
   },
 });

@@ -9,12 +9,9 @@ import { nodeReportsPart, registryPart, storePart } from "./state.ts";
 export const serverWatchPart = serverPart({
   name: "redundancy",
   needs: { storage: storePart, catalog: registryPart, reports: nodeReportsPart },
-  async open(
-    { options, clock, teardown, parts },
-    { storage: { store, shared, probeMembers }, catalog: { registry }, reports },
-  ) {
+  async open({ clock, teardown, parts }, { storage, catalog: { registry }, reports }) {
     const roster = await ServerRoster.open({
-      store: shared ? store : undefined,
+      store: storage.sharedStore,
       registry,
       clock,
       isCrowded: (presentServers) => {
@@ -24,14 +21,26 @@ export const serverWatchPart = serverPart({
       },
     });
     teardown.add("server roster", () => roster.close());
-    const members = probeMembers && new MemberWatch(probeMembers, clock, options);
+    const watchMembers = () => {
+      const { spec: store, access: storeAccess = {} } = storage.location;
+      return new MemberWatch((timeoutMs) => storage.members(timeoutMs), clock, { store, storeAccess });
+    };
+    let members = storage.shared ? watchMembers() : undefined;
     teardown.add("store members", () => members?.close());
+    storage.onShared(() => {
+      members ??= watchMembers();
+      return roster.storeIn(storage.store);
+    });
     const watch = new ServerWatch({
-      engine: options.store.replace(/:.*/s, ""),
+      get engine() {
+        return storage.location.spec.replace(/:.*/s, "");
+      },
       registry,
       roster,
       reports,
-      members,
+      get members() {
+        return members;
+      },
       clock,
       rows: () => parts.status("report"),
       reportToAgents: (json) => {

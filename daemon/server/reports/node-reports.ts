@@ -43,12 +43,13 @@ interface Received extends ReceivedReport {
 
 export class NodeReports {
   readonly #registry: NodeReportsOptions["registry"];
-  readonly #stored: PrefixMirror | undefined;
+  #stored: PrefixMirror | undefined;
   /** By node name in lower case, the longest unwritten first. */
   readonly #received = new Map<string, Received>();
   /** The parsed shares of each node, by schema. */
   readonly #parsed = new Map<string, { readonly json: string; readonly shares: Map<z.ZodType, unknown> }>();
   readonly #timer: Timer;
+  readonly #clock: Clock;
 
   /** @throws STORE_UNAVAILABLE */
   static async open(options: NodeReportsOptions): Promise<NodeReports> {
@@ -58,9 +59,15 @@ export class NodeReports {
 
   private constructor({ registry, clock }: NodeReportsOptions, stored: PrefixMirror | undefined) {
     this.#registry = registry;
+    this.#clock = clock;
     this.#stored = stored;
     // The row `store` reports a failed write, and the next run repeats it.
     this.#timer = every(reportLimits.reportWriteMs, clock, () => this.#write().catch(() => undefined));
+  }
+
+  /** Begins to use a store that has become shared. @throws STORE_UNAVAILABLE */
+  async storeIn(store: Store): Promise<void> {
+    this.#stored = await PrefixMirror.open(store, prefix, this.#clock);
   }
 
   receive(report: ReceivedReport): void {

@@ -49,7 +49,7 @@ export interface ServerRosterOptions {
 
 export class ServerRoster {
   readonly #options: ServerRosterOptions;
-  readonly #stored: PrefixMirror | undefined;
+  #stored: PrefixMirror | undefined;
   readonly #missing = new Onsets();
   #self: ServerRecord | undefined;
   #rows: FailingRow[] = [];
@@ -64,6 +64,12 @@ export class ServerRoster {
   private constructor(options: ServerRosterOptions, stored: PrefixMirror | undefined) {
     this.#options = options;
     this.#stored = stored;
+  }
+
+  /** Begins to use a store that has become shared, and stores this server. @throws STORE_UNAVAILABLE */
+  async storeIn(store: Store): Promise<void> {
+    this.#stored = await PrefixMirror.open(store, prefix, this.#options.clock);
+    await this.update(this.#rows);
   }
 
   /** Adds this server. Never rejects. */

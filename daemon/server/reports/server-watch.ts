@@ -22,6 +22,7 @@ import type { ServerRoster } from "./server-roster.ts";
 
 const anyContent = z.object({});
 
+/** `engine` and `members` are read at each use, because the store can move. */
 export interface ServerWatchOptions {
   readonly engine: string;
   readonly registry: Pick<RegistryReads, "nodes" | "liveness" | "servers" | "contact">;

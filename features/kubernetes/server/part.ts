@@ -51,8 +51,8 @@ export const kubernetesPart = serverPart({
       // A server that cannot listen must not be elected.
       serve() {
         for (const [name, cluster] of clusters) {
-          const work = cluster.start(serverIdentity(options).name, storage.shared);
-          teardown.add(`duties of cluster ${name}`, () => work.close());
+          const start = () => cluster.start(serverIdentity(options).name, storage.shared);
+          teardown.add(`duties of cluster ${name}`, storage.restartWhenShared(start).close);
         }
       },
       status: () => [...clusters.values()].map((cluster) => cluster.status()),

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type Clock, waitAtMost } from "../base/clock/index.ts";
 import { FabricError, isFabricError } from "../base/errors/index.ts";
 import { replaceFile } from "../base/files/index.ts";
+import { argumentsOf, sendSignal } from "../base/process/index.ts";
 import { ControlSocket } from "./control-socket.ts";
 import { bgpLimits } from "./limits.ts";
 
@@ -131,11 +132,7 @@ export class BirdProcess {
 
   #sendKill(): void {
     const pid = birdPid(this.#directory);
-    try {
-      if (pid !== undefined) process.kill(pid, "SIGKILL");
-    } catch {
-      // It has just ended.
-    }
+    if (pid !== undefined) sendSignal(pid, "SIGKILL");
   }
 
   /** The last step of a removal, because `wasStarted` tells the next agent that learned routes may remain. */
@@ -148,8 +145,7 @@ export class BirdProcess {
 export function birdPid(directory: string): number | undefined {
   try {
     const pid = Number(readFileSync(join(directory, "bird.pid"), "utf8"));
-    const isBird = readFileSync(`/proc/${pid}/cmdline`, "utf8").includes(join(directory, "bird.ctl"));
-    return isBird ? pid : undefined;
+    return argumentsOf(pid).includes(join(directory, "bird.ctl")) ? pid : undefined;
   } catch {
     return undefined;
   }

@@ -8,13 +8,14 @@
  */
 import { createHash, createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
 import { promisify } from "node:util";
+import type { LeafSpec, Signer, Validity } from "../../base/x509/index.ts";
 import { type PeerIdentity, printIdentity } from "./peer-identity.ts";
 import type { ServingNames } from "./serving-names.ts";
 import { createSigningRequest } from "./signing-request.ts";
-import type { LeafSpec, Signer, Validity } from "./x509.ts";
 
 /** Loaded when a server first signs a certificate or reads a request. */
-const x509 = () => import("./x509.ts");
+const x509 = () => import("../../base/x509/index.ts");
+const requests = () => import("./x509.ts");
 
 /** Secret: its owner can impersonate any node. */
 export interface AuthorityRecord {
@@ -79,7 +80,7 @@ export function createRequest(key: string): string {
 
 /** Returns the `fingerprintOf` of the key in a request. @throws CONTROL_REQUEST_INVALID */
 export async function requestedKey(request: string): Promise<string> {
-  const { readSigningRequest } = await x509();
+  const { readSigningRequest } = await requests();
   const publicKey = await readSigningRequest(request);
   return createHash("sha256")
     .update(publicKey.export({ type: "spki", format: "der" }))
@@ -131,7 +132,8 @@ export class Authority {
   }
 
   async #sign(request: string, spec: Omit<LeafSpec, "publicKey">): Promise<string> {
-    const { openSigner, readSigningRequest, signLeaf } = await x509();
+    const { openSigner, signLeaf } = await x509();
+    const { readSigningRequest } = await requests();
     this.#signer ??= openSigner(this.certificate, this.#key);
     return signLeaf(this.#signer, { ...spec, publicKey: await readSigningRequest(request) });
   }

@@ -5,9 +5,10 @@ import * as library from "@peculiar/x509";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
+import { signAuthority } from "../../base/x509/index.ts";
 import { Authority, createAuthority, createBridge, createKeyPair, requestedKey } from "./authority.ts";
 import { createSigningRequest } from "./signing-request.ts";
-import { readSigningRequest, signAuthority } from "./x509.ts";
+import { readSigningRequest } from "./x509.ts";
 
 const hourMs = 3600_000;
 const refused = expect.objectContaining({ code: "CONTROL_REQUEST_INVALID" });

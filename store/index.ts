@@ -7,6 +7,7 @@ export { RevisionWaiters } from "./core/revision-waiters.ts";
 export { SharedRound } from "./core/shared-round.ts";
 export { Election, type Work } from "./election.ts";
 export type { EngineAccess } from "./engine-access.ts";
+export type { EtcdAdmin, EtcdStatus, ListedMember } from "./etcd/admin.ts";
 export type { EtcdStore } from "./etcd/etcd-store.ts";
 export { etcdLimits } from "./etcd/limits.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
@@ -19,3 +20,6 @@ export type { StoreLocation } from "./sqlite/move-marker.ts";
 export { SqliteStore } from "./sqlite/sqlite-store.ts";
 export type * from "./store.ts";
 export { again, type Change, type Contention, readKeys, retry, update } from "./update.ts";
+
+/** Loads the client for etcd's own administration, and with it gRPC. */
+export const loadEtcdAdmin = () => import("./etcd/admin.ts");

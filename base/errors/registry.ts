@@ -14,6 +14,7 @@ import { daemonCodes } from "./codes/daemon.ts";
 import { dnsCodes } from "./codes/dns.ts";
 import { dockerCodes } from "./codes/docker.ts";
 import { endpointCodes } from "./codes/endpoint.ts";
+import { etcdCodes } from "./codes/etcd.ts";
 import { filesCodes } from "./codes/files.ts";
 import { healthCodes } from "./codes/health.ts";
 import { ipamCodes } from "./codes/ipam.ts";
@@ -38,6 +39,7 @@ export const errorCodes = [
   ...dnsCodes,
   ...dockerCodes,
   ...endpointCodes,
+  ...etcdCodes,
   ...filesCodes,
   ...healthCodes,
   ...ipamCodes,

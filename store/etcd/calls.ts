@@ -44,7 +44,7 @@ export const calls = {
   authenticate: call("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
 } as const;
 
-function call<Input extends DescMessage, Output extends DescMessage>(
+export function call<Input extends DescMessage, Output extends DescMessage>(
   path: string,
   input: Input,
   output: Output,

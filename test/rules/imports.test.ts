@@ -12,10 +12,10 @@ const layers: readonly (readonly string[])[] = [
   ["daemon", "render"],
   ["plugins", "api"],
   ["control", "host"],
-  ["bgp", "dns", "overlay"],
+  ["bgp", "dns", "etcd", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],
-  ["base/addr", "base/files"],
+  ["base/addr", "base/files", "base/process", "base/x509"],
   ["base/clock", "base/errors", "base/listeners", "base/memory", "base/queue", "base/search", "base/text"],
 ];
 

@@ -98,6 +98,7 @@ const sections: readonly Section[] = [
     ],
   },
   { heading: "dns", folder: "dns/", names: ["dnsLimitDefaults", "failureLimits"] },
+  { heading: "etcd", folder: "etcd/", names: ["memberLimits"] },
   {
     heading: "files",
     folder: "base/",

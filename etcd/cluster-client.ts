@@ -1,0 +1,190 @@
+/**
+ * Observes the cluster, and changes it for one server at a time.
+ *
+ * The lock is a lease with a fixed id, so it needs no key and adds no revision. If its holder stalls for longer than the
+ * lease, etcd's own check of each reconfiguration still protects the quorum.
+ *
+ * Cost of a view: one call per member, one linearizable read and one list.
+ */
+import type { Ip } from "../base/addr/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError, messageOf } from "../base/errors/index.ts";
+import type { EtcdAdmin, EtcdStatus, ListedMember } from "../store/index.ts";
+import { addressIn, clientAddress, peerUrl } from "./addresses.ts";
+import { type ClusterView, isUp, type MemberView, spareVoters, votersOf } from "./cluster-view.ts";
+import type { MemberLimits } from "./limits.ts";
+import type { KnownMember } from "./member-directory.ts";
+
+/** "heddle" in ASCII. */
+const lockId = 0x68_65_64_64_6c_65n;
+/** Share of the quota below which writes are allowed again. */
+const roomyShare = 0.9;
+
+type Probe = EtcdStatus | "silent" | "foreign";
+
+export class ClusterClient {
+  readonly #admin: EtcdAdmin;
+  readonly #clock: Clock;
+  readonly #limits: MemberLimits;
+
+  constructor(admin: EtcdAdmin, clock: Clock, limits: MemberLimits) {
+    this.#admin = admin;
+    this.#clock = clock;
+    this.#limits = limits;
+  }
+
+  /** Asks the known members and the server's own address. Never rejects. */
+  async view(known: readonly KnownMember[], own: Ip): Promise<ClusterView> {
+    const probes = new Map<Ip, Promise<Probe>>();
+    const probe = (address: Ip) => {
+      const result = probes.get(address) ?? this.#probe(address);
+      probes.set(address, result);
+      return result;
+    };
+    const lists = [...new Set([own, ...known.map(({ address }) => address)])].map(async (address) => {
+      const status = await probe(address);
+      const isUseful = typeof status !== "string" && !status.isLearner && status.leaderId !== undefined;
+      if (!isUseful) throw refused("list the members", `${address} is no voter with a leader`);
+      return this.#admin.currentMembers(clientAddress(address), this.#limits.probeMs);
+    });
+    const current = await Promise.any(lists).catch(() => undefined);
+    const listed =
+      current?.map(fromList) ?? known.map((member) => ({ ...member, peerAddress: member.address }));
+    for (const { address } of listed) void probe(address);
+    const statuses = (await Promise.all(probes.values())).filter((each) => typeof each !== "string");
+    const members = await Promise.all(
+      listed.map(async (member): Promise<MemberView> => {
+        const status = statuses.find(({ id }) => id === member.id);
+        const isForeign = (await probe(member.address)) === "foreign";
+        if (!status) return { ...member, isLeader: false, state: isForeign ? "foreign" : "silent" };
+        const { leaderId, version, databaseBytes, usedBytes } = status;
+        const state = leaderId === undefined ? "leaderless" : "answering";
+        return { ...member, isLeader: leaderId === member.id, state, version, databaseBytes, usedBytes };
+      }),
+    );
+    return {
+      hasQuorum: current !== undefined,
+      members: members.toSorted((a, b) => a.name.localeCompare(b.name, "en")),
+      lossesSurvived: current ? Math.max(0, spareVoters(members)) : 0,
+      alarms: [...new Set(statuses.flatMap(({ alarms }) => alarms))],
+    };
+  }
+
+  /** Runs the work under the lock. A full database grants no lease, so the work then runs without. */
+  async locked<T>(view: ClusterView, ttlSeconds: number, work: () => Promise<T>): Promise<T> {
+    if (view.alarms.includes("NOSPACE")) return work();
+    const endMs = this.#clock.monotonicMs() + ttlSeconds * 1000;
+    await this.#admin.grantLease(via(view), lockId, ttlSeconds).catch((error: unknown) => {
+      if (!messageOf(error).includes("lease already exists")) throw error;
+      throw refused("lock the cluster", "another server is changing it; try again in a minute");
+    });
+    try {
+      return await work();
+    } finally {
+      // The work may have removed or restarted a member, or promoted the only one that is left.
+      for (const { address } of view.members.filter(isUp)) {
+        // After its time, the lease may be that of another server.
+        if (this.#clock.monotonicMs() > endMs) break;
+        const revoked = this.#admin.revokeLease(clientAddress(address), lockId);
+        if (
+          await revoked.then(
+            () => true,
+            () => false,
+          )
+        )
+          break;
+      }
+    }
+  }
+
+  async addLearner(view: ClusterView, address: Ip): Promise<{ id: string; members: readonly KnownMember[] }> {
+    const { id, members } = await this.#admin.addLearner(via(view), peerUrl(address));
+    // A joining etcd compares the URLs for peers with those of the cluster.
+    return {
+      id,
+      members: members.map(fromList).map((each) => known({ ...each, address: each.peerAddress })),
+    };
+  }
+
+  promote(view: ClusterView, { id }: MemberView): Promise<void> {
+    return this.#admin.promote(via(view), id);
+  }
+
+  update(view: ClusterView, { id }: MemberView, address: Ip): Promise<void> {
+    return this.#admin.updatePeerUrl(via(view), id, peerUrl(address));
+  }
+
+  async remove(view: ClusterView, member: MemberView): Promise<void> {
+    const at = via(view, member);
+    const rest = votersOf(view.members).flatMap(({ id }) => (id === member.id ? [] : id));
+    const isLastStep = !member.isLearner && rest.length === 1;
+    await this.handOver(view, member);
+    if (isLastStep && !(await this.#admin.recordVoters(at, rest)))
+      throw refused("record the voters", "another server wrote at the same time; try again");
+    await this.#admin.remove(at, member.id);
+    // A server may have recorded the previous voters in between.
+    if (isLastStep) await this.#admin.recordVoters(at, rest).catch(() => false);
+  }
+
+  /** Moves the leader's role away from the member, which spares the cluster an election. */
+  async handOver({ members }: ClusterView, member: MemberView): Promise<void> {
+    const next = votersOf(members).find((each) => each.id !== member.id && isUp(each));
+    if (member.isLeader && next) await this.#admin.moveLeader(clientAddress(member.address), next.id);
+  }
+
+  defragment({ address }: MemberView): Promise<void> {
+    return this.#admin.defragment(clientAddress(address), this.#limits.careMs);
+  }
+
+  /** Frees the space of a full database, and allows writes again if that was enough. */
+  async reclaim(view: ClusterView): Promise<void> {
+    const { careMs, databaseBytesMax } = this.#limits;
+    await this.#admin.compact(via(view), careMs).catch((error: unknown) => {
+      if (!messageOf(error).includes("has been compacted")) throw error;
+    });
+    let isRoomy = true;
+    for (const member of view.members.filter(isUp)) {
+      const status = () => this.#admin.status(clientAddress(member.address), careMs);
+      const isSmall = async () => (await status()).databaseBytes < databaseBytesMax * roomyShare;
+      if (!(await isSmall())) await this.defragment(member);
+      if (!(await isSmall())) isRoomy = false;
+    }
+    if (isRoomy) await this.#admin.clearSpaceAlarms(via(view));
+  }
+
+  /** Closes the connections to all but these addresses. */
+  keepOnly(addresses: readonly Ip[]): void {
+    this.#admin.keepOnly(addresses.map(clientAddress));
+  }
+
+  async #probe(address: Ip): Promise<Probe> {
+    try {
+      return await this.#admin.status(clientAddress(address), this.#limits.probeMs);
+    } catch (error) {
+      return /TLS failed: .*(verify|signature|issuer|self.signed)/.test(messageOf(error))
+        ? "foreign"
+        : "silent";
+    }
+  }
+}
+
+export function refused(action: string, why: string): FabricError {
+  return new FabricError("ETCD_CHANGE_REFUSED", `${action}: ${why}`);
+}
+
+/** Returns the members of a view that are kept on disk. */
+export function known({ id, name, address, isLearner }: KnownMember): KnownMember {
+  return { id, name, address, isLearner };
+}
+
+function fromList({ id, name, isLearner, clientUrl, peerUrl: url }: ListedMember) {
+  return { id, name, isLearner, address: addressIn(clientUrl ?? url), peerAddress: addressIn(url) };
+}
+
+/** Returns the address of a voter that can take a call, preferably the leader. */
+function via({ members }: ClusterView, except?: MemberView): string {
+  const voters = votersOf(members).filter((member) => isUp(member) && member.id !== except?.id);
+  const chosen = voters.find(({ isLeader }) => isLeader) ?? voters[0];
+  if (!chosen) throw refused("reach etcd", "no voter answers; start the other servers");
+  return clientAddress(chosen.address);
+}

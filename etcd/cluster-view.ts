@@ -1,0 +1,48 @@
+/** The cluster as one server sees it, and the arithmetic of its quorum. */
+import type { Ip } from "../base/addr/index.ts";
+import type { KnownMember } from "./member-directory.ts";
+import { compareVersions } from "./program.ts";
+
+/** `name` is empty until the member has started. */
+export interface MemberView extends KnownMember {
+  /** The address at which the other members look for it. It differs from `address` for a moment after a change. */
+  readonly peerAddress: Ip;
+  readonly isLeader: boolean;
+  /** `foreign`: the etcd at its address has another authority, as the survivor of a forced new cluster has. */
+  readonly state: "answering" | "leaderless" | "silent" | "foreign";
+  /** These are known only for a member that responds. */
+  readonly version?: string;
+  readonly databaseBytes?: number;
+  readonly usedBytes?: number;
+}
+
+export interface ClusterView {
+  /** Without a quorum, the members are those that this server saw last. */
+  readonly hasQuorum: boolean;
+  readonly members: readonly MemberView[];
+  /** Further voters that may fail while writes still work. */
+  readonly lossesSurvived: number;
+  /** etcd's names, such as `NOSPACE`. */
+  readonly alarms: readonly string[];
+}
+
+export const isUp = ({ state }: MemberView) => state === "answering";
+export const votersOf = (members: readonly MemberView[]) => members.filter(({ isLearner }) => !isLearner);
+export const labelOf = ({ name, address }: KnownMember) => name || address;
+
+/** Returns the answering voters beyond the majority; negative if they are no majority. */
+export function spareVoters(members: readonly MemberView[]): number {
+  const voters = votersOf(members);
+  return voters.filter(isUp).length - (Math.floor(voters.length / 2) + 1);
+}
+
+export function oldestVersion(members: readonly MemberView[]): string | undefined {
+  return members.flatMap(({ version }) => version ?? []).toSorted(compareVersions)[0];
+}
+
+/** Returns the names of the voters that do not answer, for a message. */
+export function votersDown(members: readonly MemberView[]): string {
+  return votersOf(members)
+    .flatMap((member) => (isUp(member) ? [] : labelOf(member)))
+    .join(", ");
+}

@@ -1,0 +1,210 @@
+/** The life of members with the real etcd. The tests mostly wait for etcd's 5 s after a change, so they run side by side. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { describe, expect, test, vi } from "vitest";
+import { parseIp } from "../base/addr/index.ts";
+import { systemClock } from "../base/clock/index.ts";
+import type { Store } from "../store/index.ts";
+import { EtcdMembers } from "../test/lab/etcd-members.ts";
+import { longDescribe, shortDescribe } from "../test/suite.ts";
+import { EtcdMember, etcdPhase, etcdPorts, findEtcd, type Invitation, purgeEtcd } from "./index.ts";
+
+const put = (store: Store, key: string, value = Buffer.from(key)) =>
+  store.txn({ success: [{ op: "put", key, value }] });
+const keysOf = async (store: Store) => (await store.range("")).items.map(({ key }) => key);
+const until = (check: () => unknown) => vi.waitFor(check, { interval: 200, timeout: 60_000 });
+
+shortDescribe("members of etcd", () => {
+  describe.concurrent("side by side", () => {
+    test("one member serves a store, outlives its server, returns after a kill, and never founds twice", async () => {
+      await using lab = new EtcdMembers(1);
+      const { directory } = lab.options(1);
+      await lab.found(1);
+      const store = await lab.store(1);
+      await put(store, "a");
+      const modes = ["", "member.json", "member.key"].map((name) => statSync(join(directory, name)).mode & 0o777);
+      expect(modes).toEqual([0o700, 0o600, 0o600]);
+      await expect(lab.server(1).leave()).rejects.toThrow("s1 has the only working copy");
+      await expect(lab.server(1).forceNewCluster()).rejects.toThrow("etcd has a quorum");
+
+      const pid = lab.pid(1);
+      await lab.open(1);
+      expect(lab.pid(1)).toBe(pid);
+      lab.killEtcd(1);
+      await until(async () => expect([lab.pid(1) === pid, await keysOf(store)]).toEqual([false, ["a"]]));
+
+      await lab.server(1).stop();
+      rmSync(join(directory, "data"), { recursive: true });
+      await lab.found(1);
+      expect([lab.pid(1), lab.causes(1)]).toEqual([undefined, ["data-lost s1"]]);
+      await lab.server(1).close();
+      await purgeEtcd(directory, systemClock);
+      await expect(lab.open(1)).rejects.toMatchObject({ code: "ETCD_MEMBER_STATE" });
+    });
+
+    test("a taken port, a foreign address and a damaged invitation are named before anything changes", async () => {
+      await using lab = new EtcdMembers(2);
+      const options = lab.options(1);
+      const other = createServer().listen(etcdPorts.peer, options.address);
+      await once(other, "listening");
+      await expect(lab.found(1)).rejects.toThrow("TCP port 8505 of 127.0.2.1 is taken");
+      await once(other.close(), "close");
+      const address = parseIp("192.0.2.1");
+      await expect(EtcdMember.found({ ...options, address })).rejects.toThrow("an address of this host");
+      await expect(EtcdMember.join(options, {} as Invitation)).rejects.toThrow("invitation is damaged");
+      expect(existsSync(options.directory)).toBe(false);
+      await lab.found(1);
+      await lab.server(1).stop();
+      writeFileSync(join(options.directory, "member.json"), "{");
+      await expect(lab.found(1)).rejects.toThrow("member.json is unreadable, damaged");
+    });
+
+    test("the second server stays a learner until the third joins, and a leave makes one a learner again", async () => {
+      await using lab = new EtcdMembers(3, { limits: { twoVotersMs: 7000 } });
+      await lab.found(1);
+      const first = await lab.store(1);
+      await put(first, "a");
+      await lab.join(2, 1);
+      await lab.settled(2, "s1 (s2)");
+      await put(await lab.store(2), "b");
+      await expect(lab.server(1).admit("s2", lab.options(9).address)).rejects.toThrow("is a member already");
+      const specs: string[] = [];
+      lab.server(1).onEndpoints((spec) => specs.push(spec));
+      await lab.join(3, 2);
+      await lab.settled(1, "s1 s2 s3");
+      expect(await lab.server(1).members()).toMatchObject({ hasQuorum: true, lossesSurvived: 1 });
+      expect(specs.at(-1)).toBe("etcd:https://127.0.3.1:8504,https://127.0.3.2:8504,https://127.0.3.3:8504");
+
+      const second = await lab.store(2);
+      await lab.server(3).leave();
+      await lab.open(3);
+      expect([lab.pid(3), lab.causes(3)]).toEqual([undefined, ["removed s3"]]);
+      await lab.settled(1, "s1 (s2)");
+      // The shrink to one voter must not look like a forced new cluster.
+      expect([await keysOf(second), (await lab.store(1)).id]).toEqual([["a", "b"], first.id]);
+    });
+  });
+});
+
+longDescribe("members of etcd on bad days", () => {
+  describe.concurrent("side by side", () => {
+    test("a cluster grows to five, replaces a dead member, and never restarts the removed one", async () => {
+      await using lab = new EtcdMembers(4);
+      await lab.three();
+      await put(await lab.store(1), "a");
+      await lab.lose(1);
+      await until(() => expect(lab.causes(2)).toEqual(["member-down s1"]));
+      await expect(lab.invite(4, 2)).rejects.toThrow("no answer from s1");
+      await expect(lab.server(2).forget("s3")).rejects.toThrow("no quorum; first start or forget s1");
+      expect([await lab.server(2).forget("s1"), await lab.server(2).forget("s1")]).toEqual([true, false]);
+      await lab.open(1);
+      await until(() => expect([lab.causes(1), lab.pid(1)]).toEqual([["removed s1"], undefined]));
+      await Promise.all([lab.join(1, 2), lab.join(4, 2), lab.join(5, 3)]);
+      await lab.settled(5, "s1 s2 s3 s4 s5");
+      expect((await lab.server(5).members()).lossesSurvived).toBe(2);
+      expect(await keysOf(await lab.store(5))).toEqual(["a"]);
+    });
+
+    test("a join continues after a kill at each of its steps", async () => {
+      await using lab = new EtcdMembers(5);
+      await lab.found(1);
+      const { directory, name, address } = lab.options(2);
+      const joiner = join(import.meta.dirname, "../test/crash/etcd-joiner.ts");
+      for (const step of ["invited", "added", "recorded", "started", "caught up"]) {
+        const invitation = JSON.stringify(await lab.invite(2, 1));
+        const args = [joiner, directory, name, address, invitation, step];
+        const [, signal] = await once(spawn(process.execPath, args, { stdio: "inherit" }), "exit");
+        expect([step, signal, etcdPhase(directory)]).toEqual([step, "SIGKILL", "joining"]);
+        expect(await lab.roles(1)).toMatch(/^(\(\)! )?s1( \(s2\)!?)?$|^\(\) s1$/);
+      }
+      await lab.open(2);
+      await lab.settled(2, "s1 (s2)");
+    });
+
+    test("a join whose etcd cannot start leaves nothing, and a learner that never starts is removed", async () => {
+      await using lab = new EtcdMembers(6, { limits: { stalledMs: 3000, lockSeconds: 2 } });
+      await lab.found(1);
+      const { directory, name, address } = lab.options(2);
+      const broken = join(lab.root, "etcd");
+      const script = `[ "$1" = --version ] && exec ${(await findEtcd()).path} "$1"; echo no disk >&2; exit 1`;
+      writeFileSync(broken, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+      await expect(lab.join(2, 1, { programs: [broken] })).rejects.toThrow("it has ended (no disk)");
+      expect([await lab.roles(1), existsSync(directory)]).toEqual(["s1", false]);
+
+      const joiner = join(import.meta.dirname, "../test/crash/etcd-joiner.ts");
+      const args = [joiner, directory, name, address, JSON.stringify(await lab.invite(2, 1)), "added"];
+      await once(spawn(process.execPath, args, { stdio: "inherit" }), "exit");
+      await until(() => expect(lab.steps).toContain("s1: remove the etcd member 127.0.6.2"));
+
+      // The only voter hands the store over when it leaves.
+      await put(await lab.store(1), "a");
+      await lab.join(3, 1);
+      const store = await lab.store(3);
+      await lab.server(1).leave();
+      await lab.settled(3, "s3");
+      expect(await keysOf(store)).toEqual(["a"]);
+    });
+
+    test("a survivor forces a new cluster, which old members cannot reach, and grows again", async () => {
+      await using lab = new EtcdMembers(7);
+      await lab.three();
+      const before = await lab.store(3);
+      await put(before, "a");
+      await lab.lose(1);
+      await lab.lose(2);
+      await until(() => expect(lab.causes(3)).toContain("no-quorum"));
+      await lab.server(3).forceNewCluster();
+      await lab.lose(3);
+      await lab.open(3);
+      await lab.settled(3, "s3");
+      expect(readFileSync(`/proc/${lab.pid(3)}/cmdline`, "utf8")).not.toContain("force");
+      const after = await lab.store(3);
+      expect([await keysOf(after), after.id === before.id]).toEqual([["a"], false]);
+
+      await lab.open(1);
+      await until(() => expect(lab.causes(1)).toContain("member-foreign s3"));
+      await expect(lab.join(1, 3)).rejects.toThrow("purge this server first");
+      await purgeEtcd(lab.options(1).directory, systemClock);
+      await lab.join(1, 3);
+      await lab.settled(1, "(s1) s3");
+      await lab.lose(3);
+      await expect(lab.server(1).forceNewCluster()).rejects.toThrow("no voter's data");
+    });
+
+    test("members follow a changed address, and a member that has lost its data joins under a new id", async () => {
+      await using lab = new EtcdMembers(8);
+      await lab.three();
+      const s2 = async () => (await lab.server(1).members()).members.find(({ name }) => name === "s2");
+      const { id } = (await s2()) ?? {};
+      await lab.open(2, 22);
+      await until(async () => expect(await s2()).toMatchObject({ id, peerAddress: "127.0.8.22", state: "answering" }));
+
+      await lab.lose(2);
+      rmSync(join(lab.options(2).directory, "data"), { recursive: true });
+      await lab.open(2, 22);
+      expect([lab.pid(2), lab.causes(2)]).toEqual([undefined, ["data-lost s2"]]);
+      await lab.server(1).forget("s2");
+      await lab.join(2, 1);
+      await lab.settled(1, "s1 s2 s3");
+      expect((await s2())?.id).not.toBe(id);
+    });
+
+    test("a full database is compacted and defragmented, and takes writes again", async () => {
+      await using lab = new EtcdMembers(9, { limits: { databaseBytesMax: 2 * 1024 ** 2 } });
+      await lab.found(1);
+      await lab.server(1).close();
+      const store = await lab.store(1);
+      const fill = async () => {
+        for (let n = 0; n < 2000; n++) await put(store, "a", Buffer.alloc(100_000, n));
+      };
+      await expect(fill()).rejects.toMatchObject({ code: "STORE_LIMIT" });
+      await lab.open(1);
+      await until(() => put(store, "b"));
+      expect(lab.steps).toEqual(["s1: reclaim etcd's space"]);
+      expect((await lab.server(1).members()).members[0]?.databaseBytes).toBeLessThan(1024 ** 2);
+    });
+  });
+});

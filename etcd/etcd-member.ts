@@ -1,0 +1,349 @@
+/**
+ * The etcd member of one server, from its first start to its removal. Every operation can be repeated after a kill.
+ * The passes of the steward and the operations that change something run one at a time.
+ */
+import type { Ip } from "../base/addr/index.ts";
+import { type Clock, Runner } from "../base/clock/index.ts";
+import { messageOf } from "../base/errors/index.ts";
+import { Listeners } from "../base/listeners/index.ts";
+import { KeyedQueue } from "../base/queue/index.ts";
+import type { EngineAccess } from "../store/index.ts";
+import { assertPortsFree, clientUrl } from "./addresses.ts";
+import { createEtcdAuthority, createKey } from "./certificates.ts";
+import { known, refused } from "./cluster-client.ts";
+import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
+import { joinStep, removalStep, type Step } from "./decisions.ts";
+import { EtcdProcess } from "./etcd-process.ts";
+import { type MemberLimits, memberLimits } from "./limits.ts";
+import { LocalMember } from "./local-member.ts";
+import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
+import { clusterProblems, type EtcdProblem } from "./problems.ts";
+import { type EtcdProgram, findEtcd } from "./program.ts";
+import { Steward } from "./steward.ts";
+
+export interface MemberOptions {
+  /** A directory for this member alone; `purgeEtcd` deletes it. */
+  readonly directory: string;
+  /** The server's name. A member keeps the name with which it has joined. */
+  readonly name: string;
+  /** An address of this host that the other servers reach without NAT. It may differ from start to start. */
+  readonly address: Ip;
+  readonly clock: Clock;
+  /** Called after each change that this server has made, with a text for the log. */
+  readonly onStep?: (step: string) => void;
+  /** Paths to try instead of the package's and those of PATH. */
+  readonly programs?: readonly string[];
+  readonly limits?: Partial<MemberLimits>;
+}
+
+const failedStartsMax = 3;
+
+export class EtcdMember {
+  readonly #local: LocalMember;
+  readonly #steward: Steward;
+  readonly #runner: Runner;
+  readonly #queue = new KeyedQueue();
+  readonly #listeners = new Listeners<[spec: string]>();
+  #spec: string;
+  /** Why the last pass has not done its work, and since when passes have not. */
+  #blocked: { readonly why: string; readonly sinceMs: number } | undefined;
+
+  private constructor(options: MemberOptions, record: MemberRecord) {
+    const { address, clock, programs, onStep = () => {} } = options;
+    const limits = { ...memberLimits, ...options.limits };
+    const directory = new MemberDirectory(options.directory);
+    const onExit = () => this.#runner.requestIn(0);
+    const onMembers = () => this.#announce();
+    this.#local = new LocalMember({ directory, address, clock, limits, programs, onExit, onMembers }, record);
+    this.#steward = new Steward(this.#local, onStep);
+    this.#spec = this.store.spec;
+    const pass = () => this.#alone(() => this.#pass());
+    this.#runner = new Runner({ action: "look after etcd", clock, intervalMs: limits.checkMs, pass });
+  }
+
+  /**
+   * Starts a new cluster, and returns when it takes writes. If the directory has a member, this is `open`.
+   * @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN, ETCD_START, ETCD_MEMBER_STATE
+   */
+  static async found(options: MemberOptions): Promise<EtcdMember> {
+    const directory = new MemberDirectory(options.directory);
+    if (!directory.read()) {
+      await checkEtcdHost(options);
+      const { name } = options;
+      const authority = await createEtcdAuthority();
+      directory.write({ phase: "founding", name, key: createKey(), authority, members: [], elders: [] });
+    }
+    return EtcdMember.open(options);
+  }
+
+  /**
+   * Joins as a learner, and returns when etcd has the cluster's data. It replaces a member that was removed or has lost
+   * its data. A join that fails leaves neither a learner nor files, if the cluster can still be reached.
+   * @throws ETCD_CHANGE_REFUSED, and the errors of `found`
+   */
+  static async join(options: MemberOptions, invitation: Invitation): Promise<EtcdMember> {
+    const directory = new MemberDirectory(options.directory);
+    if (!isInvitation(invitation) || invitation.members.length === 0)
+      throw refused("join etcd", "the invitation is damaged; install the same release on both servers");
+    const { authority, members, version } = invitation;
+    let record = directory.read();
+    const isSameCluster = record?.authority.certificate === authority.certificate;
+    if (record?.phase === "member" && directory.hasData) {
+      if (isSameCluster) return EtcdMember.open(options);
+      throw directory.unfit("join etcd", "it has a member of another cluster", "purge this server first");
+    }
+    if (record?.phase === "joining" && isSameCluster) record = { ...record, members };
+    else {
+      await stopEtcd(options.directory, options.clock);
+      await checkEtcdHost(options, version);
+      record = {
+        phase: "joining",
+        name: options.name,
+        key: createKey(),
+        authority,
+        members,
+        version,
+        elders: [],
+      };
+    }
+    directory.write(record);
+    const member = new EtcdMember(options, record);
+    await member.#alone(() => member.#join());
+    member.#runner.request();
+    return member;
+  }
+
+  /**
+   * Adopts or starts the member of the directory, and continues what a kill has interrupted. It does not wait for a
+   * quorum, and a member that cannot run is reported by `problems`. @throws ETCD_MEMBER_STATE
+   */
+  static async open(options: MemberOptions): Promise<EtcdMember> {
+    const directory = new MemberDirectory(options.directory);
+    const record = directory.read();
+    if (!record) throw directory.unfit("open etcd", "there is no member");
+    const member = new EtcdMember(options, record);
+    const local = member.#local;
+    try {
+      await local.certify();
+      await member.#alone(() => (record.phase === "founding" ? local.found() : member.#steward.supervise()));
+    } catch (error) {
+      await (record.phase === "founding" ? member.stop() : member.close());
+      throw error;
+    }
+    member.#runner.request();
+    return member;
+  }
+
+  /** The arguments of `openStore`. It includes learners, which the store passes over until they are promoted. */
+  get store(): { readonly spec: string; readonly access: EngineAccess } {
+    const { record, options } = this.#local;
+    const others = record.members.filter(({ id }) => id !== record.id).map(({ address }) => address);
+    const urls = [...new Set([options.address, ...others.toSorted()])].map(clientUrl);
+    return { spec: `etcd:${urls.join()}`, access: options.directory.tls };
+  }
+
+  /** Calls the listener when `store.spec` has changed. Returns a function that unsubscribes. */
+  onEndpoints(listener: (spec: string) => void): () => void {
+    return this.#listeners.add(listener);
+  }
+
+  /** Asks all members now. */
+  members(): Promise<ClusterView> {
+    return this.#local.look();
+  }
+
+  /** Returns the problems that the last pass has found, those of this server's member first. */
+  problems(): readonly EtcdProblem[] {
+    const { record, options, lastView, failure, isDataLost } = this.#local;
+    const own = (cause: EtcdProblem["cause"], message: string) => [{ cause, member: record.name, message }];
+    if (record.phase === "removed")
+      return own("removed", "this server was removed from etcd; join again with a new token");
+    if (isDataLost)
+      return own(
+        "data-lost",
+        `${options.directory.data} is lost; run \`heddle server forget ${record.name}\` on another server, and join again`,
+      );
+    const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
+    const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
+    const cluster = lastView ? clusterProblems(lastView, record.id, this.#steward.installed) : [];
+    const others = cluster.filter(({ member }) => member !== record.name);
+    if (failure !== undefined) return [...own("not-running", messageOf(failure)), ...others];
+    if (record.phase === "joining")
+      return [...own("joining", `this server is joining etcd: ${why}`), ...others];
+    return [...(isFailing ? own("step-failing", why) : []), ...cluster];
+  }
+
+  /** Checks that the server can join, and changes nothing: the new server adds itself. @throws ETCD_CHANGE_REFUSED */
+  async admit(name: string, address: Ip): Promise<Invitation> {
+    const view = await this.members();
+    const step = joinStep(view, { name, address }, { learner: false }, this.#local.options.limits);
+    const isDegraded = !view.hasQuorum || votersDown(view.members) !== "";
+    if (step.kind === "refuse" || (step.kind === "wait" && isDegraded))
+      throw refused(`admit ${name}`, step.why);
+    const { authority } = this.#local.record;
+    return { authority, members: view.members.map(known), version: oldestVersion(view.members) };
+  }
+
+  /**
+   * Removes the member with this name or address, even if its etcd still runs. Returns false if there is none.
+   * @throws ETCD_CHANGE_REFUSED
+   */
+  forget(name: string): Promise<boolean> {
+    const isTarget = (member: MemberView) => member.name === name || member.address === name;
+    return this.#alone(() => this.#remove(`forget ${name}`, isTarget));
+  }
+
+  /** Removes this member and ends its etcd. The only voter hands over to the learner. @throws ETCD_CHANGE_REFUSED */
+  async leave(): Promise<void> {
+    const local = this.#local;
+    await this.#alone(async () => {
+      const { id, phase } = local.record;
+      if (phase !== "removed") await this.#remove("leave etcd", (member) => member.id === id);
+      local.save({ phase: "removed", id: undefined, rejoins: false });
+    });
+    await this.stop();
+  }
+
+  /**
+   * Makes this voter a cluster of its own, without the writes that only the others had. It gets a new authority, so that
+   * the others cannot talk to it, and the store must be opened again. After a kill the call must be repeated.
+   * @throws ETCD_CHANGE_REFUSED, ETCD_START
+   */
+  forceNewCluster(): Promise<void> {
+    return this.#alone(async () => {
+      const local = this.#local;
+      const action = "force a new cluster";
+      const { hasQuorum, members } = await local.observe();
+      const own = members.find(({ id }) => id === local.record.id);
+      if (hasQuorum)
+        throw refused(action, "etcd has a quorum; run `heddle server forget NAME` for servers that are gone");
+      // etcd panics when a learner is forced (etcd#13213).
+      if (!own || own.isLearner || !local.options.directory.hasData)
+        throw refused(action, "this server has no voter's data; run this on a voter, or restore a backup");
+      await local.program();
+      await local.process.stop();
+      local.save({ authority: await createEtcdAuthority(), rejoins: false });
+      await local.restart(["--force-new-cluster"]);
+      await local.answering();
+      // A learner can outlast the flag (etcd#20893).
+      await this.#remove(action, ({ id }) => id !== own.id);
+      await local.observe();
+    });
+  }
+
+  /** Ends the care, and leaves etcd running for the next `open`. */
+  async close(): Promise<void> {
+    await this.#runner.close();
+    await this.#queue.idle();
+    this.#local.disconnect();
+  }
+
+  /** Ends the care and etcd. The member stays in the cluster. */
+  async stop(): Promise<void> {
+    await this.close();
+    await this.#local.process.stop();
+  }
+
+  #alone<T>(work: () => Promise<T>): Promise<T> {
+    return this.#queue.run("member", work);
+  }
+
+  #announce(): void {
+    const { spec } = this.store;
+    if (spec === this.#spec) return;
+    this.#spec = spec;
+    this.#listeners.notify(spec);
+  }
+
+  async #pass(): Promise<void> {
+    if (this.#runner.isClosed) return;
+    const { clock, limits } = this.#local.options;
+    const step = await this.#steward.pass().catch(waitAfter);
+    const nowMs = clock.monotonicMs();
+    const sinceMs = this.#blocked?.sinceMs ?? nowMs;
+    this.#blocked = "why" in step ? { why: step.why, sinceMs } : undefined;
+    if (step.kind !== "none" && nowMs - sinceMs < limits.changeMs) this.#runner.requestIn(limits.retryMs);
+  }
+
+  async #join(): Promise<void> {
+    const local = this.#local;
+    const { clock, limits, directory, address } = local.options;
+    const startMs = clock.monotonicMs();
+    let quorumAtMs = startMs;
+    for (;;) {
+      const step = await this.#steward.pass().catch(waitAfter);
+      if (local.record.phase === "member") return;
+      const nowMs = clock.monotonicMs();
+      if (local.lastView?.hasQuorum) quorumAtMs = nowMs;
+      const isLate = nowMs - startMs > limits.joinMs || nowMs - quorumAtMs > limits.changeMs;
+      const hasFailed = local.failedStarts >= failedStartsMax;
+      if (step.kind === "refuse" || isLate || hasFailed) {
+        const why = "why" in step ? step.why : "the time is over; try again";
+        const error = hasFailed ? local.failure : refused("join etcd", why);
+        void this.#runner.close();
+        const isOwn = (member: MemberView) => member.isLearner && member.peerAddress === address;
+        // Otherwise the other servers remove the learner when it has stalled.
+        if (local.lastView?.hasQuorum) await this.#remove("join etcd", isOwn).catch(() => false);
+        local.disconnect();
+        // A voter whose server has not noticed its promotion must keep its data.
+        const isVoter = local.record.members.some(
+          ({ id, isLearner }) => id === local.record.id && !isLearner,
+        );
+        if (!isVoter) await purgeEtcd(directory.path, clock);
+        throw error;
+      }
+      await clock.sleep(limits.retryMs);
+    }
+  }
+
+  /** Returns true if there was such a member. */
+  async #remove(action: string, isTarget: (member: MemberView) => boolean): Promise<boolean> {
+    const local = this.#local;
+    const { clock, limits } = local.options;
+    const endMs = clock.monotonicMs() + limits.changeMs;
+    for (let wasListed = false; ; await clock.sleep(limits.retryMs)) {
+      const view = await local.observe();
+      wasListed ||= view.members.some(isTarget);
+      const step = await this.#steward
+        .take(view, (current) => removalStep(current, isTarget))
+        .catch(waitAfter);
+      if (step.kind === "none") return wasListed;
+      if ("why" in step && (step.kind === "refuse" || clock.monotonicMs() > endMs))
+        throw refused(action, step.why);
+    }
+  }
+}
+
+/** etcd refuses many changes for 5 s after the previous one, so a failed step is repeated. */
+function waitAfter(error: unknown): Step {
+  return { kind: "wait", why: messageOf(error) };
+}
+
+/**
+ * Checks that this host can run a new member, and changes nothing. `version` is that of an invitation.
+ * @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN
+ */
+export async function checkEtcdHost(
+  { address, programs }: Pick<MemberOptions, "address" | "programs">,
+  version?: string,
+): Promise<EtcdProgram> {
+  const program = await findEtcd(version, programs);
+  await assertPortsFree(address);
+  return program;
+}
+
+/** Returns the phase of the directory's member; undefined if it has none. @throws ETCD_MEMBER_STATE */
+export function etcdPhase(directory: string): MemberRecord["phase"] | undefined {
+  return new MemberDirectory(directory).read()?.phase;
+}
+
+/** Ends the etcd of a directory whose server does not run. */
+export function stopEtcd(directory: string, clock: Clock): Promise<void> {
+  return new EtcdProcess(new MemberDirectory(directory), clock, memberLimits).stop();
+}
+
+/** Ends the etcd of a directory whose server does not run, and deletes the directory. The cluster is not told. */
+export async function purgeEtcd(directory: string, clock: Clock): Promise<void> {
+  await stopEtcd(directory, clock);
+  new MemberDirectory(directory).delete();
+}

@@ -1,0 +1,170 @@
+/**
+ * The process of etcd. It leaves the server's process group and writes to a file, so it survives the server. The next
+ * server finds it by its data directory; a file with its id would be missing after a kill at the wrong moment.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, copyFileSync, openSync, statSync, truncateSync } from "node:fs";
+import type { Ip } from "../base/addr/index.ts";
+import type { Clock } from "../base/clock/index.ts";
+import { FabricError } from "../base/errors/index.ts";
+import { argumentsOf, findProcess, sendSignal } from "../base/process/index.ts";
+import { parseJson } from "../base/text/index.ts";
+import { assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
+import type { MemberLimits } from "./limits.ts";
+import { type KnownMember, type MemberDirectory, textOf } from "./member-directory.ts";
+import { etcdEnvironment } from "./program.ts";
+
+export interface Launch {
+  readonly program: string;
+  readonly name: string;
+  readonly address: Ip;
+  /** etcd reads these only while it has no data. */
+  readonly others: readonly KnownMember[];
+  /** Further flags for this one start. */
+  readonly flags: readonly string[];
+}
+
+const pollMs = 20;
+const portAttemptsMax = 25;
+
+export class EtcdProcess {
+  readonly #directory: MemberDirectory;
+  readonly #clock: Clock;
+  readonly #limits: MemberLimits;
+  readonly #marker: string;
+  #pid: number | undefined;
+
+  constructor(directory: MemberDirectory, clock: Clock, limits: MemberLimits) {
+    this.#directory = directory;
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#marker = `--data-dir=${directory.data}`;
+    // Any user can start a process with these arguments, so it must also belong to the owner of the directory.
+    const owner = statSync(directory.path, { throwIfNoEntry: false })?.uid;
+    this.#pid = owner === undefined ? undefined : findProcess(this.#marker, owner);
+  }
+
+  /** Undefined if etcd does not run. */
+  get pid(): number | undefined {
+    return this.#has(this.#marker) ? this.#pid : undefined;
+  }
+
+  listensOn(address: Ip): boolean {
+    return this.#has(`--listen-peer-urls=${peerUrl(address)}`);
+  }
+
+  /** True if the last run learned of its removal. The exit status, 0, is known only to the parent. */
+  get wasRemoved(): boolean {
+    return textOf(this.#directory.log).includes("the member has been permanently removed from the cluster");
+  }
+
+  /** Returns when the process exists, which is long before it answers. @throws ETCD_CANNOT_LISTEN */
+  async start(launch: Launch, onExit: () => void): Promise<void> {
+    await this.#waitForPorts(launch.address);
+    const log = openSync(this.#directory.log, "a", 0o600);
+    try {
+      this.rotateLog(0);
+      const child = spawn(launch.program, this.#arguments(launch), {
+        cwd: "/",
+        detached: true,
+        env: etcdEnvironment,
+        stdio: ["ignore", log, log],
+      });
+      child.once("exit", onExit).unref();
+      await once(child, "spawn");
+      this.#pid = child.pid;
+      // The kernel shows the arguments a moment after the program has replaced the child.
+      const hasEnded = () => child.exitCode !== null || child.signalCode !== null;
+      await this.#waitUntil(() => this.pid !== undefined || hasEnded());
+    } finally {
+      closeSync(log);
+    }
+  }
+
+  /** A leader hands over its role before it ends. A process that does not end in time is killed. */
+  async stop(): Promise<void> {
+    for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+      const { pid } = this;
+      if (pid === undefined) return;
+      sendSignal(pid, signal);
+      await this.#waitUntil(() => this.pid === undefined);
+    }
+    if (this.pid !== undefined)
+      throw this.#directory.unfit(
+        "stop etcd",
+        `process ${this.pid} does not end`,
+        "check the disk, and run this as root",
+      );
+  }
+
+  /** Copies the log, because etcd keeps it open. */
+  rotateLog(bytesMax = this.#limits.logBytesMax): void {
+    const { log } = this.#directory;
+    if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) <= bytesMax) return;
+    copyFileSync(log, `${log}.1`);
+    truncateSync(log);
+  }
+
+  /** Returns an error with the last reason in the log. */
+  failure(what: string): FabricError {
+    const { log } = this.#directory;
+    const lines = textOf(log).trim().split("\n");
+    const line = lines.findLast((each) => /^panic|"level":"(fatal|panic)"/.test(each)) ?? lines.at(-1) ?? "";
+    const { msg = line, error } = Object(parseJson(line)) as { msg?: string; error?: string };
+    const reason = (error ?? msg).slice(0, 200);
+    return new FabricError("ETCD_START", `run etcd: ${what}${reason && ` (${reason})`}; see ${log}`);
+  }
+
+  #has(argument: string): boolean {
+    return this.#pid !== undefined && argumentsOf(this.#pid).includes(argument);
+  }
+
+  async #waitUntil(isDone: () => boolean): Promise<void> {
+    const endMs = this.#clock.monotonicMs() + this.#limits.stopMs;
+    while (!isDone() && this.#clock.monotonicMs() < endMs) await this.#clock.sleep(pollMs);
+  }
+
+  /** A process that ends loses its arguments before it closes its sockets. */
+  async #waitForPorts(address: Ip): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await assertPortsFree(address);
+      } catch (error) {
+        if (attempt === portAttemptsMax) throw error;
+        await this.#clock.sleep(pollMs);
+      }
+    }
+  }
+
+  #arguments({ name, address, others, flags }: Launch): string[] {
+    const { caFile, certFile, keyFile } = this.#directory.tls;
+    const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
+    return [
+      `--name=${name}`,
+      this.#marker,
+      `--listen-client-urls=${clientUrl(address)}`,
+      `--advertise-client-urls=${clientUrl(address)}`,
+      `--listen-peer-urls=${peerUrl(address)}`,
+      `--initial-advertise-peer-urls=${peerUrl(address)}`,
+      `--initial-cluster=${[`${name}=${peerUrl(address)}`, ...peers].join()}`,
+      // etcd's default would found a cluster whenever the data is missing.
+      "--initial-cluster-state=existing",
+      ...["--", "--peer-"].flatMap((side) => [
+        `${side}client-cert-auth`,
+        `${side}trusted-ca-file=${caFile}`,
+        `${side}cert-file=${certFile}`,
+        `${side}key-file=${keyFile}`,
+      ]),
+      "--pre-vote",
+      "--snapshot-count=10000",
+      "--auto-compaction-mode=periodic",
+      `--auto-compaction-retention=${this.#limits.historyMinutes}m`,
+      `--quota-backend-bytes=${this.#limits.databaseBytesMax}`,
+      "--logger=zap",
+      "--log-outputs=stderr",
+      "--log-level=warn",
+      ...flags,
+    ];
+  }
+}

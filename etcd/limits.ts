@@ -1,0 +1,39 @@
+/** Limits of `etcd`. docs/reference/limits.md lists them. */
+export const memberLimits = {
+  /** Members of the cluster. */
+  membersMax: 7,
+  /** Interval at which a server checks its member and the cluster. */
+  checkMs: 2000,
+  /** Interval of the attempts of a join or another change. */
+  retryMs: 200,
+  /** Time after which a member counts as silent. */
+  probeMs: 1500,
+  /** Time for etcd to answer after its start. */
+  startMs: 60_000,
+  /** Time for etcd to end before it is killed. */
+  stopMs: 5000,
+  /** Maximum delay between two starts of an etcd that keeps ending. */
+  restartMaxMs: 30_000,
+  /** Time that a change waits for a quorum, for another change, or for etcd to accept it. */
+  changeMs: 25_000,
+  /** Time after which the lock of a server that was killed during a change ends. */
+  lockSeconds: 15,
+  /** Time for which two voters wait for a third member, before the younger one becomes a learner. */
+  twoVotersMs: 10_000,
+  /** Time after which a learner that does not catch up is removed. */
+  stalledMs: 120_000,
+  /** Time for a join, including the wait for other joins. */
+  joinMs: 300_000,
+  /** History that etcd keeps at least, for watches that resume and for reads of several pages. */
+  historyMinutes: 5,
+  /** Size of the database at which etcd refuses writes. */
+  databaseBytesMax: 2 * 1024 ** 3,
+  /** Unused space from which a database is defragmented, if it is also half of the file. */
+  unusedBytesMax: 64 * 1024 ** 2,
+  /** Time for one compaction, defragmentation or restart, and the minimum interval between them. */
+  careMs: 60_000,
+  /** Size at which etcd's log is rotated. */
+  logBytesMax: 4 * 1024 ** 2,
+} as const;
+
+export type MemberLimits = { readonly [Name in keyof typeof memberLimits]: number };

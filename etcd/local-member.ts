@@ -1,0 +1,176 @@
+/**
+ * The member on this host: its record, its process, and its client of the cluster.
+ *
+ * Always holds: etcd founds a cluster only in the phase `founding`, and never starts as a removed member or as a member
+ * that has lost its data.
+ */
+import { randomUUID } from "node:crypto";
+import type { Ip } from "../base/addr/index.ts";
+import { backoffMs, type Clock } from "../base/clock/index.ts";
+import { loadEtcdAdmin } from "../store/index.ts";
+import { ClusterClient, known } from "./cluster-client.ts";
+import { type ClusterView, isUp, oldestVersion } from "./cluster-view.ts";
+import { EtcdProcess } from "./etcd-process.ts";
+import type { MemberLimits } from "./limits.ts";
+import type { MemberDirectory, MemberRecord } from "./member-directory.ts";
+import { type EtcdProgram, findEtcd } from "./program.ts";
+
+export interface LocalOptions {
+  readonly directory: MemberDirectory;
+  readonly address: Ip;
+  readonly clock: Clock;
+  readonly limits: MemberLimits;
+  readonly programs: readonly string[] | undefined;
+  readonly onExit: () => void;
+  readonly onMembers: () => void;
+}
+
+export class LocalMember {
+  readonly options: LocalOptions;
+  readonly process: EtcdProcess;
+  #record: MemberRecord;
+  #client: { readonly ca: string; readonly cluster: ClusterClient } | undefined;
+  #view: ClusterView | undefined;
+  /** Starts since etcd last answered. */
+  #starts = 0;
+  #nextStartMs = 0;
+  #startFailure: unknown;
+
+  constructor(options: LocalOptions, record: MemberRecord) {
+    this.options = options;
+    this.process = new EtcdProcess(options.directory, options.clock, options.limits);
+    this.#record = record;
+  }
+
+  get record(): MemberRecord {
+    return this.#record;
+  }
+
+  get lastView(): ClusterView | undefined {
+    return this.#view;
+  }
+
+  get isDataLost(): boolean {
+    return this.#record.phase === "member" && !this.options.directory.hasData;
+  }
+
+  /** The reason why etcd does not run; undefined while it runs, and for a single end that a start has followed. */
+  get failure(): unknown {
+    if (this.#starts === 0 || (this.#starts === 1 && this.process.pid !== undefined)) return undefined;
+    return this.#startFailure;
+  }
+
+  get failedStarts(): number {
+    return this.#starts - (this.process.pid === undefined ? 0 : 1);
+  }
+
+  save(change: Partial<MemberRecord>): void {
+    const record = { ...this.#record, ...change };
+    if (JSON.stringify(record) === JSON.stringify(this.#record)) return;
+    this.options.directory.write(record);
+    this.#record = record;
+    this.options.onMembers();
+  }
+
+  /** Renews the certificate if necessary, and returns the client. */
+  async certify(): Promise<ClusterClient> {
+    const { directory, address, clock, limits } = this.options;
+    const tls = await directory.certify(this.#record, address, clock.wallMs());
+    if (this.#client?.ca !== tls.ca) {
+      const { EtcdAdmin } = await loadEtcdAdmin();
+      this.disconnect();
+      this.#client = { ca: tls.ca, cluster: new ClusterClient(new EtcdAdmin(tls), clock, limits) };
+    }
+    return this.#client.cluster;
+  }
+
+  async cluster(): Promise<ClusterClient> {
+    return this.#client?.cluster ?? this.certify();
+  }
+
+  disconnect(): void {
+    this.#client?.cluster.keepOnly([]);
+  }
+
+  /** Returns a new view, and changes nothing. */
+  async look(): Promise<ClusterView> {
+    return (await this.cluster()).view(this.#record.members, this.options.address);
+  }
+
+  /** Returns a new view, and records its members. */
+  async observe(): Promise<ClusterView> {
+    const view = await this.look();
+    this.#view = view;
+    if (view.members.some((member) => member.id === this.#record.id && member.version !== undefined)) {
+      this.#starts = 0;
+      this.#nextStartMs = 0;
+    }
+    if (!view.hasQuorum) return view;
+    // A silent member may be the oldest.
+    const version = view.members.every(isUp) ? oldestVersion(view.members) : this.#record.version;
+    this.save({ members: view.members.map(known), version });
+    // gRPC delays its attempts to reconnect, so a new connection sees a member sooner when it returns.
+    this.#client?.cluster.keepOnly(view.members.filter(isUp).map(({ address }) => address));
+    return view;
+  }
+
+  /** @throws ETCD_PROGRAM_UNFIT */
+  program(): Promise<EtcdProgram> {
+    return findEtcd(this.#record.version, this.options.programs);
+  }
+
+  /** Starts etcd unless it runs on this server's address, or the delay after its last start has not passed. */
+  async keepRunning(): Promise<void> {
+    const { address, clock, limits } = this.options;
+    if (this.process.listensOn(address) || clock.monotonicMs() < this.#nextStartMs) return;
+    this.#startFailure = this.process.failure("it has ended");
+    this.#nextStartMs = clock.monotonicMs() + backoffMs(limits.retryMs, limits.restartMaxMs, this.#starts++);
+    await this.restart().catch((error: unknown) => {
+      this.#startFailure = error;
+    });
+  }
+
+  /** A running etcd ends only when the next one has a program. @throws ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN */
+  async restart(flags: readonly string[] = []): Promise<void> {
+    const { path: program } = await this.program();
+    await this.process.stop();
+    await this.certify();
+    const { name, id, members } = this.#record;
+    const others = members.filter((member) => member.id !== id);
+    await this.process.start(
+      { program, name, address: this.options.address, others, flags },
+      this.options.onExit,
+    );
+  }
+
+  /** Waits until the member takes part in a quorum. @throws ETCD_START */
+  async answering(): Promise<ClusterView> {
+    const { address, clock, limits } = this.options;
+    const endMs = clock.monotonicMs() + limits.startMs;
+    while (this.process.pid !== undefined) {
+      this.disconnect();
+      const view = await this.observe();
+      if (view.hasQuorum && view.members.some((each) => each.address === address && isUp(each))) return view;
+      if (clock.monotonicMs() > endMs) throw this.process.failure("it does not answer");
+      await clock.sleep(limits.retryMs);
+    }
+    throw this.process.failure("it has ended");
+  }
+
+  /** No client knows the cluster before this has returned, so the data of an interrupted attempt is empty. */
+  async found(): Promise<void> {
+    await this.process.stop();
+    this.options.directory.deleteData();
+    await this.restart(["--initial-cluster-state=new", `--initial-cluster-token=${randomUUID()}`]);
+    const { members } = await this.answering();
+    this.save({ phase: "member", id: members[0]?.id });
+  }
+
+  /** Records that the cluster has removed this member. Its data stays until the next join. */
+  async noteRemoval(): Promise<void> {
+    const { phase, rejoins } = this.#record;
+    const joinsAgain = phase === "joining" || rejoins === true;
+    this.save({ phase: joinsAgain ? "joining" : "removed", id: undefined, rejoins: false });
+    await this.process.stop();
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * One pass of a server's care: it keeps the member running, continues a join, and takes one step of `decisions.ts`.
+ * Every server runs it, so the cluster needs no particular one. The caller runs one method at a time.
+ */
+import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
+import { refused } from "./cluster-client.ts";
+import { type ClusterView, isUp, labelOf } from "./cluster-view.ts";
+import { conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
+import type { LocalMember } from "./local-member.ts";
+
+type Decide = (view: ClusterView) => Step;
+
+export class Steward {
+  /** The version that a restart would run. */
+  installed: string | undefined;
+  readonly #local: LocalMember;
+  readonly #onStep: (step: string) => void;
+  readonly #since = new Map<string, { readonly key: string; readonly atMs: number }>();
+  #nextCareMs = 0;
+  #nextFilesMs = 0;
+
+  constructor(local: LocalMember, onStep: (step: string) => void) {
+    this.#local = local;
+    this.#onStep = onStep;
+  }
+
+  /** Returns the step that it has taken, or the reason for none. @throws the failure of the step */
+  async pass(): Promise<Step> {
+    const local = this.#local;
+    if (local.record.phase === "removed") {
+      await local.process.stop();
+      return { kind: "none" };
+    }
+    await this.#tendFiles();
+    await this.supervise();
+    const view = await local.observe();
+    const { id, phase, rejoins } = local.record;
+    if (id !== undefined && view.hasQuorum && !view.members.some((member) => member.id === id)) {
+      await local.noteRemoval();
+      return { kind: "wait", why: "the cluster has removed this member; join again" };
+    }
+    if (phase === "joining") return this.#join(view);
+    if (phase !== "member" || local.isDataLost) return { kind: "none" };
+    this.installed = (await local.program().catch(() => undefined))?.version;
+    const { address, limits } = local.options;
+    // A removal that has not happened by now has failed, and a later one is not this member's own.
+    if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
+      local.save({ rejoins: false });
+    const self = { ...local.record, address, installed: this.installed };
+    return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));
+  }
+
+  /** Starts or adopts the process, if the member may run. */
+  async supervise(): Promise<void> {
+    const local = this.#local;
+    if (local.record.id === undefined) return;
+    if (local.process.pid === undefined && local.process.wasRemoved) await local.noteRemoval();
+    else if (local.isDataLost) await local.process.stop();
+    else if (local.options.directory.hasData) await local.keepRunning();
+  }
+
+  /** Takes the step, if a view under the lock leads to the same one. */
+  async take(view: ClusterView, decide: Decide): Promise<Step> {
+    const planned = decide(view);
+    if (planned.kind === "none" || "why" in planned) return planned;
+    const { lockSeconds, careMs } = this.#local.options.limits;
+    const isLong = planned.kind === "defragment" || planned.kind === "restart";
+    const cluster = await this.#local.cluster();
+    try {
+      return await cluster.locked(view, lockSeconds + (isLong ? careMs / 1000 : 0), async () => {
+        const current = await this.#local.observe();
+        const step = decide(current);
+        if (describe(step) !== describe(planned))
+          return { kind: "wait", why: "the members are changing; try again" };
+        await this.#apply(step, current);
+        this.#onStep(describe(step));
+        return step;
+      });
+    } catch (cause) {
+      if (isFabricError(cause)) throw cause;
+      const message = `${describe(planned)}: ${messageOf(cause)}; check that all servers reach each other, and try again`;
+      throw new FabricError("ETCD_CHANGE_REFUSED", message, { cause });
+    }
+  }
+
+  async #join(view: ClusterView): Promise<Step> {
+    const local = this.#local;
+    const { address, directory, limits } = local.options;
+    const { id, name } = local.record;
+    if (id !== undefined && (local.process.pid !== undefined || directory.hasData)) {
+      const own = view.members.find((member) => member.id === id);
+      if (!own || own.name === "" || !isUp(own))
+        return {
+          kind: "wait",
+          why: `etcd has not caught up; check the firewalls of the servers, and ${directory.log}`,
+        };
+      local.save({ phase: "member" });
+      return { kind: "none" };
+    }
+    // An id whose process left no data is not used again: the leader may believe that it has some.
+    return this.take(view, (current) => joinStep(current, { name, address }, this.#overdue(current), limits));
+  }
+
+  async #apply(step: Step, view: ClusterView): Promise<void> {
+    const local = this.#local;
+    const { address, clock, directory, limits } = local.options;
+    const cluster = await local.cluster();
+    if (["reclaim", "defragment", "restart"].includes(step.kind))
+      this.#nextCareMs = clock.monotonicMs() + limits.careMs;
+    switch (step.kind) {
+      case "add": {
+        await local.process.stop();
+        directory.deleteData();
+        const { id, members } = await cluster.addLearner(view, address);
+        local.save({ id, members, elders: members.flatMap((member) => (member.id === id ? [] : member.id)) });
+        return local.keepRunning();
+      }
+      case "promote":
+        return cluster.promote(view, step.member);
+      case "rejoin":
+      case "remove": {
+        const isOwn = step.member.id === local.record.id;
+        if (isOwn) local.save({ rejoins: step.kind === "rejoin" });
+        await cluster.remove(view, step.member);
+        return isOwn ? local.noteRemoval() : undefined;
+      }
+      case "update":
+        return cluster.update(view, step.member, address);
+      case "reclaim":
+        return cluster.reclaim(view);
+      case "defragment":
+        await cluster.handOver(view, step.member);
+        return cluster.defragment(step.member);
+      case "restart":
+        await local.restart();
+        await local.answering();
+        return;
+      case "none":
+      case "wait":
+      case "refuse":
+        throw refused("change the members", `"${step.kind}" is no change; report this as a bug`);
+      default:
+        return step satisfies never;
+    }
+  }
+
+  async #tendFiles(): Promise<void> {
+    const { clock, limits } = this.#local.options;
+    if (clock.monotonicMs() < this.#nextFilesMs) return;
+    this.#nextFilesMs = clock.monotonicMs() + limits.careMs;
+    await this.#local.certify();
+    this.#local.process.rotateLog();
+  }
+
+  #overdue(view: ClusterView): Overdue {
+    const { clock, limits } = this.#local.options;
+    const { learner, twoVoters } = conditionsOf(view);
+    // No lock exists while the database is full, so the leader's server gets the first turn.
+    const isLeader = view.members.some((member) => member.isLeader && member.id === this.#local.record.id);
+    const full = view.alarms.includes("NOSPACE") ? "full" : undefined;
+    const hasTurn = this.#hasLasted("full", full, limits.careMs) || isLeader || full === undefined;
+    return {
+      learner: this.#hasLasted("learner", learner, limits.stalledMs),
+      twoVoters: this.#hasLasted("twoVoters", twoVoters, limits.twoVotersMs),
+      care: hasTurn && clock.monotonicMs() >= this.#nextCareMs,
+    };
+  }
+
+  /** Returns true if every call for the condition has had this key for the time. */
+  #hasLasted(condition: string, key: string | undefined, timeMs: number): boolean {
+    const nowMs = this.#local.options.clock.monotonicMs();
+    if (key === undefined) this.#since.delete(condition);
+    else if (this.#since.get(condition)?.key !== key) this.#since.set(condition, { key, atMs: nowMs });
+    return nowMs - (this.#since.get(condition)?.atMs ?? Number.POSITIVE_INFINITY) >= timeMs;
+  }
+}
+
+function describe(step: Step): string {
+  if ("member" in step) return `${step.kind} the etcd member ${labelOf(step.member)}`;
+  return step.kind === "add" ? "add this server to etcd" : `${step.kind} etcd's space`;
+}

@@ -1,0 +1,125 @@
+/** Servers with supervised etcd members in this process, on the loopback addresses of one /24. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, vi } from "vitest";
+import { parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { findProcess, sendSignal } from "../../base/process/index.ts";
+import { EtcdMember, type Invitation, type MemberOptions, purgeEtcd } from "../../etcd/index.ts";
+import { openStore, type Store } from "../../store/index.ts";
+import { requireSandbox } from "../world.ts";
+
+export class EtcdMembers implements AsyncDisposable {
+  /** The changes that the servers have made, as `s1: promote the etcd member s2`. */
+  readonly steps: string[] = [];
+  readonly root = mkdtempSync(join(tmpdir(), "heddle-"));
+  readonly #subnet: number;
+  readonly #shared: Partial<MemberOptions>;
+  readonly #members = new Map<number, EtcdMember>();
+  readonly #stores: Store[] = [];
+
+  constructor(subnet: number, shared: Partial<MemberOptions> = {}) {
+    requireSandbox();
+    this.#subnet = subnet;
+    this.#shared = shared;
+  }
+
+  options(n: number, host = n): MemberOptions {
+    return {
+      directory: join(this.root, `s${n}`),
+      name: `s${n}`,
+      address: parseIp(`127.0.${this.#subnet}.${host}`),
+      clock: systemClock,
+      onStep: (step) => this.steps.push(`s${n}: ${step}`),
+      ...this.#shared,
+      limits: { checkMs: 400, ...this.#shared.limits },
+    };
+  }
+
+  server(n: number): EtcdMember {
+    return this.#members.get(n) ?? expect.fail(`s${n} has never started`);
+  }
+
+  async found(n: number): Promise<void> {
+    this.#members.set(n, await EtcdMember.found(this.options(n)));
+  }
+
+  async invite(n: number, by: number): Promise<Invitation> {
+    const { name, address } = this.options(n);
+    return JSON.parse(JSON.stringify(await this.server(by).admit(name, address))) as Invitation;
+  }
+
+  async join(n: number, by: number, options: Partial<MemberOptions> = {}): Promise<void> {
+    const invitation = await this.invite(n, by);
+    await this.#members.get(n)?.close();
+    this.#members.set(n, await EtcdMember.join({ ...this.options(n), ...options }, invitation));
+  }
+
+  /** Restarts the server, but not its etcd. */
+  async open(n: number, host = n): Promise<void> {
+    await this.#members.get(n)?.close();
+    this.#members.set(n, await EtcdMember.open(this.options(n, host)));
+  }
+
+  /** Founds a cluster of s1, s2 and s3, which join at the same time. */
+  async three(): Promise<void> {
+    await this.found(1);
+    await Promise.all([this.join(2, 1), this.join(3, 1)]);
+    for (const n of [1, 2, 3]) await this.settled(n, "s1 s2 s3");
+  }
+
+  pid(n: number): number | undefined {
+    return findProcess(`--data-dir=${this.options(n).directory}/data`, process.getuid?.() ?? 0);
+  }
+
+  killEtcd(n: number): void {
+    const pid = this.pid(n);
+    if (pid !== undefined) sendSignal(pid, "SIGKILL");
+  }
+
+  /** Ends the server and kills its etcd, as the loss of the machine does. */
+  async lose(n: number): Promise<void> {
+    await this.server(n).close();
+    this.killEtcd(n);
+    await vi.waitUntil(() => this.pid(n) === undefined);
+  }
+
+  /** Returns the members as `s1 (s2) s3!`: learners stand in parentheses, and `!` marks those that do not answer. */
+  async roles(n: number): Promise<string> {
+    const { members } = await this.server(n).members();
+    const roles = members.map(
+      ({ name, isLearner, state }) => `${isLearner ? `(${name})` : name}${state === "answering" ? "" : "!"}`,
+    );
+    return roles.join(" ");
+  }
+
+  causes(n: number): readonly string[] {
+    return this.server(n).problems().map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
+  }
+
+  /** Waits until the server sees these roles, and has no problem. */
+  async settled(n: number, roles: string): Promise<void> {
+    await vi.waitFor(
+      async () => expect([await this.roles(n), this.server(n).problems()]).toEqual([roles, []]),
+      { interval: 200, timeout: 60_000 },
+    );
+  }
+
+  async store(n: number): Promise<Store> {
+    const { spec, access } = this.server(n).store;
+    const store = await openStore(spec, { access });
+    this.#stores.push(store);
+    return store;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.#stores.map((store) => store.close()));
+    await Promise.all([...this.#members.values()].map((member) => member.close()));
+    for (let n = 1; n <= 9; n++) {
+      this.killEtcd(n);
+      await purgeEtcd(this.options(n).directory, systemClock);
+    }
+    rmSync(this.root, { recursive: true, force: true });
+  }
+}

@@ -12,7 +12,6 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
     ServerOptions,
     | "store"
-    | "movedStore"
     | "grpc"
     | "mesosDomain"
     | "acl"

@@ -20,6 +20,7 @@ import {
   recoveryPart,
   registryPart,
   releasesPart,
+  replicationPart,
   type ServerPart,
   serverWatchPart,
   singletonsPart,
@@ -34,6 +35,7 @@ import { announcementsPart, publicAddressesPart } from "./public-addresses/serve
 import { setsPart } from "./sets/part.ts";
 
 export const serverParts: readonly ServerPart[] = [
+  replicationPart,
   storePart,
   descriptorsPart,
   filesPart,

@@ -68,7 +68,7 @@ export async function openStore(spec: string, options: OpenOptions = {}): Promis
 
 /** Returns undefined for other engines. @throws STORE_UNKNOWN_ENGINE, STORE_DENIED */
 export function etcdOptions(
-  { spec, access = {} }: StoreLocation,
+  { spec, access = {}, followSpec }: StoreLocation,
   options: StoreOptions,
 ): EtcdStoreOptions | undefined {
   const [, urls] = /^etcd:(.+)$/s.exec(spec) ?? [];
@@ -79,6 +79,10 @@ export function etcdOptions(
   return {
     ...options,
     addresses,
+    ...(followSpec && {
+      followAddresses: (listener) =>
+        followSpec((next) => listener(parseEndpoints(next, next.slice("etcd:".length), 2379).addresses)),
+    }),
     prefix,
     ...(tls && { tls: pems }),
     ...(user !== undefined && { user: { name: user, password: secret } }),

@@ -3,7 +3,7 @@
 import type { Cidr, IpRange } from "../../base/addr/index.ts";
 import type { ForwardOptions, NameServer, NamingOptions, TlsOptions } from "../../dns/index.ts";
 import type { UdpEndpoint } from "../../kernel/index.ts";
-import type { EngineAccess, StoreLocation } from "../../store/index.ts";
+import type { EngineAccess } from "../../store/index.ts";
 import type { HostPort } from "./host-port.ts";
 import type { ProcessLimits } from "./limits.ts";
 import type { LiveSetting } from "./live-setting.ts";
@@ -56,7 +56,7 @@ export interface ProcessOptions {
   readonly configuration?: () => { readonly problems: readonly string[]; readonly notes: readonly string[] };
 }
 
-export interface ServerOptions extends ProcessOptions {
+export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node" | "advertise"> {
   /** Default ACL policy where no rule applies. If absent, ACLs are disabled. */
   readonly acl?: "allow" | "deny";
   /** Secret of the first token, for a store that is not bootstrapped yet; or the error for its missing file. */
@@ -67,8 +67,6 @@ export interface ServerOptions extends ProcessOptions {
   readonly store: string;
   /** Credentials and options for an external store. */
   readonly storeAccess?: EngineAccess;
-  /** The current location of an embedded store that has moved to etcd. Default: its location at the time of the move. */
-  readonly movedStore?: StoreLocation;
   /** Pools of a new fabric's default network. An empty list creates no network; if absent, free pools are selected. */
   readonly defaultPool?: readonly Cidr[];
   readonly podNetwork?: PodNetwork;

@@ -16,6 +16,8 @@ export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./parts/state.ts";
 export { serverWatchPart } from "./parts/watch.ts";
 export { assertFabricOffers, serverReleaseComponents } from "./releases.ts";
+export { replicationPart } from "./replication/part.ts";
+export type { Replication } from "./replication/replication.ts";
 export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports/member-watch.ts";
 export type { NodeReports } from "./reports/node-reports.ts";
 export type { ExpectedServer } from "./reports/server-roster.ts";

@@ -36,9 +36,10 @@ export class ServerStore {
   #isMoved: boolean;
   #sharing: Promise<unknown> | undefined;
 
-  /** @throws errors of `openStore` */
-  static async open({ options, onRolledBack, clock, log }: ServerContext): Promise<ServerStore> {
-    const { store: spec, storeAccess: access, movedStore } = options;
+  /** @param movedStore the current location of an embedded store that has moved @throws errors of `openStore` */
+  static async open(context: ServerContext, movedStore?: StoreLocation): Promise<ServerStore> {
+    const { options, onRolledBack, clock, log } = context;
+    const { store: spec, storeAccess: access } = options;
     const common: StoreOptions = {
       clock,
       // After a rollback the address plan is outdated: the nodes report their inventory before one of them joins.
@@ -64,6 +65,7 @@ export class ServerStore {
   private constructor(opened: Store, location: StoreLocation, isMoved: boolean, clock: Clock, log: Log) {
     this.#opened = opened;
     this.#location = location;
+    this.#follow(location);
     this.#isMoved = isMoved;
     this.#clock = clock;
     this.#log = log;
@@ -126,6 +128,7 @@ export class ServerStore {
     if (!this.#isMoved) {
       this.#isMoved = true;
       this.#location = target;
+      this.#follow(target);
       this.#sharing = Promise.all(this.#listeners.map((listener) => this.#notify(listener)));
     }
     await this.#sharing;
@@ -134,6 +137,12 @@ export class ServerStore {
   /** Precedes the teardown of the other parts, so that no listener starts work in a part that has stopped. */
   stopSharing(): void {
     this.#ending.abort();
+  }
+
+  #follow(location: StoreLocation): void {
+    location.followSpec?.((spec) => {
+      this.#location = { ...location, spec };
+    });
   }
 
   async #notify(listener: () => unknown): Promise<void> {

@@ -50,6 +50,8 @@ export interface ClusterOptions {
   readonly storeKey: Uint8Array;
   /** `HOST:PORT`, in order of preference. */
   readonly addresses: readonly string[];
+  /** Calls the listener with the addresses that replace `addresses`. Returns a function that unsubscribes. */
+  readonly followAddresses?: (listener: (addresses: readonly string[]) => void) => () => void;
   readonly credentials: ChannelCredentials;
   readonly user?: { readonly name: string; readonly password: string };
   readonly clock: Clock;
@@ -74,9 +76,10 @@ export interface AttemptTime {
 }
 
 export class Cluster {
-  readonly members: readonly Member[];
   readonly #options: ClusterOptions;
+  readonly #unfollow: (() => void) | undefined;
   readonly #unlisted = new Map<string, Member>();
+  #members: readonly Member[] = [];
   #first = 0;
   #clusterId: bigint | undefined;
   #progress: Progress = noProgress;
@@ -89,9 +92,12 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options;
-    this.members = options.addresses.map(
-      (address) => new Member(address, options.credentials, options.limits),
-    );
+    this.#use(options.addresses);
+    this.#unfollow = options.followAddresses?.((addresses) => this.#use(addresses));
+  }
+
+  get members(): readonly Member[] {
+    return this.#members;
   }
 
   get clusterId(): string {
@@ -198,7 +204,7 @@ export class Cluster {
         const attemptMs = backoffMs(limits.attemptTimeoutMs, remainingMs, round);
         const result = await use(member, { leftMs: remainingMs, attemptMs });
         if (result !== undefined) {
-          this.#first = this.members.indexOf(member);
+          this.#first = Math.max(0, this.members.indexOf(member));
           return result;
         }
         this.failed(member);
@@ -272,8 +278,22 @@ export class Cluster {
   async close(): Promise<void> {
     if (this.#pending > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
     this.#closed = true;
+    this.#unfollow?.();
     for (const member of this.members) member.close();
     this.keepUnlisted([]);
+  }
+
+  /** Keeps the connections to the members that stay. */
+  #use(addresses: readonly string[]): void {
+    const { credentials, limits } = this.#options;
+    const previous = this.#members;
+    const preferred = previous[this.#first]?.address ?? "";
+    this.#members = addresses.map(
+      (address) =>
+        previous.find((each) => each.address === address) ?? new Member(address, credentials, limits),
+    );
+    this.#first = Math.max(0, addresses.indexOf(preferred));
+    for (const member of previous) if (!this.#members.includes(member)) member.close();
   }
 
   /** Distinguishes a slow path from a broken one by the small read of an admission. */

@@ -9,7 +9,9 @@ import { Cluster, type ClusterOptions } from "./cluster.ts";
 import { Keyspace } from "./keyspace.ts";
 import { type EtcdLimits, etcdLimits } from "./limits.ts";
 
-export interface EtcdStoreOptions extends StoreOptions, Pick<ClusterOptions, "addresses" | "user"> {
+export interface EtcdStoreOptions
+  extends StoreOptions,
+    Pick<ClusterOptions, "addresses" | "followAddresses" | "user"> {
   /** Absent: no TLS. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
   readonly prefix: string;

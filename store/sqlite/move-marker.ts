@@ -18,6 +18,8 @@ const storeBytesMin = 16_384;
 export interface StoreLocation {
   readonly spec: string;
   readonly access?: EngineAccess;
+  /** For members that change: calls the listener now and after each change. Returns a function that unsubscribes. */
+  readonly followSpec?: (listener: (spec: string) => void) => () => void;
 }
 
 export interface MoveMarker extends StoreLocation {

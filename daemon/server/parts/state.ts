@@ -6,6 +6,7 @@ import { liveKey, Registry, RegistryWriter } from "../../../registry/index.ts";
 import { CheckLog } from "../../process/check-log.ts";
 import { openDescriptorWatch } from "../../process/descriptor-watch.ts";
 import { createDefaultNetwork } from "../default-network.ts";
+import { replicationPart } from "../replication/part.ts";
 import { NodeReports } from "../reports/node-reports.ts";
 import { serverPart } from "../server-part.ts";
 import { ServerStore } from "../server-store.ts";
@@ -13,8 +14,9 @@ import { chooseServiceRanges } from "../service-ranges.ts";
 
 export const storePart = serverPart({
   name: "store",
-  async open(context) {
-    const storage = await ServerStore.open(context);
+  needs: { replication: replicationPart },
+  async open(context, { replication }) {
+    const storage = await ServerStore.open(context, replication.location);
     context.teardown.add("store", () => storage.store.close());
     return { value: storage };
   },

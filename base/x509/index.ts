@@ -1,6 +1,9 @@
 /**
  * Writes certificates with @peculiar/x509. Loading the library takes about 40 ms of CPU, so this module is imported
  * dynamically (decision 020).
+ *
+ * Nothing else may import the library, and nothing may import this module statically. The bundler would move the library
+ * into a chunk of its own, which runs before the polyfill that the library needs.
  */
 import "reflect-metadata";
 import { createPublicKey, type KeyObject, randomBytes, type webcrypto } from "node:crypto";
@@ -14,12 +17,15 @@ import {
   KeyUsageFlags,
   KeyUsagesExtension,
   Name,
+  Pkcs10CertificateRequest,
   type PublicKeyType,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
   X509CertificateGenerator,
 } from "@peculiar/x509";
+
+export { Pkcs10CertificateRequest };
 
 export interface Validity {
   readonly notBefore: Date;

@@ -1,7 +1,5 @@
 /** Reads signing requests (PKCS#10, RFC 2986) with @peculiar/x509. Like `base/x509`, it is imported dynamically. */
-import "reflect-metadata";
 import { createPublicKey, type KeyObject } from "node:crypto";
-import { Pkcs10CertificateRequest } from "@peculiar/x509";
 import { FabricError } from "../../base/errors/index.ts";
 import { trustLimits } from "./limits.ts";
 
@@ -11,6 +9,7 @@ const requestForm = /^\s*-----BEGIN CERTIFICATE REQUEST-----[\w+/=\s]+-----END C
 export async function readSigningRequest(text: string): Promise<KeyObject> {
   if (text.length > trustLimits.requestCharsMax) throw invalid("it is too long");
   if (!requestForm.test(text)) throw invalid("it is not a PKCS#10 request in PEM");
+  const { Pkcs10CertificateRequest } = await import("../../base/x509/index.ts");
   let publicKey: KeyObject | undefined;
   let isProven = false;
   try {

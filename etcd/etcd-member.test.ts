@@ -61,7 +61,11 @@ shortDescribe("members of etcd", () => {
       writeFileSync(join(options.directory, "member.json"), "{");
       await expect(lab.found(1)).rejects.toThrow("member.json is unreadable, damaged");
     });
+  });
+});
 
+longDescribe("members of etcd that join, leave and fail", () => {
+  describe.concurrent("side by side", () => {
     test("the second server stays a learner until the third joins, and a leave makes one a learner again", async () => {
       await using lab = new EtcdMembers(3, { limits: { twoVotersMs: 7000 } });
       await lab.found(1);
@@ -86,11 +90,7 @@ shortDescribe("members of etcd", () => {
       // The shrink to one voter must not look like a forced new cluster.
       expect([await keysOf(second), (await lab.store(1)).id]).toEqual([["a", "b"], first.id]);
     });
-  });
-});
 
-longDescribe("members of etcd on bad days", () => {
-  describe.concurrent("side by side", () => {
     test("a cluster grows to five, replaces a dead member, and never restarts the removed one", async () => {
       await using lab = new EtcdMembers(4);
       await lab.three();

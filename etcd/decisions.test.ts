@@ -4,7 +4,15 @@ import { describe, expect, test } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { memberOf, viewOf } from "../test/fixtures/etcd-views.ts";
 import { type ClusterView, spareVoters, votersOf } from "./cluster-view.ts";
-import { conditionsOf, joinStep, type Overdue, removalStep, type Self, type Step, stewardStep } from "./decisions.ts";
+import {
+  conditionsOf,
+  joinStep,
+  type Overdue,
+  removalStep,
+  type Self,
+  type Step,
+  stewardStep,
+} from "./decisions.ts";
 import { memberLimits } from "./limits.ts";
 
 const inTime: Overdue = { learner: false, twoVoters: false, care: true };
@@ -19,7 +27,8 @@ function steward(view: ClusterView, name: string, overdue: Partial<Overdue> = {}
   return stewardStep(view, own, { ...inTime, ...overdue }, memberLimits);
 }
 
-const join = (view: ClusterView, name: string, learner = false) => joinStep(view, memberOf(name), { learner }, memberLimits);
+const join = (view: ClusterView, name: string, learner = false) =>
+  joinStep(view, memberOf(name), { learner }, memberLimits);
 const removal = (view: ClusterView, name: string) => removalStep(view, ({ id }) => id === name);
 
 describe("stewardStep()", () => {
@@ -58,7 +67,11 @@ describe("stewardStep()", () => {
       ...viewOf("s1"),
       members: [{ ...memberOf("s1"), databaseBytes: 4 * memberLimits.unusedBytesMax, usedBytes }],
     });
-    const views = [sized(1), sized(3 * memberLimits.unusedBytesMax), { ...viewOf("s1"), alarms: ["NOSPACE"] }];
+    const views = [
+      sized(1),
+      sized(3 * memberLimits.unusedBytesMax),
+      { ...viewOf("s1"), alarms: ["NOSPACE"] },
+    ];
     expect(views.map((view) => text(steward(view, "s1")))).toEqual(["defragment s1", "none", "reclaim"]);
     expect(views.map((view) => text(steward(view, "s1", { care: false })))).toEqual(["none", "none", "none"]);
   });
@@ -98,7 +111,13 @@ describe("removalStep()", () => {
 
 test("conditionsOf() times neither the learner of two servers nor anything without a quorum", () => {
   const timed = (members: string) => Object.values(conditionsOf(viewOf(members))).join("|");
-  expect(["s1 (s2)", "s1 (s2)?", "s1 s2 (s3)", "s1 s2", "s1 s2!"].map(timed)).toEqual(["|", "s2|", "s3|", "|s1,s2", "|"]);
+  expect(["s1 (s2)", "s1 (s2)?", "s1 s2 (s3)", "s1 s2", "s1 s2!"].map(timed)).toEqual([
+    "|",
+    "s2|",
+    "s3|",
+    "|s1,s2",
+    "|",
+  ]);
 });
 
 test("no step costs the quorum, or adds a second learner", () => {
@@ -109,7 +128,11 @@ test("no step costs the quorum, or adds a second learner", () => {
     fc.property(voters, learner, overdue, fc.integer({ min: 1, max: 8 }), (marks, last, late, n) => {
       const view = viewOf(marks.map((mark, index) => `s${index + 1}${mark}`).join(" ") + last);
       const name = `s${n}`;
-      for (const step of [steward(view, name, late, { installed: "3.6.5" }), join(view, name, late.learner), removal(view, name)]) {
+      for (const step of [
+        steward(view, name, late, { installed: "3.6.5" }),
+        join(view, name, late.learner),
+        removal(view, name),
+      ]) {
         if (step.kind === "add") expect(votersOf(view.members)).toEqual(view.members);
         if (!("member" in step)) continue;
         const after = view.members.flatMap((member) => {

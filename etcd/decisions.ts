@@ -141,9 +141,8 @@ export function removalStep(view: ClusterView, isTarget: (member: MemberView) =>
 }
 
 function noQuorum({ members }: ClusterView): Step {
-  return wait(
-    `etcd has no quorum; start ${votersDown(members) || "the other servers"}, or check the firewall`,
-  );
+  const silent = votersDown(members.filter(({ state }) => state !== "leaderless"));
+  return wait(`etcd has no quorum; start ${silent || "the other servers"}, or check the firewall`);
 }
 
 const forget = (name: string) => `run \`heddle server forget ${name}\``;

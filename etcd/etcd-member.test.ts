@@ -25,7 +25,9 @@ shortDescribe("members of etcd", () => {
       await lab.found(1);
       const store = await lab.store(1);
       await put(store, "a");
-      const modes = ["", "member.json", "member.key"].map((name) => statSync(join(directory, name)).mode & 0o777);
+      const modes = ["", "member.json", "member.key"].map(
+        (name) => statSync(join(directory, name)).mode & 0o777,
+      );
       expect(modes).toEqual([0o700, 0o600, 0o600]);
       await expect(lab.server(1).leave()).rejects.toThrow("s1 has the only working copy");
       await expect(lab.server(1).forceNewCluster()).rejects.toThrow("etcd has a quorum");
@@ -180,7 +182,9 @@ longDescribe("members of etcd that join, leave and fail", () => {
       const s2 = async () => (await lab.server(1).members()).members.find(({ name }) => name === "s2");
       const { id } = (await s2()) ?? {};
       await lab.open(2, 22);
-      await until(async () => expect(await s2()).toMatchObject({ id, peerAddress: "127.0.8.22", state: "answering" }));
+      await until(async () =>
+        expect(await s2()).toMatchObject({ id, peerAddress: "127.0.8.22", state: "answering" }),
+      );
 
       await lab.lose(2);
       rmSync(join(lab.options(2).directory, "data"), { recursive: true });

@@ -34,7 +34,9 @@ export class LocalMember {
   /** Starts since etcd last answered. */
   #starts = 0;
   #nextStartMs = 0;
+  /** Why the last start has failed, and how the run before it has ended. */
   #startFailure: unknown;
+  #previousEnd: unknown;
 
   constructor(options: LocalOptions, record: MemberRecord) {
     this.options = options;
@@ -57,7 +59,8 @@ export class LocalMember {
   /** The reason why etcd does not run; undefined while it runs, and for a single end that a start has followed. */
   get failure(): unknown {
     if (this.#starts === 0 || (this.#starts === 1 && this.process.pid !== undefined)) return undefined;
-    return this.#startFailure;
+    const hasEnded = this.process.pid === undefined;
+    return this.#startFailure ?? (hasEnded ? this.process.failure("it has ended") : this.#previousEnd);
   }
 
   get failedStarts(): number {
@@ -123,7 +126,8 @@ export class LocalMember {
   async keepRunning(): Promise<void> {
     const { address, clock, limits } = this.options;
     if (this.process.listensOn(address) || clock.monotonicMs() < this.#nextStartMs) return;
-    this.#startFailure = this.process.failure("it has ended");
+    this.#previousEnd = this.process.failure("it has ended");
+    this.#startFailure = undefined;
     this.#nextStartMs = clock.monotonicMs() + backoffMs(limits.retryMs, limits.restartMaxMs, this.#starts++);
     await this.restart().catch((error: unknown) => {
       this.#startFailure = error;

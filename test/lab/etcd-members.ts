@@ -95,7 +95,9 @@ export class EtcdMembers implements AsyncDisposable {
   }
 
   causes(n: number): readonly string[] {
-    return this.server(n).problems().map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
+    return this.server(n)
+      .problems()
+      .map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
   }
 
   /** Waits until the server sees these roles, and has no problem. */

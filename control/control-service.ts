@@ -51,6 +51,7 @@ export const enrollmentService = {
   authorities: define(Enrollment.method.authorities),
   enroll: define(Enrollment.method.enroll),
   return: define(Enrollment.method.return),
+  admitServer: define(Enrollment.method.admitServer),
 };
 export const renewalService = {
   renew: define(Renewal.method.renew),

@@ -12,6 +12,7 @@ export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
     ServerOptions,
     | "store"
+    | "join"
     | "grpc"
     | "mesosDomain"
     | "acl"

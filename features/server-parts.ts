@@ -4,6 +4,7 @@
  */
 import { configurationPart, filesPart, httpsCertificatePart } from "../daemon/process/index.ts";
 import {
+  admissionPart,
   apiPart,
   backendsPart,
   backupsPart,
@@ -67,4 +68,5 @@ export const serverParts: readonly ServerPart[] = [
   overviewPart,
   releasesPart,
   flowLogPart,
+  admissionPart,
 ];

@@ -63,6 +63,7 @@ export interface Relays {
 export interface TrustBackend {
   /** The token's text is returned only once. @throws CONTROL_TOKEN_INVALID, CONTROL_LIMIT */
   createToken(spec: {
+    readonly role?: "server";
     readonly node?: string;
     readonly datacenter?: string;
     readonly readmits?: boolean;
@@ -137,6 +138,8 @@ export interface RecoveryReport {
 }
 
 export interface JoinTokenInfo {
+  /** Absent in the token of a node or a link. */
+  readonly role?: "server";
   readonly id: string;
   readonly node?: string;
   readonly datacenter?: string;

@@ -13,6 +13,7 @@ import { models } from "./shapes.ts";
 
 const tokenSpec = z
   .strictObject({
+    role: z.literal("server").exactOptional().describe("Admits a further server instead of a node."),
     node: z.string().max(255).exactOptional().describe("The only node that can join with the token."),
     datacenter: z.string().exactOptional().describe("Admits a link from this datacenter instead of a node."),
     readmits: z
@@ -33,6 +34,7 @@ const tokenSpec = z
 const token = z
   .strictObject({
     id: z.string(),
+    role: z.literal("server").exactOptional(),
     node: z.string().exactOptional(),
     datacenter: z.string().exactOptional(),
     readmits: z.boolean().exactOptional(),

@@ -40,6 +40,7 @@ import {
   storeAccess,
   wholeNumber,
 } from "../options.ts";
+import { type JoinFlags, serverJoinOption, withoutJoin } from "../server-join.ts";
 import { wireguardOptions } from "../wireguard-options.ts";
 import { runProcess } from "./run-process.ts";
 
@@ -50,10 +51,19 @@ type UpFlags = AgentFlags &
   > & {
     readonly grpc?: string;
   };
-type SharingServerFlags = ServerFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
+type SharingServerFlags = ServerFlags &
+  JoinFlags & { readonly serverHttp?: string; readonly serverHttps?: string };
 type JoiningFlags = AgentFlags & { readonly server?: readonly string[]; readonly learnServers?: boolean };
 
-export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: string): Promise<void> {
+export async function up(
+  given: UpFlags & JoinFlags,
+  rereadGiven: Reread<UpFlags & JoinFlags>,
+  asksToJoin: boolean,
+  config?: string,
+): Promise<void> {
+  const flags: UpFlags = withoutJoin(given);
+  const reread: Reread<UpFlags> = (use) => rereadGiven((now) => use(withoutJoin(now)));
+  const joining = serverJoinOption(given, asksToJoin);
   const log = logOf(flags, "up");
   const storeFile = join(flags.dataDir, "store.sqlite");
   const store = `sqlite:${storeFile}`;
@@ -75,6 +85,7 @@ export async function up(flags: UpFlags, reread: Reread<UpFlags>, config?: strin
       ...serviceRangeOption(now),
       ...publicRangeOption(now),
       store,
+      ...joining,
       ...(now.grpc !== undefined && { grpc: parseHostPort("--grpc", now.grpc) }),
     }),
     start: startUp,
@@ -115,13 +126,15 @@ function logOf({ logLevel, logFormat }: ListeningFlags, role: Role): ProcessLog 
 
 function withOwnAddresses(flags: SharingServerFlags): ServerFlags {
   const { serverHttp: http = flags.http, serverHttps: https = flags.https } = flags;
-  return { ...flags, http, ...(https !== undefined && { https }) };
+  return { ...withoutJoin(flags), http, ...(https !== undefined && { https }) };
 }
 
 export async function server(
   given: SharingServerFlags,
   rereadGiven: Reread<SharingServerFlags>,
+  asksToJoin: boolean,
 ): Promise<void> {
+  const joining = serverJoinOption(given, asksToJoin);
   const flags = withOwnAddresses(given);
   const reread: Reread<ServerFlags> = (use) => rereadGiven((now) => use(withOwnAddresses(now)));
   const log = logOf(flags, "server");
@@ -144,6 +157,7 @@ export async function server(
       ...serviceRangeOption(now),
       ...publicRangeOption(now),
       store: storeOf(now),
+      ...joining,
       storeAccess: storeAccess(now),
       limits: processLimits(now.limits, storeOf(now)),
       http: parseHostPort("--http", now.http),

@@ -9,6 +9,7 @@ import { printJoinWord, reachableServer } from "../setup/join-word.ts";
 import { table } from "../table.ts";
 
 interface CreateOptions extends RemoteOptions {
+  readonly role: "node" | "server";
   readonly node?: string;
   readonly datacenter?: string;
   readonly readmit?: boolean;
@@ -21,12 +22,13 @@ export async function create(options: CreateOptions): Promise<void> {
   const token = await client.createToken({
     uses: wholeNumber("--uses", options.uses, 1, 10_000),
     ttlMs: duration("--ttl", options.ttl),
+    ...(options.role === "server" && { role: options.role }),
     ...(options.node !== undefined && { node: options.node }),
     ...(options.datacenter !== undefined && { datacenter: options.datacenter }),
     ...(options.readmit && { readmits: true }),
   });
   const { usesLeft, expiresAtMs, node, datacenter } = token;
-  const nodes = node === undefined ? count(usesLeft, "node") : `node ${node}`;
+  const nodes = node === undefined ? count(usesLeft, options.role) : `node ${node}`;
   const whom = datacenter === undefined ? nodes : `a link from datacenter ${datacenter}`;
   const { server, advice } = await tokenAdvice(client, token);
   const join = server && datacenter === undefined && printJoinWord(token.token, server);
@@ -41,18 +43,21 @@ export async function create(options: CreateOptions): Promise<void> {
 /** Returns the commands that use the token, with the address of this server. */
 async function tokenAdvice(
   client: ApiClient,
-  { token, datacenter }: NewJoinToken,
+  { token, datacenter, role }: NewJoinToken,
 ): Promise<{ readonly server: HostPort | undefined; readonly advice: string }> {
   const server = await reachableServer(client);
   const address = server ? printHostPort(server) : "HOST:8502";
   // A redirected token must not reach a log through standard error.
   const secret = process.stdout.isTTY ? token : "TOKEN";
   const word = server ? printJoinWord(secret, server) : `${secret}@${address}`;
+  const own = role
+    ? "a server yourself, run:\n  heddle up --grpc 0.0.0.0:8502"
+    : "an agent yourself, run:\n  heddle agent";
   const lines =
     datacenter === undefined
       ? [
           `On a new machine with Heddle's package, run:\n  heddle join ${word}`,
-          `To start an agent yourself, run:\n  heddle agent --server ${address} --join-token ${secret}`,
+          `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
   if (!server) lines.push("The server must listen for other hosts, for example with `grpc: 0.0.0.0:8502`.");
@@ -64,9 +69,10 @@ export async function list(options: RemoteOptions): Promise<void> {
   print(options, tokens, () =>
     table(
       ["ID", "NODE", "USES LEFT", "UNTIL"],
-      tokens.map(({ id, node, datacenter, readmits, usesLeft, expiresAtMs }) => [
+      tokens.map(({ id, role, node, datacenter, readmits, usesLeft, expiresAtMs }) => [
         id,
         node ??
+          (role && "any server") ??
           (datacenter && `datacenter ${datacenter}`) ??
           (readmits ? "any, including known nodes" : "any"),
         usesLeft,

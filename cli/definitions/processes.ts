@@ -47,6 +47,21 @@ const agentAccount = [
   "ServiceAccount of the agents, as NAMESPACE/NAME or CLUSTER=NAMESPACE/NAME; nodes join with its tokens (default: kube-system/heddle-agent)",
 ] as const;
 
+const fabricServers = [
+  "--server <host:port...>",
+  "servers of the fabric that this server joins; needs a --join-token that admits a server",
+] as const;
+const serverToken = () =>
+  new Option(
+    "--join-token <token>",
+    "token for the first start of a further server, printed by `heddle token create --role server`, or @FILE",
+  ).env("HEDDLE_JOIN_TOKEN");
+
+/** Flags on the command line are meant for this process. The same keys in a file may be meant for an agent. */
+function asksToJoin(command: Command): boolean {
+  return ["server", "joinToken"].some((name) => command.getOptionValueSource(name) === "cli");
+}
+
 export function defineProcesses(program: Command): void {
   agentOptions(
     define(
@@ -55,6 +70,7 @@ export function defineProcesses(program: Command): void {
       "run a server and an agent in one process, with a built-in SQLite store; start here on the first host",
       "heddle up",
       "heddle up --grpc 0.0.0.0:8502 --default-pool 10.72.0.0/16",
+      "heddle up --grpc 0.0.0.0:8502 --server 192.0.2.10:8502 --join-token @server.token",
     ),
   )
     .option(...aclPolicy)
@@ -64,6 +80,8 @@ export function defineProcesses(program: Command): void {
     .option(...noDefaultLoadBalancer)
     .option("--no-kubernetes-node", "do not treat this host as a node of the first cluster in --kubernetes")
     .option("--grpc <host:port>", "listen address for agents on other hosts (default: none)")
+    .option(...fabricServers)
+    .addOption(serverToken())
     .option(...defaultPool)
     .option(...podPool)
     .addOption(podBackend())
@@ -71,7 +89,12 @@ export function defineProcesses(program: Command): void {
     .option(...publicRange)
     .action((_, command) =>
       configured<AgentFlags>(command, async (flags, reread) =>
-        (await import("../commands/run.ts")).up(flags, reread, command.getOptionValue("config")),
+        (await import("../commands/run.ts")).up(
+          flags,
+          reread,
+          asksToJoin(command),
+          command.getOptionValue("config"),
+        ),
       ),
     );
   stored(
@@ -81,6 +104,7 @@ export function defineProcesses(program: Command): void {
         "server",
         "run a server, which keeps the state of the fabric and serves agents",
         "heddle server --grpc 0.0.0.0:8502",
+        "heddle server --grpc 0.0.0.0:8502 --server 192.0.2.10:8502 --join-token @server.token",
         "heddle server --store etcd:https://192.0.2.10:2379 --store-ca ca.pem --grpc 0.0.0.0:8502",
       ),
     ),
@@ -91,6 +115,8 @@ export function defineProcesses(program: Command): void {
     .option(...agentAccount)
     .option(...noDefaultLoadBalancer)
     .option("--grpc <host:port>", "listen address for agents", "127.0.0.1:8502")
+    .option(...fabricServers)
+    .addOption(serverToken())
     .option(
       "--grpc-advertise <host:port>",
       "address of this server that agents learn, for example its address outside a NAT (default: that of --grpc; for a wildcard, that of the interface with the default route)",
@@ -116,7 +142,7 @@ export function defineProcesses(program: Command): void {
     )
     .action((_, command) =>
       configured<ServerFlags>(command, async (flags, reread) =>
-        (await import("../commands/run.ts")).server(flags, reread),
+        (await import("../commands/run.ts")).server(flags, reread, asksToJoin(command)),
       ),
     );
   agentOptions(

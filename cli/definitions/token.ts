@@ -1,12 +1,12 @@
 /** `heddle token`. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { define, remote } from "./options.ts";
 
 export function defineToken(program: Command): void {
   const token = define(
     program,
     "token",
-    "manage the tokens with which nodes join and other datacenters link to this one (run on a server's host)",
+    "manage the tokens with which nodes and servers join, and other datacenters link to this one (run on a server's host)",
     "heddle token create",
   );
   remote(
@@ -16,9 +16,18 @@ export function defineToken(program: Command): void {
       "create a token for `heddle join`, `heddle agent --join-token` or `heddle link add`",
       "heddle token create",
       "heddle token create --uses 10 --ttl 24h",
+      "heddle token create --role server",
       "heddle token create --datacenter dc1",
     ),
   )
+    .addOption(
+      new Option(
+        "--role <role>",
+        "kind of machine that the token admits; a server gets all data and secrets of the fabric",
+      )
+        .choices(["node", "server"])
+        .default("node"),
+    )
     .option(
       "--node <name>",
       "admit only the node of this name; needed if a known node was revoked or has lost its key",
@@ -31,7 +40,7 @@ export function defineToken(program: Command): void {
       "--datacenter <name>",
       "create the token for `heddle link add` in the datacenter of this name, instead of for a node",
     )
-    .option("--uses <count>", "number of nodes that may join with the token", "1")
+    .option("--uses <count>", "number of machines that may join with the token", "1")
     .option("--ttl <time>", "lifetime of the token", "1h")
     .action(async (options) => (await import("../commands/token.ts")).create(options));
   remote(define(token, "ls", "list valid tokens", "heddle token ls")).action(async (options) =>

@@ -24,6 +24,7 @@ import {
   type ClusterReview,
   listenSecurely,
   type SecureListener,
+  type SecureListenerOptions,
   serveRenewal,
   type TrustEvent,
 } from "./listen/secure-listener.ts";
@@ -71,6 +72,7 @@ export interface ControlServerOptions {
   readonly trust?: CertificateIssuer;
   /** The Kubernetes clusters whose nodes may join, by name. */
   readonly clusters?: ReadonlyMap<string, ClusterReview> | undefined;
+  readonly admitServer?: SecureListenerOptions["admitServer"];
   /** Allows plain text on addresses that other machines can reach. */
   readonly insecure?: boolean;
   /** No other server uses this store. After a restart, nodes are then kept alive until their agents reconnect. */
@@ -168,6 +170,7 @@ export class ControlServer {
         name,
         trust,
         clusters: this.#options.clusters,
+        admitServer: this.#options.admitServer,
         registry,
         store,
         log,

@@ -1,7 +1,8 @@
 /**
  * The join token that an operator copies from a server to a new node: `heddle1.<id>.<secret>.<fingerprint>`. The secret
  * admits the node. The fingerprint is that of the authority's key, so the node can verify its servers from the first
- * connection. The store has only the secret's SHA-256: 256 random bits need no slow hash.
+ * connection. The store has only the secret's SHA-256: 256 random bits need no slow hash. The token of a server begins
+ * with `heddle1-server`.
  */
 import { createHash, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
 import { FabricError } from "../../base/errors/index.ts";
@@ -14,6 +15,7 @@ export interface JoinToken {
 }
 
 const version = "heddle1";
+const serverVersion = "heddle1-server";
 const form = /^heddle1\.([0-9a-f]{12})\.([A-Za-z0-9_-]{43})\.([A-Za-z0-9_-]{43})$/;
 
 export function createToken(fingerprint: string): JoinToken {
@@ -24,12 +26,17 @@ export function createToken(fingerprint: string): JoinToken {
   };
 }
 
-export function printToken({ id, secret, fingerprint }: JoinToken): string {
-  return [version, id, secret, fingerprint].join(".");
+export function printToken({ id, secret, fingerprint }: JoinToken, role?: "server"): string {
+  return [role ? serverVersion : version, id, secret, fingerprint].join(".");
 }
 
 /** @throws CONTROL_TOKEN_INVALID; the message does not contain the text, which may be a secret */
 export function parseToken(text: string): JoinToken {
+  if (isServerToken(text))
+    throw new FabricError(
+      "CONTROL_TOKEN_INVALID",
+      "read join token: it admits a server; give it to `heddle server` or `heddle up`, or create one without --role",
+    );
   const [, id, secret, fingerprint] = form.exec(text.trim()) ?? [];
   if (id === undefined || secret === undefined || fingerprint === undefined) {
     throw new FabricError(
@@ -38,6 +45,19 @@ export function parseToken(text: string): JoinToken {
     );
   }
   return { id, secret, fingerprint };
+}
+
+export function isServerToken(text: string): boolean {
+  return text.trim().startsWith(`${serverVersion}.`);
+}
+
+/** @throws CONTROL_TOKEN_INVALID */
+export function parseServerToken(text: string): JoinToken {
+  if (isServerToken(text)) return parseToken(text.replace(serverVersion, version));
+  throw new FabricError(
+    "CONTROL_TOKEN_INVALID",
+    "read join token: it does not admit a server; create one with `heddle token create --role server`",
+  );
 }
 
 export function hashSecret(secret: string): string {

@@ -2,9 +2,9 @@
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { KeyedQueue } from "../../base/queue/index.ts";
-import type { Store } from "../../store/index.ts";
+import type { Store, StoreItem } from "../../store/index.ts";
 import { createToken, hashSecret, printToken } from "./join-token.ts";
-import { decode, put, tokensPrefix } from "./keys.ts";
+import { decode, put, serverTokensPrefix, tokensPrefix } from "./keys.ts";
 import type { TrustLimits } from "./limits.ts";
 
 export interface TokenRecord {
@@ -15,12 +15,17 @@ export interface TokenRecord {
   readonly node?: string;
   /** Admits nodes in the catalog without the key of their last certificate, unless they were revoked. */
   readonly readmits?: boolean;
+  /** Absent in the token of a node. */
+  readonly role?: "server";
+  /** Hashes of the claims of the servers that have used the token (server-tokens.ts). */
+  readonly claims?: readonly string[];
   readonly usesLeft: number;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
 }
 
 export interface TokenSpec {
+  readonly role?: "server";
   readonly node?: string;
   /** For a store that was restored from an older copy, which has outdated node keys. */
   readonly readmits?: boolean;
@@ -55,7 +60,7 @@ export class JoinTokens {
     spec: TokenSpec,
     fingerprint: string,
   ): Promise<{ readonly text: string; readonly record: TokenRecord }> {
-    const { node, readmits = false, uses = usesDefault, ttlMs = ttlDefaultMs } = spec;
+    const { role, node, readmits = false, uses = usesDefault, ttlMs = ttlDefaultMs } = spec;
     const { tokensMax, tokenUsesMax, tokenTtlMaxMs } = this.#limits;
     if (!isIntegerUpTo(uses, tokenUsesMax)) throw invalidSpec(`uses must be 1 to ${tokenUsesMax}`);
     if (!isIntegerUpTo(ttlMs, tokenTtlMaxMs))
@@ -75,39 +80,49 @@ export class JoinTokens {
       hash: hashSecret(token.secret),
       ...(node !== undefined && { node }),
       ...(readmits && { readmits }),
+      ...(role && { role }),
       usesLeft: uses,
       createdAtMs,
       expiresAtMs: createdAtMs + ttlMs,
     };
-    await this.#store.txn({ success: [put(tokensPrefix + token.id, record)] });
-    return { text: printToken(token), record };
+    await this.#store.txn({ success: [put((role ? serverTokensPrefix : tokensPrefix) + token.id, record)] });
+    return { text: printToken(token, role), record };
   }
 
   /** Returns the valid tokens. */
   async list(): Promise<readonly TokenRecord[]> {
-    const { items } = await this.#store.range(tokensPrefix);
+    const items = await this.#items();
     return items.map((item) => decode<TokenRecord>(item)).filter((record) => !this.isOver(record));
   }
 
   /** Returns true if the token existed. */
   async remove(id: string): Promise<boolean> {
-    const key = tokensPrefix + id;
-    const { succeeded } = await this.#store.txn({
-      compare: [{ key, exists: true }],
-      success: [{ op: "delete", key }],
-    });
-    return succeeded;
+    for (const key of [tokensPrefix + id, serverTokensPrefix + id]) {
+      const { succeeded } = await this.#store.txn({
+        compare: [{ key, exists: true }],
+        success: [{ op: "delete", key }],
+      });
+      if (succeeded) return true;
+    }
+    return false;
   }
 
   isOver({ usesLeft, expiresAtMs }: TokenRecord): boolean {
     return usesLeft < 1 || this.#clock.wallMs() >= expiresAtMs;
   }
 
+  async #items(): Promise<readonly StoreItem[]> {
+    const ranges = await Promise.all(
+      [tokensPrefix, serverTokensPrefix].map((each) => this.#store.range(each)),
+    );
+    return ranges.flatMap(({ items }) => items);
+  }
+
+  /** The last use deletes the token of a node. That of a server stays for its claims. */
   async #dropExpired(): Promise<void> {
-    const { items } = await this.#store.range(tokensPrefix);
-    for (const item of items) {
+    for (const item of await this.#items()) {
       const { key, modRevision } = item;
-      if (!this.isOver(decode<TokenRecord>(item))) continue;
+      if (this.#clock.wallMs() < decode<TokenRecord>(item).expiresAtMs) continue;
       await this.#store.txn({ compare: [{ key, modRevision }], success: [{ op: "delete", key }] });
     }
   }

@@ -5,6 +5,7 @@ export const authorityKey = "trust/authority";
 export const generationsPrefix = "trust/nodes/";
 export const issuedPrefix = "trust/issued/";
 export const membersPrefix = "trust/members/";
+export const serverTokensPrefix = "trust/server-tokens/";
 export const tokensPrefix = "trust/tokens/";
 
 export function put(key: string, value: unknown): Operation {

@@ -67,6 +67,8 @@ export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node"
   readonly store: string;
   /** Credentials and options for an external store. */
   readonly storeAccess?: EngineAccess;
+  /** Makes this server a further one of an existing fabric. It has no effect on a server that is a member. */
+  readonly join?: ServerJoin;
   /** Pools of a new fabric's default network. An empty list creates no network; if absent, free pools are selected. */
   readonly defaultPool?: readonly Cidr[];
   readonly podNetwork?: PodNetwork;
@@ -83,6 +85,13 @@ export interface ServerOptions extends ProcessOptions, Pick<AgentOptions, "node"
     readonly account: ServiceAccount;
     readonly isDefaultLoadBalancer?: boolean;
   })[];
+}
+
+export interface ServerJoin {
+  /** `HOST:PORT` of servers of the fabric. */
+  readonly servers: readonly string[];
+  /** From `heddle token create --role server`. */
+  readonly token: string;
 }
 
 /** Settings of the network `pods`, which servers create. */

@@ -37,7 +37,13 @@ const prefixes = [
   serviceAddressPrefix,
   federationPrefix,
 ];
-const leftOut = ["trust/tokens/", ipamKeys.recovery, ipamKeys.restated, ipamKeys.givenUp];
+const leftOut = [
+  "trust/tokens/",
+  "trust/server-tokens/",
+  ipamKeys.recovery,
+  ipamKeys.restated,
+  ipamKeys.givenUp,
+];
 
 export interface FullBackup {
   readonly revision: number;

@@ -16,6 +16,7 @@ export { overviewPart, releasesPart } from "./parts/reports.ts";
 export { descriptorsPart, nodeReportsPart, poolsPart, registryPart, storePart } from "./parts/state.ts";
 export { serverWatchPart } from "./parts/watch.ts";
 export { assertFabricOffers, serverReleaseComponents } from "./releases.ts";
+export { admissionPart } from "./replication/admission-part.ts";
 export { replicationPart } from "./replication/part.ts";
 export type { Replication } from "./replication/replication.ts";
 export { isLost, isPair, type WatchedMember, type WatchedStore } from "./reports/member-watch.ts";

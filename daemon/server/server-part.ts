@@ -21,6 +21,10 @@ export interface ServerHooks {
   readonly sessions?: Pick<ControlServer, "askNode" | "connectedNodes" | "viewsCaughtUp">;
   /** Tells `heddle wait` which writes the part still owes to earlier changes. The text completes "waits for …". */
   pending?(): string | undefined;
+  /** Rejects if this server cannot admit another one. */
+  assertMayGrow?(): Promise<void>;
+  /** Replies to a server that has shown a valid token. One part has this hook. */
+  readonly admitServer?: ControlServerOptions["admitServer"];
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
   /** Adds backends to the API. Parts with this hook precede the part `API`. */

@@ -27,6 +27,7 @@ async function start(stored: Record<string, unknown> = {}) {
     writer: server.writer,
     nowMs: () => clock.wallMs(),
     isGathering: async () => false,
+    assertMayGrow: async () => {},
     backup: async () => ({ revision: 0, records: [] }),
   });
   const agent = async (node: string, given?: string) => {

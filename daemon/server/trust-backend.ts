@@ -49,6 +49,8 @@ export interface TrustBackendOptions {
   readonly nowMs: () => number;
   /** Returns true while the address plan is recovered, because the store was lost or is an older copy. */
   readonly isGathering: () => Promise<boolean>;
+  /** Rejects if no further server could join. */
+  readonly assertMayGrow: () => Promise<unknown>;
   readonly backup: TrustBackend["backup"];
 }
 
@@ -57,6 +59,14 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
   return {
     backup,
     async createToken({ datacenter, ...spec }) {
+      if (spec.role === "server") {
+        if (datacenter !== undefined || spec.node !== undefined || spec.readmits)
+          throw new FabricError(
+            "CONTROL_TOKEN_INVALID",
+            "create a token for a server: --node, --readmit and --datacenter apply only to other tokens; omit them",
+          );
+        await options.assertMayGrow();
+      }
       const node = spec.node === undefined ? {} : { node: fabricNodeName(registry, spec.node) };
       const { text, record } = await issuer.createToken(
         datacenter === undefined ? { ...spec, ...node } : linkTokenSpec(datacenter, spec),
@@ -146,7 +156,7 @@ async function authorityStatus(issuer: CertificateIssuer, nowMs: number): Promis
   };
 }
 
-function infoOf({ hash: _, ...info }: TokenRecord): JoinTokenInfo {
+function infoOf({ hash: _, claims: __, ...info }: TokenRecord): JoinTokenInfo {
   const { node = "", ...rest } = info;
   const datacenter = linkOfHolder(node);
   return datacenter === undefined ? info : { ...rest, datacenter };

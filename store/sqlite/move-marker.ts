@@ -5,7 +5,8 @@
  * Always holds: the file of a real store is never opened here. Closing it would release this process's locks on it
  * (fcntl(2)), so the size alone tells the two apart.
  */
-import { closeSync, fsyncSync, openSync, statSync, writeFileSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import type { EngineAccess } from "../engine-access.ts";
 
 /** "HDDL": distinguishes a store from other SQLite files, also for the program `file`. */
@@ -44,6 +45,13 @@ export function writeMarker(path: string, marker: MoveMarker): void {
     db.close();
   }
   syncPath(path);
+}
+
+/** Puts a marker at the path of a store that has no data, in one step. Throws as `writeMarker` does. */
+export function placeMarker(path: string, marker: MoveMarker): void {
+  writeMarker(`${path}.moved`, marker);
+  renameSync(`${path}.moved`, path);
+  syncPath(dirname(path));
 }
 
 /** Returns undefined for every other file, and for a missing one. Opening the path as a store reports what is wrong with it. */

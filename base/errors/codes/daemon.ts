@@ -1,6 +1,12 @@
 /** Starting, running and stopping a process. */
 export const daemonCodes = [
   /**
+   * A further server cannot join, and nothing was changed. For example, the fabric uses an etcd or Consul of its own, or
+   * the new machine has another store or other settings.
+   * Fix: Follow the message, and run the same command again. The token is still valid.
+   */
+  "DAEMON_CANNOT_GROW",
+  /**
    * `heddle node leave` changed nothing: containers are attached, no server of this release is connected, or the process
    * is also a server.
    * Fix: Remove the containers, or pass `--force`. Without a server, run `heddle down --purge` on the node and `heddle

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file fabric.proto.
  */
 export const file_fabric: GenFile = /*@__PURE__*/
-  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIhQKEkF1dGhvcml0aWVzUmVxdWVzdCIoChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCSJhCg1FbnJvbGxSZXF1ZXN0EgwKBG5vZGUYASABKAkSEAoIdG9rZW5faWQYAiABKAkSDgoGc2VjcmV0GAMgASgJEg8KB3JlcXVlc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCSItCgxSZW5ld1JlcXVlc3QSDAoEbm9kZRgBIAEoCRIPCgdyZXF1ZXN0GAIgASgJIjQKEENlcnRpZmljYXRlUmVwbHkSDQoFY2hhaW4YASABKAkSEQoJYXV0aG9yaXR5GAIgASgJIqYDCgxBZ2VudE1lc3NhZ2USKQoFaGVsbG8YASABKAsyGC5oZWRkbGUuY29udHJvbC52MS5IZWxsb0gAEjEKCWhlYXJ0YmVhdBgCIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLkhlYXJ0YmVhdEgAEjEKCXN1YnNjcmliZRgDIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlN1YnNjcmliZUgAEjUKC3Vuc3Vic2NyaWJlGAQgASgLMh4uaGVkZGxlLmNvbnRyb2wudjEuVW5zdWJzY3JpYmVIABI5Cg1yZWdpc3RyYXRpb25zGAUgASgLMiAuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uc0gAEi0KB2dvb2RieWUYBiABKAsyGi5oZWRkbGUuY29udHJvbC52MS5Hb29kYnllSAASLwoGYW5zd2VyGAcgASgLMh0uaGVkZGxlLmNvbnRyb2wudjEuTm9kZUFuc3dlckgAEisKBnJlcG9ydBgIIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQi9AMKDVNlcnZlck1lc3NhZ2USLQoHd2VsY29tZRgBIAEoCzIaLmhlZGRsZS5jb250cm9sLnYxLldlbGNvbWVIABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABItCgR2aWV3GAMgASgLMh0uaGVkZGxlLmNvbnRyb2wudjEuVmlld1VwZGF0ZUgAEkAKEXJlZ2lzdHJhdGlvbnNfYWNrGAQgASgLMiMuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uc0Fja0gAEi0KB3JlbmV3ZWQYBSABKAsyGi5oZWRkbGUuY29udHJvbC52MS5SZW5ld2VkSAASQwoTZW1wdHlfYmxvY2tzX3dhbnRlZBgGIAEoCzIkLmhlZGRsZS5jb250cm9sLnYxLkVtcHR5QmxvY2tzV2FudGVkSAASMgoKc3RvcmVfbG9zdBgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlN0b3JlTG9zdEgAEjMKCHF1ZXN0aW9uGAggASgLMh8uaGVkZGxlLmNvbnRyb2wudjEuTm9kZVF1ZXN0aW9uSAASKwoGcmVwb3J0GAkgASgLMhkuaGVkZGxlLmNvbnRyb2wudjEuUmVwb3J0SABCBgoEa2luZCKEBAoFSGVsbG8SEAoIcHJvdG9jb2wYASABKA0SDAoEbm9kZRgCIAEoCRIKCgJpZBgDIAEoCRIPCgd2ZXJzaW9uGAQgASgJEg8KB2FkZHJlc3MYBSABKAkSDAoEem9uZRgGIAEoCRIQCgh1bmRlcmxheRgHIAMoCRIQCgh2dGVwX21hYxgIIAEoCRISCgp2eGxhbl9wb3J0GAkgASgNEjAKBG1ldGEYCiADKAsyIi5oZWRkbGUuY29udHJvbC52MS5IZWxsby5NZXRhRW50cnkSRwoQdGFnZ2VkX2FkZHJlc3NlcxgLIAMoCzItLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvLlRhZ2dlZEFkZHJlc3Nlc0VudHJ5EhAKCHN0b3JlX2lkGAwgASgJEg0KBWVwb2NoGA0gASgEEg4KBmtlcm5lbBgOIAEoCRIPCgdhbnN3ZXJzGA8gASgIEhQKDGNhcGFiaWxpdGllcxgQIAMoCRIvCgl3aXJlZ3VhcmQYKCABKAsyHC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQaKwoJTWV0YUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaNgoUVGFnZ2VkQWRkcmVzc2VzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKiAQoJV2lyZWd1YXJkEhIKCnB1YmxpY19rZXkYASABKAkSDAoEcG9ydBgCIAEoDRIQCghpc19yZWxheRgDIAEoCBI8Cg5wdWJsaWNfYWRkcmVzcxgEIAEoCzIkLmhlZGRsZS5jb250cm9sLnYxLldpcmVndWFyZC5BZGRyZXNzGiMKB0FkZHJlc3MSCgoCaXAYASABKAkSDAoEcG9ydBgCIAEoDSLrAQoHV2VsY29tZRIOCgZzZXJ2ZXIYASABKAkSDwoHdmVyc2lvbhgCIAEoCRISCgpkYXRhY2VudGVyGAMgASgJEhAKCHN0b3JlX2lkGAQgASgJEhAKCHJldmlzaW9uGAUgASgEEg0KBWVwb2NoGAYgASgEEh0KFWhlYXJ0YmVhdF9pbnRlcnZhbF9tcxgHIAEoDRIVCg1kZWFkX2FmdGVyX21zGAggASgNEhgKEHJlY2xhaW1fYWZ0ZXJfbXMYCSABKAQSEgoKdGFrZW5fb3ZlchgKIAEoCBIUCgxjYXBhYmlsaXRpZXMYCyADKAkiHQoJSGVhcnRiZWF0EhAKCHNlcXVlbmNlGAEgASgEIh4KCVN0b3JlTG9zdBIRCglzaWxlbnRfbXMYASABKAQiRAoHUmVuZXdlZBIQCghzZXF1ZW5jZRgBIAEoBBINCgVlcG9jaBgCIAEoBBIYChByZWNsYWltX2FmdGVyX21zGAMgASgEIjYKEUVtcHR5QmxvY2tzV2FudGVkEg8KB25ldHdvcmsYASABKAkSEAoIZGVsZXRpbmcYAiABKAgiOwoJU3Vic2NyaWJlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGIhsKC1Vuc3Vic2NyaWJlEgwKBHZpZXcYASABKAki+QEKClZpZXdVcGRhdGUSDAoEdmlldxgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBBIOCgZkaWdlc3QYAyABKAYSDAoEbGFzdBgEIAEoCBIxCgl1bmNoYW5nZWQYBSABKAsyHC5oZWRkbGUuY29udHJvbC52MS5VbmNoYW5nZWRIABIwCghzbmFwc2hvdBgGIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEi0KBWRlbHRhGAcgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVmlld0l0ZW1zSAASEQoHcmVmdXNlZBgIIAEoCUgAQgYKBGJvZHkiCwoJVW5jaGFuZ2VkIkcKCVZpZXdJdGVtcxIpCgRwdXRzGAEgAygLMhsuaGVkZGxlLmNvbnRyb2wudjEuVmlld0l0ZW0SDwoHZGVsZXRlcxgCIAMoCSIlCghWaWV3SXRlbRILCgNrZXkYASABKAkSDAoEanNvbhgCIAEoCSKjAQoNUmVnaXN0cmF0aW9ucxIQCghzZXF1ZW5jZRgBIAEoBBIPCgVwcm9iZRgCIAEoBkgAEjIKBGZ1bGwYAyABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIABIzCgVkZWx0YRgEIAEoCzIiLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvblNldEgAQgYKBGJvZHkiZQoPUmVnaXN0cmF0aW9uU2V0EhAKCHNlcnZpY2VzGAEgAygJEg4KBmNoZWNrcxgCIAMoCRIYChByZW1vdmVkX3NlcnZpY2VzGAMgAygJEhYKDnJlbW92ZWRfY2hlY2tzGAQgAygJIlYKEFJlZ2lzdHJhdGlvbnNBY2sSEAoIc2VxdWVuY2UYASABKAQSEAoIcmV2aXNpb24YAiABKAQSDwoHaW5fc3luYxgDIAEoCBINCgVlcnJvchgEIAEoCSIWCgZSZXBvcnQSDAoEanNvbhgBIAEoCSIsCgxOb2RlUXVlc3Rpb24SDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkiOQoKTm9kZUFuc3dlchIOCgZudW1iZXIYASABKAQSDAoEanNvbhgCIAEoCRINCgVlcnJvchgDIAEoCSI8Cg5Bc2tOb2RlUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBnRhcmdldBgCIAEoCRIMCgRqc29uGAMgASgJIhwKDEFza05vZGVSZXBseRIMCgRqc29uGAEgASgJIgkKB0dvb2RieWUibQoRQ2xhaW1CbG9ja1JlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBBIPCgduZXR3b3JrGAMgASgJEgwKBHBvb2wYBCABKAkSDAoEaGVsZBgFIAMoCRIOCgZ3aXRoaW4YBiABKAkidAoSQ2xhaW1TdGF0aWNSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIKCgJpcBgEIAEoCRIUCgxjb250YWluZXJfaWQYBSABKAkSDgoGaWZuYW1lGAYgASgJIjwKDlJlbGVhc2VSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDQoFY2xhaW0YAyABKAkiMAoRUmVsaW5xdWlzaFJlcXVlc3QSDAoEbm9kZRgBIAEoCRINCgVlcG9jaBgCIAEoBCJaCg5SZXN0YXRlUmVxdWVzdBIMCgRub2RlGAEgASgJEicKBWhlbGxvGAIgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8SEQoJc3RhdGVtZW50GAMgASgJIhsKCkNsYWltUmVwbHkSDQoFY2xhaW0YASABKAkiDgoMUmVsZWFzZVJlcGx5InkKC0h0dHBSZXF1ZXN0EgwKBG5vZGUYASABKAkSDgoGbWV0aG9kGAIgASgJEg4KBnRhcmdldBgDIAEoCRIuCgdoZWFkZXJzGAQgAygLMh0uaGVkZGxlLmNvbnRyb2wudjEuSHR0cEhlYWRlchIMCgRib2R5GAUgASgMIlwKDEh0dHBSZXNwb25zZRIOCgZzdGF0dXMYASABKA0SLgoHaGVhZGVycxgCIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgDIAEoDCJZCg9IdHRwUmVxdWVzdFBhcnQSLgoEaGVhZBgBIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0SAASDgoEZGF0YRgCIAEoDEgAQgYKBGtpbmQiWwoQSHR0cFJlc3BvbnNlUGFydBIvCgRoZWFkGAEgASgLMh8uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlSAASDgoEZGF0YRgCIAEoDEgAQgYKBGtpbmQiKQoKSHR0cEhlYWRlchIMCgRuYW1lGAEgASgJEg0KBXZhbHVlGAIgASgJMpMHCgdDb250cm9sElAKB1Nlc3Npb24SHy5oZWRkbGUuY29udHJvbC52MS5BZ2VudE1lc3NhZ2UaIC5oZWRkbGUuY29udHJvbC52MS5TZXJ2ZXJNZXNzYWdlKAEwARJRCgpDbGFpbUJsb2NrEiQuaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1CbG9ja1JlcXVlc3QaHS5oZWRkbGUuY29udHJvbC52MS5DbGFpbVJlcGx5ElIKDFJlbGVhc2VCbG9jaxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKC0NsYWltU3RhdGljEiUuaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1TdGF0aWNSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJTCg1SZWxlYXNlU3RhdGljEiEuaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSUwoKUmVsaW5xdWlzaBIkLmhlZGRsZS5jb250cm9sLnYxLlJlbGlucXVpc2hSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5Ek4KBUxlYXZlEiQuaGVkZGxlLmNvbnRyb2wudjEuUmVsaW5xdWlzaFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVwbHkSTQoHUmVzdGF0ZRIhLmhlZGRsZS5jb250cm9sLnYxLlJlc3RhdGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5EkcKBEh0dHASHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZRJZCgpIdHRwU3RyZWFtEiIuaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3RQYXJ0GiMuaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlc3BvbnNlUGFydCgBMAESTQoHQXNrTm9kZRIhLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuQXNrTm9kZVJlcGx5MogCCgpFbnJvbGxtZW50ElkKC0F1dGhvcml0aWVzEiUuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQXV0aG9yaXRpZXNSZXBseRJPCgZFbnJvbGwSIC5oZWRkbGUuY29udHJvbC52MS5FbnJvbGxSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJOCgZSZXR1cm4SHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5MqkBCgdSZW5ld2FsEk0KBVJlbmV3Eh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJPCgdTZXJ2aW5nEh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseWIGcHJvdG8z");
+  fileDesc("CgxmYWJyaWMucHJvdG8SEWhlZGRsZS5jb250cm9sLnYxIhQKEkF1dGhvcml0aWVzUmVxdWVzdCIoChBBdXRob3JpdGllc1JlcGx5EhQKDGNlcnRpZmljYXRlcxgBIAMoCSJhCg1FbnJvbGxSZXF1ZXN0EgwKBG5vZGUYASABKAkSEAoIdG9rZW5faWQYAiABKAkSDgoGc2VjcmV0GAMgASgJEg8KB3JlcXVlc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCSJ2ChJBZG1pdFNlcnZlclJlcXVlc3QSEAoIdG9rZW5faWQYASABKAkSDgoGc2VjcmV0GAIgASgJEg0KBWNsYWltGAMgASgJEgwKBG5hbWUYBCABKAkSDwoHYWRkcmVzcxgFIAEoCRIQCghpc19wcm9iZRgGIAEoCCIgChBBZG1pdFNlcnZlclJlcGx5EgwKBGpzb24YASABKAkiLQoMUmVuZXdSZXF1ZXN0EgwKBG5vZGUYASABKAkSDwoHcmVxdWVzdBgCIAEoCSI0ChBDZXJ0aWZpY2F0ZVJlcGx5Eg0KBWNoYWluGAEgASgJEhEKCWF1dGhvcml0eRgCIAEoCSKmAwoMQWdlbnRNZXNzYWdlEikKBWhlbGxvGAEgASgLMhguaGVkZGxlLmNvbnRyb2wudjEuSGVsbG9IABIxCgloZWFydGJlYXQYAiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5IZWFydGJlYXRIABIxCglzdWJzY3JpYmUYAyABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdWJzY3JpYmVIABI1Cgt1bnN1YnNjcmliZRgEIAEoCzIeLmhlZGRsZS5jb250cm9sLnYxLlVuc3Vic2NyaWJlSAASOQoNcmVnaXN0cmF0aW9ucxgFIAEoCzIgLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNIABItCgdnb29kYnllGAYgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuR29vZGJ5ZUgAEi8KBmFuc3dlchgHIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLk5vZGVBbnN3ZXJIABIrCgZyZXBvcnQYCCABKAsyGS5oZWRkbGUuY29udHJvbC52MS5SZXBvcnRIAEIGCgRraW5kIvQDCg1TZXJ2ZXJNZXNzYWdlEi0KB3dlbGNvbWUYASABKAsyGi5oZWRkbGUuY29udHJvbC52MS5XZWxjb21lSAASMQoJaGVhcnRiZWF0GAIgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuSGVhcnRiZWF0SAASLQoEdmlldxgDIAEoCzIdLmhlZGRsZS5jb250cm9sLnYxLlZpZXdVcGRhdGVIABJAChFyZWdpc3RyYXRpb25zX2FjaxgEIAEoCzIjLmhlZGRsZS5jb250cm9sLnYxLlJlZ2lzdHJhdGlvbnNBY2tIABItCgdyZW5ld2VkGAUgASgLMhouaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdlZEgAEkMKE2VtcHR5X2Jsb2Nrc193YW50ZWQYBiABKAsyJC5oZWRkbGUuY29udHJvbC52MS5FbXB0eUJsb2Nrc1dhbnRlZEgAEjIKCnN0b3JlX2xvc3QYByABKAsyHC5oZWRkbGUuY29udHJvbC52MS5TdG9yZUxvc3RIABIzCghxdWVzdGlvbhgIIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLk5vZGVRdWVzdGlvbkgAEisKBnJlcG9ydBgJIAEoCzIZLmhlZGRsZS5jb250cm9sLnYxLlJlcG9ydEgAQgYKBGtpbmQihAQKBUhlbGxvEhAKCHByb3RvY29sGAEgASgNEgwKBG5vZGUYAiABKAkSCgoCaWQYAyABKAkSDwoHdmVyc2lvbhgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEgwKBHpvbmUYBiABKAkSEAoIdW5kZXJsYXkYByADKAkSEAoIdnRlcF9tYWMYCCABKAkSEgoKdnhsYW5fcG9ydBgJIAEoDRIwCgRtZXRhGAogAygLMiIuaGVkZGxlLmNvbnRyb2wudjEuSGVsbG8uTWV0YUVudHJ5EkcKEHRhZ2dlZF9hZGRyZXNzZXMYCyADKAsyLS5oZWRkbGUuY29udHJvbC52MS5IZWxsby5UYWdnZWRBZGRyZXNzZXNFbnRyeRIQCghzdG9yZV9pZBgMIAEoCRINCgVlcG9jaBgNIAEoBBIOCgZrZXJuZWwYDiABKAkSDwoHYW5zd2VycxgPIAEoCBIUCgxjYXBhYmlsaXRpZXMYECADKAkSLwoJd2lyZWd1YXJkGCggASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuV2lyZWd1YXJkGisKCU1ldGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGjYKFFRhZ2dlZEFkZHJlc3Nlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiogEKCVdpcmVndWFyZBISCgpwdWJsaWNfa2V5GAEgASgJEgwKBHBvcnQYAiABKA0SEAoIaXNfcmVsYXkYAyABKAgSPAoOcHVibGljX2FkZHJlc3MYBCABKAsyJC5oZWRkbGUuY29udHJvbC52MS5XaXJlZ3VhcmQuQWRkcmVzcxojCgdBZGRyZXNzEgoKAmlwGAEgASgJEgwKBHBvcnQYAiABKA0i6wEKB1dlbGNvbWUSDgoGc2VydmVyGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSEgoKZGF0YWNlbnRlchgDIAEoCRIQCghzdG9yZV9pZBgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBBINCgVlcG9jaBgGIAEoBBIdChVoZWFydGJlYXRfaW50ZXJ2YWxfbXMYByABKA0SFQoNZGVhZF9hZnRlcl9tcxgIIAEoDRIYChByZWNsYWltX2FmdGVyX21zGAkgASgEEhIKCnRha2VuX292ZXIYCiABKAgSFAoMY2FwYWJpbGl0aWVzGAsgAygJIh0KCUhlYXJ0YmVhdBIQCghzZXF1ZW5jZRgBIAEoBCIeCglTdG9yZUxvc3QSEQoJc2lsZW50X21zGAEgASgEIkQKB1JlbmV3ZWQSEAoIc2VxdWVuY2UYASABKAQSDQoFZXBvY2gYAiABKAQSGAoQcmVjbGFpbV9hZnRlcl9tcxgDIAEoBCI2ChFFbXB0eUJsb2Nrc1dhbnRlZBIPCgduZXR3b3JrGAEgASgJEhAKCGRlbGV0aW5nGAIgASgIIjsKCVN1YnNjcmliZRIMCgR2aWV3GAEgASgJEhAKCHJldmlzaW9uGAIgASgEEg4KBmRpZ2VzdBgDIAEoBiIbCgtVbnN1YnNjcmliZRIMCgR2aWV3GAEgASgJIvkBCgpWaWV3VXBkYXRlEgwKBHZpZXcYASABKAkSEAoIcmV2aXNpb24YAiABKAQSDgoGZGlnZXN0GAMgASgGEgwKBGxhc3QYBCABKAgSMQoJdW5jaGFuZ2VkGAUgASgLMhwuaGVkZGxlLmNvbnRyb2wudjEuVW5jaGFuZ2VkSAASMAoIc25hcHNob3QYBiABKAsyHC5oZWRkbGUuY29udHJvbC52MS5WaWV3SXRlbXNIABItCgVkZWx0YRgHIAEoCzIcLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtc0gAEhEKB3JlZnVzZWQYCCABKAlIAEIGCgRib2R5IgsKCVVuY2hhbmdlZCJHCglWaWV3SXRlbXMSKQoEcHV0cxgBIAMoCzIbLmhlZGRsZS5jb250cm9sLnYxLlZpZXdJdGVtEg8KB2RlbGV0ZXMYAiADKAkiJQoIVmlld0l0ZW0SCwoDa2V5GAEgASgJEgwKBGpzb24YAiABKAkiowEKDVJlZ2lzdHJhdGlvbnMSEAoIc2VxdWVuY2UYASABKAQSDwoFcHJvYmUYAiABKAZIABIyCgRmdWxsGAMgASgLMiIuaGVkZGxlLmNvbnRyb2wudjEuUmVnaXN0cmF0aW9uU2V0SAASMwoFZGVsdGEYBCABKAsyIi5oZWRkbGUuY29udHJvbC52MS5SZWdpc3RyYXRpb25TZXRIAEIGCgRib2R5ImUKD1JlZ2lzdHJhdGlvblNldBIQCghzZXJ2aWNlcxgBIAMoCRIOCgZjaGVja3MYAiADKAkSGAoQcmVtb3ZlZF9zZXJ2aWNlcxgDIAMoCRIWCg5yZW1vdmVkX2NoZWNrcxgEIAMoCSJWChBSZWdpc3RyYXRpb25zQWNrEhAKCHNlcXVlbmNlGAEgASgEEhAKCHJldmlzaW9uGAIgASgEEg8KB2luX3N5bmMYAyABKAgSDQoFZXJyb3IYBCABKAkiFgoGUmVwb3J0EgwKBGpzb24YASABKAkiLAoMTm9kZVF1ZXN0aW9uEg4KBm51bWJlchgBIAEoBBIMCgRqc29uGAIgASgJIjkKCk5vZGVBbnN3ZXISDgoGbnVtYmVyGAEgASgEEgwKBGpzb24YAiABKAkSDQoFZXJyb3IYAyABKAkiPAoOQXNrTm9kZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRIOCgZ0YXJnZXQYAiABKAkSDAoEanNvbhgDIAEoCSIcCgxBc2tOb2RlUmVwbHkSDAoEanNvbhgBIAEoCSIJCgdHb29kYnllIm0KEUNsYWltQmxvY2tSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQSDwoHbmV0d29yaxgDIAEoCRIMCgRwb29sGAQgASgJEgwKBGhlbGQYBSADKAkSDgoGd2l0aGluGAYgASgJInQKEkNsYWltU3RhdGljUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg8KB25ldHdvcmsYAyABKAkSCgoCaXAYBCABKAkSFAoMY29udGFpbmVyX2lkGAUgASgJEg4KBmlmbmFtZRgGIAEoCSI8Cg5SZWxlYXNlUmVxdWVzdBIMCgRub2RlGAEgASgJEg0KBWVwb2NoGAIgASgEEg0KBWNsYWltGAMgASgJIjAKEVJlbGlucXVpc2hSZXF1ZXN0EgwKBG5vZGUYASABKAkSDQoFZXBvY2gYAiABKAQiWgoOUmVzdGF0ZVJlcXVlc3QSDAoEbm9kZRgBIAEoCRInCgVoZWxsbxgCIAEoCzIYLmhlZGRsZS5jb250cm9sLnYxLkhlbGxvEhEKCXN0YXRlbWVudBgDIAEoCSIbCgpDbGFpbVJlcGx5Eg0KBWNsYWltGAEgASgJIg4KDFJlbGVhc2VSZXBseSJ5CgtIdHRwUmVxdWVzdBIMCgRub2RlGAEgASgJEg4KBm1ldGhvZBgCIAEoCRIOCgZ0YXJnZXQYAyABKAkSLgoHaGVhZGVycxgEIAMoCzIdLmhlZGRsZS5jb250cm9sLnYxLkh0dHBIZWFkZXISDAoEYm9keRgFIAEoDCJcCgxIdHRwUmVzcG9uc2USDgoGc3RhdHVzGAEgASgNEi4KB2hlYWRlcnMYAiADKAsyHS5oZWRkbGUuY29udHJvbC52MS5IdHRwSGVhZGVyEgwKBGJvZHkYAyABKAwiWQoPSHR0cFJlcXVlc3RQYXJ0Ei4KBGhlYWQYASABKAsyHi5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVxdWVzdEgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIlsKEEh0dHBSZXNwb25zZVBhcnQSLwoEaGVhZBgBIAEoCzIfLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZUgAEg4KBGRhdGEYAiABKAxIAEIGCgRraW5kIikKCkh0dHBIZWFkZXISDAoEbmFtZRgBIAEoCRINCgV2YWx1ZRgCIAEoCTKTBwoHQ29udHJvbBJQCgdTZXNzaW9uEh8uaGVkZGxlLmNvbnRyb2wudjEuQWdlbnRNZXNzYWdlGiAuaGVkZGxlLmNvbnRyb2wudjEuU2VydmVyTWVzc2FnZSgBMAESUQoKQ2xhaW1CbG9jaxIkLmhlZGRsZS5jb250cm9sLnYxLkNsYWltQmxvY2tSZXF1ZXN0Gh0uaGVkZGxlLmNvbnRyb2wudjEuQ2xhaW1SZXBseRJSCgxSZWxlYXNlQmxvY2sSIS5oZWRkbGUuY29udHJvbC52MS5SZWxlYXNlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJTCgtDbGFpbVN0YXRpYxIlLmhlZGRsZS5jb250cm9sLnYxLkNsYWltU3RhdGljUmVxdWVzdBodLmhlZGRsZS5jb250cm9sLnYxLkNsYWltUmVwbHkSUwoNUmVsZWFzZVN0YXRpYxIhLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5ElMKClJlbGlucXVpc2gSJC5oZWRkbGUuY29udHJvbC52MS5SZWxpbnF1aXNoUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJOCgVMZWF2ZRIkLmhlZGRsZS5jb250cm9sLnYxLlJlbGlucXVpc2hSZXF1ZXN0Gh8uaGVkZGxlLmNvbnRyb2wudjEuUmVsZWFzZVJlcGx5Ek0KB1Jlc3RhdGUSIS5oZWRkbGUuY29udHJvbC52MS5SZXN0YXRlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLlJlbGVhc2VSZXBseRJHCgRIdHRwEh4uaGVkZGxlLmNvbnRyb2wudjEuSHR0cFJlcXVlc3QaHy5oZWRkbGUuY29udHJvbC52MS5IdHRwUmVzcG9uc2USWQoKSHR0cFN0cmVhbRIiLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXF1ZXN0UGFydBojLmhlZGRsZS5jb250cm9sLnYxLkh0dHBSZXNwb25zZVBhcnQoATABEk0KB0Fza05vZGUSIS5oZWRkbGUuY29udHJvbC52MS5Bc2tOb2RlUmVxdWVzdBofLmhlZGRsZS5jb250cm9sLnYxLkFza05vZGVSZXBseTLjAgoKRW5yb2xsbWVudBJZCgtBdXRob3JpdGllcxIlLmhlZGRsZS5jb250cm9sLnYxLkF1dGhvcml0aWVzUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkF1dGhvcml0aWVzUmVwbHkSTwoGRW5yb2xsEiAuaGVkZGxlLmNvbnRyb2wudjEuRW5yb2xsUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkNlcnRpZmljYXRlUmVwbHkSTgoGUmV0dXJuEh8uaGVkZGxlLmNvbnRyb2wudjEuUmVuZXdSZXF1ZXN0GiMuaGVkZGxlLmNvbnRyb2wudjEuQ2VydGlmaWNhdGVSZXBseRJZCgtBZG1pdFNlcnZlchIlLmhlZGRsZS5jb250cm9sLnYxLkFkbWl0U2VydmVyUmVxdWVzdBojLmhlZGRsZS5jb250cm9sLnYxLkFkbWl0U2VydmVyUmVwbHkyqQEKB1JlbmV3YWwSTQoFUmVuZXcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5Ek8KB1NlcnZpbmcSHy5oZWRkbGUuY29udHJvbC52MS5SZW5ld1JlcXVlc3QaIy5oZWRkbGUuY29udHJvbC52MS5DZXJ0aWZpY2F0ZVJlcGx5YgZwcm90bzM");
 
 /**
  * @generated from message heddle.control.v1.AuthoritiesRequest
@@ -91,6 +91,69 @@ export const EnrollRequestSchema: GenMessage<EnrollRequest> = /*@__PURE__*/
   messageDesc(file_fabric, 2);
 
 /**
+ * @generated from message heddle.control.v1.AdmitServerRequest
+ */
+export type AdmitServerRequest = Message<"heddle.control.v1.AdmitServerRequest"> & {
+  /**
+   * @generated from field: string token_id = 1;
+   */
+  tokenId: string;
+
+  /**
+   * @generated from field: string secret = 2;
+   */
+  secret: string;
+
+  /**
+   * A secret of the joining server, with which it can repeat the request.
+   *
+   * @generated from field: string claim = 3;
+   */
+  claim: string;
+
+  /**
+   * @generated from field: string name = 4;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string address = 5;
+   */
+  address: string;
+
+  /**
+   * Only checks the request, and changes nothing.
+   *
+   * @generated from field: bool is_probe = 6;
+   */
+  isProbe: boolean;
+};
+
+/**
+ * Describes the message heddle.control.v1.AdmitServerRequest.
+ * Use `create(AdmitServerRequestSchema)` to create a new message.
+ */
+export const AdmitServerRequestSchema: GenMessage<AdmitServerRequest> = /*@__PURE__*/
+  messageDesc(file_fabric, 3);
+
+/**
+ * @generated from message heddle.control.v1.AdmitServerReply
+ */
+export type AdmitServerReply = Message<"heddle.control.v1.AdmitServerReply"> & {
+  /**
+   * @generated from field: string json = 1;
+   */
+  json: string;
+};
+
+/**
+ * Describes the message heddle.control.v1.AdmitServerReply.
+ * Use `create(AdmitServerReplySchema)` to create a new message.
+ */
+export const AdmitServerReplySchema: GenMessage<AdmitServerReply> = /*@__PURE__*/
+  messageDesc(file_fabric, 4);
+
+/**
  * @generated from message heddle.control.v1.RenewRequest
  */
 export type RenewRequest = Message<"heddle.control.v1.RenewRequest"> & {
@@ -110,7 +173,7 @@ export type RenewRequest = Message<"heddle.control.v1.RenewRequest"> & {
  * Use `create(RenewRequestSchema)` to create a new message.
  */
 export const RenewRequestSchema: GenMessage<RenewRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 3);
+  messageDesc(file_fabric, 5);
 
 /**
  * PEM. The chain is the certificate plus those that link its authority to an earlier one. `authority` lists
@@ -135,7 +198,7 @@ export type CertificateReply = Message<"heddle.control.v1.CertificateReply"> & {
  * Use `create(CertificateReplySchema)` to create a new message.
  */
 export const CertificateReplySchema: GenMessage<CertificateReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 4);
+  messageDesc(file_fabric, 6);
 
 /**
  * @generated from message heddle.control.v1.AgentMessage
@@ -200,7 +263,7 @@ export type AgentMessage = Message<"heddle.control.v1.AgentMessage"> & {
  * Use `create(AgentMessageSchema)` to create a new message.
  */
 export const AgentMessageSchema: GenMessage<AgentMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 5);
+  messageDesc(file_fabric, 7);
 
 /**
  * @generated from message heddle.control.v1.ServerMessage
@@ -271,7 +334,7 @@ export type ServerMessage = Message<"heddle.control.v1.ServerMessage"> & {
  * Use `create(ServerMessageSchema)` to create a new message.
  */
 export const ServerMessageSchema: GenMessage<ServerMessage> = /*@__PURE__*/
-  messageDesc(file_fabric, 6);
+  messageDesc(file_fabric, 8);
 
 /**
  * Must be the agent's first message.
@@ -383,7 +446,7 @@ export type Hello = Message<"heddle.control.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_fabric, 7);
+  messageDesc(file_fabric, 9);
 
 /**
  * @generated from message heddle.control.v1.Wireguard
@@ -417,7 +480,7 @@ export type Wireguard = Message<"heddle.control.v1.Wireguard"> & {
  * Use `create(WireguardSchema)` to create a new message.
  */
 export const WireguardSchema: GenMessage<Wireguard> = /*@__PURE__*/
-  messageDesc(file_fabric, 8);
+  messageDesc(file_fabric, 10);
 
 /**
  * @generated from message heddle.control.v1.Wireguard.Address
@@ -439,7 +502,7 @@ export type Wireguard_Address = Message<"heddle.control.v1.Wireguard.Address"> &
  * Use `create(Wireguard_AddressSchema)` to create a new message.
  */
 export const Wireguard_AddressSchema: GenMessage<Wireguard_Address> = /*@__PURE__*/
-  messageDesc(file_fabric, 8, 0);
+  messageDesc(file_fabric, 10, 0);
 
 /**
  * The node is joined, written to the catalog and alive.
@@ -514,7 +577,7 @@ export type Welcome = Message<"heddle.control.v1.Welcome"> & {
  * Use `create(WelcomeSchema)` to create a new message.
  */
 export const WelcomeSchema: GenMessage<Welcome> = /*@__PURE__*/
-  messageDesc(file_fabric, 9);
+  messageDesc(file_fabric, 11);
 
 /**
  * The server answers each heartbeat with its own number.
@@ -533,7 +596,7 @@ export type Heartbeat = Message<"heddle.control.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_fabric, 10);
+  messageDesc(file_fabric, 12);
 
 /**
  * Sent with each heartbeat while the server has lost its store and cannot keep the node alive. Another server
@@ -555,7 +618,7 @@ export type StoreLost = Message<"heddle.control.v1.StoreLost"> & {
  * Use `create(StoreLostSchema)` to create a new message.
  */
 export const StoreLostSchema: GenMessage<StoreLost> = /*@__PURE__*/
-  messageDesc(file_fabric, 11);
+  messageDesc(file_fabric, 13);
 
 /**
  * The node lease was renewed some time after the agent sent this heartbeat.
@@ -584,7 +647,7 @@ export type Renewed = Message<"heddle.control.v1.Renewed"> & {
  * Use `create(RenewedSchema)` to create a new message.
  */
 export const RenewedSchema: GenMessage<Renewed> = /*@__PURE__*/
-  messageDesc(file_fabric, 12);
+  messageDesc(file_fabric, 14);
 
 /**
  * The pool is exhausted: nodes should release their empty blocks of it.
@@ -610,7 +673,7 @@ export type EmptyBlocksWanted = Message<"heddle.control.v1.EmptyBlocksWanted"> &
  * Use `create(EmptyBlocksWantedSchema)` to create a new message.
  */
 export const EmptyBlocksWantedSchema: GenMessage<EmptyBlocksWanted> = /*@__PURE__*/
-  messageDesc(file_fabric, 13);
+  messageDesc(file_fabric, 15);
 
 /**
  * Digest and revision of the agent's current copy of the view, if it has one.
@@ -639,7 +702,7 @@ export type Subscribe = Message<"heddle.control.v1.Subscribe"> & {
  * Use `create(SubscribeSchema)` to create a new message.
  */
 export const SubscribeSchema: GenMessage<Subscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 14);
+  messageDesc(file_fabric, 16);
 
 /**
  * @generated from message heddle.control.v1.Unsubscribe
@@ -656,7 +719,7 @@ export type Unsubscribe = Message<"heddle.control.v1.Unsubscribe"> & {
  * Use `create(UnsubscribeSchema)` to create a new message.
  */
 export const UnsubscribeSchema: GenMessage<Unsubscribe> = /*@__PURE__*/
-  messageDesc(file_fabric, 15);
+  messageDesc(file_fabric, 17);
 
 /**
  * A snapshot or a delta of a view. A long update comes in parts; only the last part has `last` set, and
@@ -722,7 +785,7 @@ export type ViewUpdate = Message<"heddle.control.v1.ViewUpdate"> & {
  * Use `create(ViewUpdateSchema)` to create a new message.
  */
 export const ViewUpdateSchema: GenMessage<ViewUpdate> = /*@__PURE__*/
-  messageDesc(file_fabric, 16);
+  messageDesc(file_fabric, 18);
 
 /**
  * @generated from message heddle.control.v1.Unchanged
@@ -735,7 +798,7 @@ export type Unchanged = Message<"heddle.control.v1.Unchanged"> & {
  * Use `create(UnchangedSchema)` to create a new message.
  */
 export const UnchangedSchema: GenMessage<Unchanged> = /*@__PURE__*/
-  messageDesc(file_fabric, 17);
+  messageDesc(file_fabric, 19);
 
 /**
  * @generated from message heddle.control.v1.ViewItems
@@ -757,7 +820,7 @@ export type ViewItems = Message<"heddle.control.v1.ViewItems"> & {
  * Use `create(ViewItemsSchema)` to create a new message.
  */
 export const ViewItemsSchema: GenMessage<ViewItems> = /*@__PURE__*/
-  messageDesc(file_fabric, 18);
+  messageDesc(file_fabric, 20);
 
 /**
  * @generated from message heddle.control.v1.ViewItem
@@ -779,7 +842,7 @@ export type ViewItem = Message<"heddle.control.v1.ViewItem"> & {
  * Use `create(ViewItemSchema)` to create a new message.
  */
 export const ViewItemSchema: GenMessage<ViewItem> = /*@__PURE__*/
-  messageDesc(file_fabric, 19);
+  messageDesc(file_fabric, 21);
 
 /**
  * The node's registrations. A probe asks whether the server's copy matches the digest.
@@ -821,7 +884,7 @@ export type Registrations = Message<"heddle.control.v1.Registrations"> & {
  * Use `create(RegistrationsSchema)` to create a new message.
  */
 export const RegistrationsSchema: GenMessage<Registrations> = /*@__PURE__*/
-  messageDesc(file_fabric, 20);
+  messageDesc(file_fabric, 22);
 
 /**
  * @generated from message heddle.control.v1.RegistrationSet
@@ -853,7 +916,7 @@ export type RegistrationSet = Message<"heddle.control.v1.RegistrationSet"> & {
  * Use `create(RegistrationSetSchema)` to create a new message.
  */
 export const RegistrationSetSchema: GenMessage<RegistrationSet> = /*@__PURE__*/
-  messageDesc(file_fabric, 21);
+  messageDesc(file_fabric, 23);
 
 /**
  * @generated from message heddle.control.v1.RegistrationsAck
@@ -891,7 +954,7 @@ export type RegistrationsAck = Message<"heddle.control.v1.RegistrationsAck"> & {
  * Use `create(RegistrationsAckSchema)` to create a new message.
  */
 export const RegistrationsAckSchema: GenMessage<RegistrationsAck> = /*@__PURE__*/
-  messageDesc(file_fabric, 22);
+  messageDesc(file_fabric, 24);
 
 /**
  * The state of the sender as a JSON object, which replaces its previous one. It follows the welcome and every change.
@@ -911,7 +974,7 @@ export type Report = Message<"heddle.control.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_fabric, 23);
+  messageDesc(file_fabric, 25);
 
 /**
  * A question of another node, as JSON. The number is the server's.
@@ -935,7 +998,7 @@ export type NodeQuestion = Message<"heddle.control.v1.NodeQuestion"> & {
  * Use `create(NodeQuestionSchema)` to create a new message.
  */
 export const NodeQuestionSchema: GenMessage<NodeQuestion> = /*@__PURE__*/
-  messageDesc(file_fabric, 24);
+  messageDesc(file_fabric, 26);
 
 /**
  * @generated from message heddle.control.v1.NodeAnswer
@@ -964,7 +1027,7 @@ export type NodeAnswer = Message<"heddle.control.v1.NodeAnswer"> & {
  * Use `create(NodeAnswerSchema)` to create a new message.
  */
 export const NodeAnswerSchema: GenMessage<NodeAnswer> = /*@__PURE__*/
-  messageDesc(file_fabric, 25);
+  messageDesc(file_fabric, 27);
 
 /**
  * @generated from message heddle.control.v1.AskNodeRequest
@@ -993,7 +1056,7 @@ export type AskNodeRequest = Message<"heddle.control.v1.AskNodeRequest"> & {
  * Use `create(AskNodeRequestSchema)` to create a new message.
  */
 export const AskNodeRequestSchema: GenMessage<AskNodeRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 26);
+  messageDesc(file_fabric, 28);
 
 /**
  * @generated from message heddle.control.v1.AskNodeReply
@@ -1010,7 +1073,7 @@ export type AskNodeReply = Message<"heddle.control.v1.AskNodeReply"> & {
  * Use `create(AskNodeReplySchema)` to create a new message.
  */
 export const AskNodeReplySchema: GenMessage<AskNodeReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 27);
+  messageDesc(file_fabric, 29);
 
 /**
  * The agent is shutting down deliberately: its node is no longer alive.
@@ -1025,7 +1088,7 @@ export type Goodbye = Message<"heddle.control.v1.Goodbye"> & {
  * Use `create(GoodbyeSchema)` to create a new message.
  */
 export const GoodbyeSchema: GenMessage<Goodbye> = /*@__PURE__*/
-  messageDesc(file_fabric, 28);
+  messageDesc(file_fabric, 30);
 
 /**
  * @generated from message heddle.control.v1.ClaimBlockRequest
@@ -1072,7 +1135,7 @@ export type ClaimBlockRequest = Message<"heddle.control.v1.ClaimBlockRequest"> &
  * Use `create(ClaimBlockRequestSchema)` to create a new message.
  */
 export const ClaimBlockRequestSchema: GenMessage<ClaimBlockRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 29);
+  messageDesc(file_fabric, 31);
 
 /**
  * @generated from message heddle.control.v1.ClaimStaticRequest
@@ -1114,7 +1177,7 @@ export type ClaimStaticRequest = Message<"heddle.control.v1.ClaimStaticRequest">
  * Use `create(ClaimStaticRequestSchema)` to create a new message.
  */
 export const ClaimStaticRequestSchema: GenMessage<ClaimStaticRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 30);
+  messageDesc(file_fabric, 32);
 
 /**
  * @generated from message heddle.control.v1.ReleaseRequest
@@ -1143,7 +1206,7 @@ export type ReleaseRequest = Message<"heddle.control.v1.ReleaseRequest"> & {
  * Use `create(ReleaseRequestSchema)` to create a new message.
  */
 export const ReleaseRequestSchema: GenMessage<ReleaseRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 31);
+  messageDesc(file_fabric, 33);
 
 /**
  * The node no longer uses any address of this earlier node lease.
@@ -1167,7 +1230,7 @@ export type RelinquishRequest = Message<"heddle.control.v1.RelinquishRequest"> &
  * Use `create(RelinquishRequestSchema)` to create a new message.
  */
 export const RelinquishRequestSchema: GenMessage<RelinquishRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 32);
+  messageDesc(file_fabric, 34);
 
 /**
  * @generated from message heddle.control.v1.RestateRequest
@@ -1196,7 +1259,7 @@ export type RestateRequest = Message<"heddle.control.v1.RestateRequest"> & {
  * Use `create(RestateRequestSchema)` to create a new message.
  */
 export const RestateRequestSchema: GenMessage<RestateRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 33);
+  messageDesc(file_fabric, 35);
 
 /**
  * @generated from message heddle.control.v1.ClaimReply
@@ -1213,7 +1276,7 @@ export type ClaimReply = Message<"heddle.control.v1.ClaimReply"> & {
  * Use `create(ClaimReplySchema)` to create a new message.
  */
 export const ClaimReplySchema: GenMessage<ClaimReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 34);
+  messageDesc(file_fabric, 36);
 
 /**
  * @generated from message heddle.control.v1.ReleaseReply
@@ -1226,7 +1289,7 @@ export type ReleaseReply = Message<"heddle.control.v1.ReleaseReply"> & {
  * Use `create(ReleaseReplySchema)` to create a new message.
  */
 export const ReleaseReplySchema: GenMessage<ReleaseReply> = /*@__PURE__*/
-  messageDesc(file_fabric, 35);
+  messageDesc(file_fabric, 37);
 
 /**
  * One request to the HTTP API, made on another node.
@@ -1267,7 +1330,7 @@ export type HttpRequest = Message<"heddle.control.v1.HttpRequest"> & {
  * Use `create(HttpRequestSchema)` to create a new message.
  */
 export const HttpRequestSchema: GenMessage<HttpRequest> = /*@__PURE__*/
-  messageDesc(file_fabric, 36);
+  messageDesc(file_fabric, 38);
 
 /**
  * @generated from message heddle.control.v1.HttpResponse
@@ -1294,7 +1357,7 @@ export type HttpResponse = Message<"heddle.control.v1.HttpResponse"> & {
  * Use `create(HttpResponseSchema)` to create a new message.
  */
 export const HttpResponseSchema: GenMessage<HttpResponse> = /*@__PURE__*/
-  messageDesc(file_fabric, 37);
+  messageDesc(file_fabric, 39);
 
 /**
  * The head comes first and its body is empty.
@@ -1325,7 +1388,7 @@ export type HttpRequestPart = Message<"heddle.control.v1.HttpRequestPart"> & {
  * Use `create(HttpRequestPartSchema)` to create a new message.
  */
 export const HttpRequestPartSchema: GenMessage<HttpRequestPart> = /*@__PURE__*/
-  messageDesc(file_fabric, 38);
+  messageDesc(file_fabric, 40);
 
 /**
  * @generated from message heddle.control.v1.HttpResponsePart
@@ -1354,7 +1417,7 @@ export type HttpResponsePart = Message<"heddle.control.v1.HttpResponsePart"> & {
  * Use `create(HttpResponsePartSchema)` to create a new message.
  */
 export const HttpResponsePartSchema: GenMessage<HttpResponsePart> = /*@__PURE__*/
-  messageDesc(file_fabric, 39);
+  messageDesc(file_fabric, 41);
 
 /**
  * @generated from message heddle.control.v1.HttpHeader
@@ -1376,7 +1439,7 @@ export type HttpHeader = Message<"heddle.control.v1.HttpHeader"> & {
  * Use `create(HttpHeaderSchema)` to create a new message.
  */
 export const HttpHeaderSchema: GenMessage<HttpHeader> = /*@__PURE__*/
-  messageDesc(file_fabric, 40);
+  messageDesc(file_fabric, 42);
 
 /**
  * @generated from service heddle.control.v1.Control
@@ -1516,6 +1579,16 @@ export const Enrollment: GenService<{
     methodKind: "unary";
     input: typeof RenewRequestSchema;
     output: typeof CertificateReplySchema;
+  },
+  /**
+   * Admits a further server in exchange for a token of that role.
+   *
+   * @generated from rpc heddle.control.v1.Enrollment.AdmitServer
+   */
+  admitServer: {
+    methodKind: "unary";
+    input: typeof AdmitServerRequestSchema;
+    output: typeof AdmitServerReplySchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_fabric, 1);

@@ -14,6 +14,8 @@ import { splitHostPort } from "../../grpc/address.ts";
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import { unary } from "../../grpc/unary.ts";
 import {
+  AdmitServerReplySchema,
+  type AdmitServerRequest,
   AuthoritiesReplySchema,
   CertificateReplySchema,
   type EnrollRequest,
@@ -23,9 +25,12 @@ import {
   type Admission,
   assertOwnName,
   type CertificateIssuer,
+  checkServerToken,
   clusterRefused,
+  type JoiningServer,
   namesOfNode,
   Revocations,
+  spendServerToken,
   TlsListener,
   tlsListenerLimits,
   trustedAuthorities,
@@ -52,6 +57,8 @@ export interface SecureListenerOptions {
   readonly name: string;
   readonly trust: CertificateIssuer;
   readonly clusters: ReadonlyMap<string, ClusterReview> | undefined;
+  /** Returns the reply, as JSON, to a server that has shown a valid token; undefined if no server can join. */
+  readonly admitServer: ((joining: JoiningServer) => Promise<string> | undefined) | undefined;
   readonly registry: Pick<RegistryReads, "node">;
   readonly store: Store;
   readonly admission: Admission;
@@ -63,6 +70,7 @@ export interface SecureListenerOptions {
 export type TrustEvent =
   | { readonly kind: "peerRefused"; readonly address: string; readonly why: string }
   | { readonly kind: "enrolled" | "cameBack"; readonly node: string }
+  | { readonly kind: "serverAdmitted"; readonly name: string; readonly address: string }
   | { readonly kind: "certifyFailed"; readonly error: unknown }
   | { readonly kind: "enrollFailed"; readonly error: unknown };
 
@@ -81,6 +89,7 @@ export async function listenSecurely(
   const { host, port } = splitHostPort(address);
   const { serverCertificateMs } = tlsListenerLimits;
   serveEnrollment(unauthenticated, options);
+  serveAdmission(unauthenticated, options);
   let listener: TlsListener | undefined;
   const revocations = await Revocations.open(store, clock, (node) => listener?.drop(node));
   try {
@@ -154,6 +163,29 @@ function serveEnrollment(grpc: GrpcServer, { trust, clusters, registry, log }: S
     .serve(enrollmentService.authorities, authorities)
     .serve(enrollmentService.enroll, enroll)
     .serve(enrollmentService.return, readmit);
+}
+
+/** The token is spent last, so that a refusal leaves it valid. */
+function serveAdmission(grpc: GrpcServer, { admitServer, store, clock, log }: SecureListenerOptions): void {
+  const admit = async ({ name, address, isProbe, ...proof }: AdmitServerRequest) => {
+    await checkServerToken(store, clock, proof);
+    readNodeName(name);
+    const json = await admitServer?.({ name, address, isProbe });
+    if (json === undefined || (!isProbe && proof.claim === ""))
+      throw new FabricError(
+        "CONTROL_PROTOCOL",
+        "admit a server: the request is not supported; install the same release on both servers",
+      );
+    if (!isProbe) {
+      await spendServerToken(store, clock, proof);
+      log({ kind: "serverAdmitted", name, address });
+    }
+    return create(AdmitServerReplySchema, { json });
+  };
+  grpc.serve(
+    enrollmentService.admitServer,
+    unary(admit, (error) => log({ kind: "enrollFailed", error })),
+  );
 }
 
 /** Serves certificate renewals for nodes with a valid certificate, on the control service's own server. */

@@ -16,6 +16,7 @@ import { fullBackup } from "../full-backup.ts";
 import { mesosBackend } from "../mesos-backend.ts";
 import { recoveryBackend } from "../recovery.ts";
 import { guardedBgp } from "../releases.ts";
+import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
 import { authorityBackend, trustBackend } from "../trust-backend.ts";
 import { questionsPart } from "./questions.ts";
@@ -24,7 +25,7 @@ import { nodeReportsPart, poolsPart, registryPart, storePart } from "./state.ts"
 export const issuerPart = serverPart({
   name: "certificate authority",
   needs: { storage: storePart, catalog: registryPart },
-  open({ clock }, { storage: { store }, catalog: { registry, writer } }) {
+  open({ clock, parts }, { storage: { store }, catalog: { registry, writer } }) {
     const issuer = new CertificateIssuer({ store, clock });
     const trust = trustBackend({
       issuer,
@@ -32,6 +33,7 @@ export const issuerPart = serverPart({
       writer,
       nowMs: () => clock.wallMs(),
       isGathering: () => isGathering(store),
+      assertMayGrow: () => Promise.all(parts.hooks.map((hooks) => hooks.assertMayGrow?.())),
       backup: () => fullBackup(store, registry),
     });
     return { value: { issuer, trust } };
@@ -67,14 +69,15 @@ export const backendsPart = serverPart({
     federation: federationPart,
     reports: nodeReportsPart,
     questions: questionsPart,
+    replication: replicationPart,
   },
   async open(
     { options, clock, log },
-    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions },
+    { storage: { store }, catalog, plan: { pools }, authority, federation, reports, questions, replication },
   ) {
     const { registry, writer } = catalog;
     const mesos = mesosOf(options, registry);
-    const acl = serverAcl(store, registry, clock, options.acl);
+    const acl = serverAcl(store, registry, clock, replication.acl);
     if (acl && options.aclInitialToken !== undefined)
       await createInitialToken(acl, options.aclInitialToken, log);
     const fabric = fabricBackend(pools, registry, writer, authority.issuer, reports);

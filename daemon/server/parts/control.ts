@@ -52,6 +52,7 @@ export const controlPart = serverPart({
       clock,
       federation,
       ...(clusters && { clusters }),
+      admitServer: (joining) => parts.hooks.find(({ admitServer }) => admitServer)?.admitServer?.(joining),
       isOnlyServer: !shared,
       ...(insecure ? { insecure } : { trust: authority.issuer }),
       onReport: (report) => reports.receive(report),

@@ -4,7 +4,6 @@
  */
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { join } from "node:path";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
@@ -12,18 +11,13 @@ import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import { serverIdentity } from "../server-identity.ts";
 import type { ServerContext } from "../server-part.ts";
-
-export const loadEtcd = () => import("../../../etcd/index.ts");
-
-/** The folder of a server's member. It exists only on a server that has one. */
-export function memberDirectory(dataDir: string): string {
-  return join(dataDir, "etcd");
-}
+import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
 
 export class Replication {
   readonly #context: ServerContext;
   readonly #listeners = new Listeners<[member: EtcdMember]>();
   #member: EtcdMember | undefined;
+  #isClosed = false;
 
   constructor(context: ServerContext) {
     this.#context = context;
@@ -36,24 +30,19 @@ export class Replication {
 
   /** The member's etcd, with a list of endpoints that follows the cluster. */
   get location(): StoreLocation | undefined {
-    const member = this.#member;
-    if (!member) return undefined;
-    const followSpec = (listener: (spec: string) => void) => {
-      listener(member.store.spec);
-      return member.onEndpoints(listener);
-    };
-    return { ...member.store, followSpec };
+    return this.#member && locationOf(this.#member);
   }
 
   get memberOptions(): MemberOptions {
     const { options, clock, log } = this.#context;
-    return {
-      directory: memberDirectory(options.dataDir),
-      name: options.node?.toLowerCase() ?? serverIdentity(options).name,
-      address: memberAddress(options),
-      clock,
-      onStep: (step) => log.info({ step }, "changed the etcd of the servers"),
-    };
+    const onStep = (step: string) => log.info({ step }, "changed the etcd of the servers");
+    return { ...memberOf(options), clock, onStep };
+  }
+
+  /** The default ACL policy of this server: its own, or else the one that it got when it joined. */
+  get acl(): ServerOptions["acl"] {
+    const { acl, dataDir } = this.#context.options;
+    return acl ?? (this.#member && readJoinRecord(dataDir).acl);
   }
 
   /** Calls the listener when this server gets a member while it runs. Returns a function that unsubscribes. */
@@ -61,27 +50,56 @@ export class Replication {
     return this.#listeners.add(listener);
   }
 
-  /** Opens the member of an earlier process, if there is one. @throws ETCD_MEMBER_STATE */
+  /** Opens the member of an earlier process, or joins. @throws errors of `openMember` */
   async open(): Promise<void> {
-    const { dataDir, store } = this.#context.options;
-    if (!store.startsWith("sqlite:") || !existsSync(memberDirectory(dataDir))) return;
-    const { EtcdMember, etcdPhase } = await loadEtcd();
-    if (etcdPhase(memberDirectory(dataDir))) this.adopt(await EtcdMember.open(this.memberOptions));
+    const { dataDir, join } = this.#context.options;
+    if (!join && ![memberDirectory(dataDir), joinRecordPath(dataDir)].some((path) => existsSync(path)))
+      return;
+    this.#member = await (await import("./open-member.ts")).openMember(this.#context, this.memberOptions);
   }
 
-  adopt(member: EtcdMember): void {
+  /** Takes the member into which the store has moved. */
+  async adopt(member: EtcdMember): Promise<void> {
+    if (this.#isClosed) return member.close();
     this.#member = member;
     this.#listeners.notify(member);
   }
 
   /** Leaves etcd running. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#member?.close();
   }
 }
 
+export function locationOf(member: EtcdMember): StoreLocation {
+  const followSpec = (listener: (spec: string) => void) => {
+    listener(member.store.spec);
+    return member.onEndpoints(listener);
+  };
+  return { ...member.store, followSpec };
+}
+
+/** Returns the path of `sqlite:PATH`. */
+export function storeFile(spec: string): string | undefined {
+  return /^sqlite:(.+)$/s.exec(spec)?.[1];
+}
+
+export type MemberPlace = Pick<
+  ServerOptions,
+  "dataDir" | "node" | "advertise" | "grpc" | "grpcAdvertise" | "http"
+>;
+
+export function memberOf(options: MemberPlace): Pick<MemberOptions, "directory" | "name" | "address"> {
+  return {
+    directory: memberDirectory(options.dataDir),
+    name: options.node?.toLowerCase() ?? serverIdentity(options).name,
+    address: memberAddress(options),
+  };
+}
+
 /** etcd needs an address of this host, so an advertised address outside a NAT does not count. */
-function memberAddress(options: ServerOptions): Ip {
+function memberAddress(options: MemberPlace): Ip {
   const { grpc, grpcAdvertise, advertise } = options;
   if (grpc && grpc.ip !== "0.0.0.0" && grpc.ip !== "::") return grpc.ip;
   const links = networkInterfaces();

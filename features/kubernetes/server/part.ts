@@ -4,6 +4,7 @@ import {
   issuerPart,
   poolsPart,
   registryPart,
+  replicationPart,
   serverIdentity,
   serverPart,
   storePart,
@@ -20,10 +21,11 @@ export const kubernetesPart = serverPart({
     plan: poolsPart,
     authority: issuerPart,
     publicAddresses: publicAddressesPart,
+    replication: replicationPart,
   },
   async open(
     context,
-    { storage, catalog: { registry }, plan: { pools }, authority: { issuer }, publicAddresses },
+    { storage, catalog: { registry }, plan: { pools }, authority: { issuer }, publicAddresses, replication },
   ) {
     const { options, clock, log, teardown } = context;
     const shared = {
@@ -32,7 +34,7 @@ export const kubernetesPart = serverPart({
       pools,
       issuer,
       publicAddresses,
-      hasAcl: options.acl !== undefined,
+      hasAcl: replication.acl !== undefined,
       clock,
       log,
     };

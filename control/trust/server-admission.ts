@@ -1,0 +1,26 @@
+/** The call with which a further server asks for its admission. The reply has secrets, so the token's authority pins the peer. */
+import { create } from "@bufbuild/protobuf";
+import { enrollmentService } from "../control-service.ts";
+import { AdmitServerRequestSchema } from "../proto/gen/fabric_pb.ts";
+import { authorityOfToken } from "./agent-trust.ts";
+import { ask } from "./certificate-calls.ts";
+import type { JoinToken } from "./join-token.ts";
+import { serverTls } from "./server-tls.ts";
+
+export interface JoiningServer {
+  readonly name: string;
+  readonly address: string;
+  /** True if the admitting server must only check the request. */
+  readonly isProbe: boolean;
+}
+
+/** Returns the reply as JSON. @throws CONTROL_UNAVAILABLE, CONTROL_IDENTITY_REFUSED, and the server's refusal */
+export async function askToAdmitServer(
+  server: string,
+  token: JoinToken,
+  joining: JoiningServer & { readonly claim: string },
+): Promise<string> {
+  const tls = serverTls(await authorityOfToken(server, token));
+  const message = create(AdmitServerRequestSchema, { ...joining, tokenId: token.id, secret: token.secret });
+  return (await ask(server, tls, enrollmentService.admitServer, message, "join as a server")).json;
+}

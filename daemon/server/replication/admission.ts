@@ -1,0 +1,103 @@
+/**
+ * Admits further servers. The first admission founds this server's member of etcd and moves the store into it. Every
+ * check precedes that step, and a probe ends before it. The joining server then adds itself to etcd (enlist.ts).
+ */
+import { isLoopback, parseIp } from "../../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import type { JoiningServer } from "../../../control/index.ts";
+import { EtcdMember, findEtcd, type Invitation } from "../../../etcd/index.ts";
+import { readMarker } from "../../../store/index.ts";
+import type { ServerOptions } from "../../process/options.ts";
+import type { ServerStore } from "../server-store.ts";
+import { locationOf, type Replication, storeFile } from "./replication.ts";
+
+/** The reply to a joining server. */
+export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
+  /** The version of etcd that the program of the new server must fit. */
+  readonly version?: string | undefined;
+  /** Identifies the store in etcd. A probe lacks it if the store has not moved yet. */
+  readonly move?: string | undefined;
+  /** Absent in the reply to a probe. */
+  readonly invitation?: Invitation;
+}
+
+export class ServerAdmission {
+  readonly #options: ServerOptions;
+  readonly #replication: Replication;
+  readonly #storage: ServerStore;
+  #growing: Promise<EtcdMember> | undefined;
+
+  constructor(options: ServerOptions, replication: Replication, storage: ServerStore) {
+    this.#options = options;
+    this.#replication = replication;
+    this.#storage = storage;
+  }
+
+  /** Returns the file of the embedded store. @throws DAEMON_CANNOT_GROW, ETCD_PROGRAM_UNFIT */
+  async assertPossible(): Promise<string> {
+    const { store, insecure } = this.#options;
+    const file = storeFile(store);
+    if (store === "memory") throw refused("its store is in memory; start it without --store");
+    if (file === undefined)
+      throw refused(
+        `its store is your own ${store.startsWith("etcd:") ? "etcd" : "Consul"}; start further servers with the same --store, and without a token`,
+      );
+    if (insecure)
+      throw refused("it runs with --insecure, and a server joins only over TLS; remove that option");
+    if (!this.#replication.member) await findEtcd().catch(onThisServer);
+    return file;
+  }
+
+  /** @throws DAEMON_CANNOT_GROW, ETCD_CHANGE_REFUSED, and errors of `EtcdMember.found` and `ServerStore.moveTo` */
+  async admit({ name, address: text, isProbe }: JoiningServer): Promise<Admission> {
+    const file = await this.assertPossible();
+    const { datacenter } = this.#options;
+    const { acl } = this.#replication;
+    const own = this.#replication.memberOptions;
+    const address = parseIp(text);
+    if (isLoopback(address) !== isLoopback(own.address))
+      throw refused(
+        `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
+      );
+    if (name === own.name || address === own.address)
+      throw refused(
+        `it is ${own.name} at ${own.address} itself; give the new server another host name and address`,
+      );
+    const settings = { datacenter, ...(acl && { acl }) };
+    if (isProbe && !this.#replication.member) return { ...settings, version: (await findEtcd()).version };
+    const member = this.#replication.member ?? (await this.#grow(file).catch(onThisServer));
+    const invitation = await member.admit(name, address);
+    const { version } = invitation;
+    return { ...settings, version, move: readMarker(file)?.move, ...(!isProbe && { invitation }) };
+  }
+
+  #grow(file: string): Promise<EtcdMember> {
+    this.#growing ??= this.#foundAndMove(file).finally(() => {
+      this.#growing = undefined;
+    });
+    return this.#growing;
+  }
+
+  async #foundAndMove(file: string): Promise<EtcdMember> {
+    const member = await EtcdMember.found(this.#replication.memberOptions);
+    try {
+      await this.#storage.moveTo(locationOf(member));
+    } catch (error) {
+      // Without the marker, etcd has only a copy, which the next attempt replaces.
+      await (readMarker(file) ? member.close() : member.stop());
+      throw error;
+    }
+    await this.#replication.adopt(member);
+    return member;
+  }
+}
+
+function refused(why: string): FabricError {
+  return new FabricError("DAEMON_CANNOT_GROW", `add a server to the first one: ${why}`);
+}
+
+/** The operator reads the error on the joining machine, and must know where to act. */
+function onThisServer(cause: unknown): never {
+  if (!isFabricError(cause)) throw cause;
+  throw new FabricError(cause.code, `on the first server: ${cause.message}`, { cause });
+}

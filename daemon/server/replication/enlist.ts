@@ -1,0 +1,112 @@
+/**
+ * The joining server's side of an admission (admission.ts). A probe comes first, so that a refusal by either side changes
+ * nothing and spends no token. The invitation is then stored, and the next start of the server turns it into a member.
+ */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { type Clock, systemClock } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { askToAdmitServer, parseServerToken } from "../../../control/index.ts";
+import { checkEtcdHost, etcdPhase, findEtcd } from "../../../etcd/index.ts";
+import { readMarker } from "../../../store/index.ts";
+import type { ServerJoin, ServerOptions } from "../../process/options.ts";
+import type { Admission } from "./admission.ts";
+import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
+import { type MemberPlace, memberOf, storeFile } from "./replication.ts";
+
+export const enlistLimits = {
+  /** Time for which a joining server tries servers that it cannot reach. */
+  reachMs: 15_000,
+  /** Time for the first server to start etcd and to move its store. */
+  admitMs: 180_000,
+  retryMs: 500,
+} as const;
+
+export type EnlistOptions = MemberPlace & Pick<ServerOptions, "store" | "datacenter" | "acl">;
+
+/**
+ * Returns the settings of the fabric if it would admit this server. Changes nothing on either side.
+ * @throws DAEMON_CANNOT_GROW, CONTROL_TOKEN_REFUSED, CONTROL_UNAVAILABLE, ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN
+ */
+export async function probeAdmission(
+  options: EnlistOptions,
+  join: ServerJoin,
+  waitMs = 0,
+): Promise<Admission> {
+  const file = storeFile(options.store);
+  if (file === undefined)
+    throw refused(
+      "--store names another store; remove it, because the servers share an etcd that Heddle runs",
+    );
+  const marker = readMarker(file);
+  if (!marker && existsSync(file))
+    throw refused(
+      `${file} is the store of another fabric; move that file away, or choose another --data-dir`,
+    );
+  if (!options.grpc)
+    throw refused("other hosts could not reach this server; add --grpc, for example 0.0.0.0:8502");
+  const own = memberOf(options);
+  const hasMember = etcdPhase(own.directory) !== undefined;
+  // A member that is to be replaced may still have the ports.
+  await (hasMember ? findEtcd() : checkEtcdHost(own));
+  const admission = await ask(options, join, readJoinRecord(options.dataDir).claim, waitMs, true);
+  if (marker && hasMember && marker.move !== admission.move)
+    throw refused(`${own.directory} has the store of another fabric; delete it with \`heddle down --purge\``);
+  await findEtcd(admission.version);
+  return admission;
+}
+
+/** Gets the invitation and stores it. Does nothing if the token has admitted this server before. @throws as `probeAdmission` */
+export async function enlist(options: EnlistOptions, join: ServerJoin, waitMs = 0): Promise<void> {
+  const { dataDir } = options;
+  const record = readJoinRecord(dataDir);
+  const tokenId = parseServerToken(join.token).id;
+  if (record.tokenId === tokenId) return;
+  const { datacenter, acl } = await probeAdmission(options, join, waitMs);
+  if (datacenter !== options.datacenter)
+    throw refused(`the fabric is datacenter ${datacenter}; add --datacenter ${datacenter}`);
+  if (options.acl !== undefined && options.acl !== acl)
+    throw refused(`the fabric has ${acl ? `--acl ${acl}` : "no ACLs"}; remove --acl from this server`);
+  const { claim = randomBytes(32).toString("base64url") } = record;
+  writeJoinRecord(dataDir, { ...record, claim });
+  const { invitation, move } = await ask(options, join, claim, enlistLimits.admitMs, false);
+  if (!invitation || move === undefined)
+    throw refused("the reply is incomplete; install the same release on both servers");
+  writeJoinRecord(dataDir, { tokenId, acl: options.acl ? undefined : acl, pending: { invitation, move } });
+}
+
+/** Tries the servers in turn, and again for `waitMs` while none answers. */
+async function ask(
+  options: EnlistOptions,
+  { servers, token }: ServerJoin,
+  claim: string | undefined,
+  waitMs: number,
+  isProbe: boolean,
+  clock: Clock = systemClock,
+): Promise<Admission> {
+  const { name, address } = memberOf(options);
+  const request = { name, address, isProbe, claim: claim ?? "" };
+  const endMs = clock.monotonicMs() + waitMs;
+  for (;;) {
+    let last: FabricError | undefined;
+    for (const server of servers) {
+      try {
+        return JSON.parse(await askToAdmitServer(server, parseServerToken(token), request)) as Admission;
+      } catch (error) {
+        if (!isFabricError(error) || !/^CONTROL_(UNAVAILABLE|TIMEOUT)$/.test(error.code)) throw error;
+        last = error;
+      }
+    }
+    if (clock.monotonicMs() >= endMs) {
+      const why = last?.message.split(";", 1)[0];
+      const fix =
+        "check the address, and run `heddle doctor` on that server to find a firewall that blocks the port";
+      throw new FabricError("CONTROL_UNAVAILABLE", `${why}; ${fix}`, { cause: last });
+    }
+    await clock.sleep(enlistLimits.retryMs);
+  }
+}
+
+function refused(why: string): FabricError {
+  return new FabricError("DAEMON_CANNOT_GROW", `join as a server: ${why}`);
+}

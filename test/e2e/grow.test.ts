@@ -1,0 +1,151 @@
+/** A fabric with ACLs and an agent grows from one server to three while clients use it. The tests are steps, in order. */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
+import { ApiClient } from "../../api/index.ts";
+import { type Background, ready, waitFor } from "../lab/command.ts";
+import { GrownFabric } from "../lab/grown-fabric.ts";
+import type { Host } from "../lab/host.ts";
+import { Lab } from "../lab/lab.ts";
+
+const lab = new Lab();
+const [s1, s2, s3, node, spare] = ["s1", "s2", "s3", "node", "spare"].map((name) => lab.addHost(name, 1)) as [
+  Host,
+  Host,
+  Host,
+  Host,
+  Host,
+];
+const fabric = new GrownFabric("server");
+const first = ["--server", `${s1.address}:8502`];
+let admin: string;
+let agent: ApiClient;
+let session: string;
+let asker: Background;
+
+/** Asks the agent's DNS server every 10 ms, and prints a dot per right answer. */
+const askForever = `
+  const resolver = new (require("node:dns/promises").Resolver)({ timeout: 2000, tries: 1 });
+  resolver.setServers(["127.0.0.1:8600"]);
+  setInterval(async () => {
+    const answer = String(await resolver.resolve4("web.service.consul").catch(String));
+    process.stdout.write(answer === "192.0.2.7" ? "." : answer);
+  }, 10);`;
+
+async function row(host: Host, name: string) {
+  return (await fabric.api(host, admin).status()).components.find((each) => each.name === name);
+}
+
+/** Returns the error of a server that must not start. */
+async function refusal(host: Host, ...options: readonly string[]): Promise<string> {
+  const process = fabric.launch(host, ...options);
+  expect(await process.ended).not.toBe(0);
+  return process.stdout + process.stderr;
+}
+
+/** Writes through the agent until `work` has ended. Returns the longest time between two acknowledged writes. */
+async function whileWriting(work: () => Promise<void>, mayFail: boolean): Promise<number> {
+  let isDone = false;
+  let longestMs = 0;
+  const write = async () => {
+    for (let round = 0, sinceMs = performance.now(), isWritten = false; !(isDone && isWritten); round++) {
+      const writing = agent.kvPut("round", `${round}`);
+      isWritten = await (mayFail ? writing.catch(() => false) : writing);
+      longestMs = Math.max(longestMs, performance.now() - sinceMs);
+      if (isWritten) sinceMs = performance.now();
+      else if (longestMs > 20_000) return;
+      await setTimeout(20);
+    }
+  };
+  await Promise.all([write(), work().finally(() => (isDone = true))]);
+  return longestMs;
+}
+
+beforeAll(async () => {
+  await fabric.start(s1, "--acl", "deny");
+  ({ SecretID: admin } = await fabric.api(s1).json<{ SecretID: string }>("PUT", "/v1/acl/bootstrap"));
+  const anonymous = { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] };
+  await fabric.api(s1, admin).json("PUT", "/v1/acl/token/00000000-0000-0000-0000-000000000002", anonymous);
+  const { token } = await fabric.api(s1).createToken({});
+  const own = ["--node", "node", "--no-docker", "--data-dir", node.dataDir, "--json"];
+  await ready(node.start(node.heddle("agent", ...first, "--join-token", token, ...own)));
+  agent = new ApiClient({ kind: "unix", path: join(node.runDir, "api.sock") }, { token: admin });
+  await agent.send(
+    "PUT",
+    "/v1/agent/service/register",
+    JSON.stringify({ Name: "web", Address: "192.0.2.7" }),
+  );
+  await waitFor("the service", async () => (await agent.json<unknown[]>("GET", "/v1/health/service/web"))[0]);
+});
+
+afterAll(async () => {
+  await fabric.dispose();
+  await lab.dispose();
+});
+
+test("a refused server changes nothing on either side, and spends no token", async () => {
+  const joining = await fabric.joinOptions(s1);
+  const { token: ofNode } = await fabric.api(s1).createToken({});
+  const disguised = ofNode.replace("heddle1", "heddle1-server");
+  expect(await refusal(s2, ...first, "--join-token", ofNode)).toContain("heddle token create --role server");
+  expect(await refusal(s2, ...first, "--join-token", disguised)).toContain("the token is unknown");
+  expect(await refusal(s2, ...joining, "--acl", "allow")).toContain("the fabric has --acl deny");
+  expect(await refusal(s2, ...joining, "--grpc", "127.0.0.1:8502")).toContain("cannot reach each other");
+  expect(readdirSync(s2.dataDir)).toEqual([]);
+
+  await (await fabric.start(spare)).stop();
+  const store = readFileSync(join(spare.dataDir, "store.sqlite"));
+  expect(await refusal(spare, ...joining)).toContain("is the store of another fabric; move that file away");
+  expect(readFileSync(join(spare.dataDir, "store.sqlite")).equals(store)).toBe(true);
+
+  expect(existsSync(join(s1.dataDir, "etcd"))).toBe(false);
+  expect(await fabric.api(s1).tokens()).toMatchObject([{ usesLeft: 1 }, { role: "server", usesLeft: 1 }]);
+});
+
+test("two further servers join, and clients lose no write, no answer and no lock", async () => {
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  ({ ID: session } = await agent.json<{ ID: string }>("PUT", "/v1/session/create", { TTL: "1h" }));
+  expect(await agent.json("PUT", `/v1/kv/lock?acquire=${session}`, "held")).toBe(true);
+  const lock = await agent.json("GET", "/v1/kv/lock");
+  const [second, third] = [await fabric.joinOptions(s1), await fabric.joinOptions(s1)];
+  asker = node.start([process.execPath, "-e", askForever]);
+
+  const longestMs = await whileWriting(async () => {
+    // The second server is killed while the first one moves its store, and the same command continues.
+    const killed = fabric.launch(s2, ...second);
+    await waitFor("the first member", () => existsSync(join(s1.dataDir, "etcd")) || undefined);
+    await killed.killHard();
+    await Promise.all([fabric.start(s2, ...second), fabric.start(s3, ...third)]);
+    const whole = { summary: expect.stringMatching(/3 of 3 servers, 3 of 3 etcd members/) };
+    await expect.poll(() => row(s1, "redundancy"), { timeout: 30_000 }).toMatchObject(whole);
+  }, false);
+
+  expect(longestMs).toBeLessThan(5000);
+  expect(asker.stdout).toMatch(/^\.+$/);
+  expect(await fabric.api(s3, admin).json("GET", "/v1/kv/lock")).toEqual(lock);
+  expect(await refusal(spare, ...second, "--data-dir", join(spare.dataDir, "new"))).toContain("used up");
+}, 90_000);
+
+test("a restart needs no token, keeps the ACLs of the fabric, and leaves etcd running", async () => {
+  const pid = fabric.etcdPid(s2);
+  await fabric.process(s2).stop();
+  await fabric.start(s2);
+  expect(fabric.etcdPid(s2)).toBe(pid);
+  const put = ["curl", "-s", "-X", "PUT", "-d", "1", "http://127.0.0.1:8510/v1/kv/open"];
+  expect(s2.run(put)).toContain("Permission denied");
+});
+
+test("after the loss of the first server and its etcd, writes work within 5 s", async () => {
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  const longestMs = await whileWriting(async () => {
+    await fabric.kill(s1);
+    await waitFor("a write", async () => (await agent.kvPut("after", "1")) || undefined);
+  }, true);
+  expect(longestMs).toBeLessThan(5000);
+  expect(asker.stdout).toMatch(/^\.+$/);
+  expect(await agent.json("GET", "/v1/kv/lock")).toMatchObject([{ Session: session }]);
+
+  await fabric.start(s1, "--acl", "deny");
+  expect(String(await fabric.api(s1, admin).kvGet("after"))).toBe("1");
+}, 60_000);

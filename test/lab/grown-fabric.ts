@@ -1,0 +1,99 @@
+/** A fabric whose servers share the etcd that Heddle runs. Each server is a real process on a host of its own. */
+import { join } from "node:path";
+import { ApiClient } from "../../api/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { findProcess, sendSignal } from "../../base/process/index.ts";
+import { stopEtcd } from "../../etcd/index.ts";
+import { type Background, ready } from "./command.ts";
+import type { Host } from "./host.ts";
+
+export class GrownFabric {
+  readonly #role: "up" | "server";
+  readonly #processes = new Map<Host, Background>();
+
+  /** With `up`, every server is also a node. With `server`, HTTP is on port 8510, so that an agent can run beside it. */
+  constructor(role: "up" | "server" = "up") {
+    this.#role = role;
+  }
+
+  /** Starts the first host, and lets the others join one after the other. The last promotion may follow a moment later. */
+  async grow([first, ...others]: readonly [Host, ...Host[]], ...options: readonly string[]): Promise<void> {
+    await this.start(first, ...options);
+    for (const host of others) await this.join(host, first);
+  }
+
+  /** Joins with a new token of the server `by`. */
+  async join(host: Host, by: Host, ...options: readonly string[]): Promise<Background> {
+    return this.start(host, ...(await this.joinOptions(by)), ...options);
+  }
+
+  async joinOptions(by: Host): Promise<readonly string[]> {
+    const { token } = await this.api(by).createToken({ role: "server" });
+    return ["--server", `${by.address}:8502`, "--join-token", token];
+  }
+
+  /** Starts or restarts a server, and resolves when it answers. */
+  async start(host: Host, ...options: readonly string[]): Promise<Background> {
+    const process = this.launch(host, ...options);
+    await ready(process);
+    return process;
+  }
+
+  /** Does not wait. The process has the host's name as its host name. */
+  launch(host: Host, ...options: readonly string[]): Background {
+    const named = [
+      "unshare",
+      "--uts",
+      "sh",
+      "-c",
+      'echo "$0" >/proc/sys/kernel/hostname; exec "$@"',
+      host.name,
+    ];
+    const own = this.#role === "up" ? ["--no-docker"] : ["--http", "127.0.0.1:8510"];
+    const flags = [
+      "--grpc",
+      `${host.address}:8502`,
+      "--data-dir",
+      host.dataDir,
+      "--json",
+      ...own,
+      ...options,
+    ];
+    const process = host.start([...named, ...host.heddle(this.#role, ...flags)]);
+    this.#processes.set(host, process);
+    return process;
+  }
+
+  process(host: Host): Background {
+    const process = this.#processes.get(host);
+    if (!process) throw new Error(`no server was started on ${host.name}`);
+    return process;
+  }
+
+  /** Returns a client of the server's socket. */
+  api(host: Host, token?: string): ApiClient {
+    const path = join(host.runDir, this.#role === "up" ? "api.sock" : "server.sock");
+    return new ApiClient({ kind: "unix", path }, token === undefined ? {} : { token });
+  }
+
+  etcdPid(host: Host): number | undefined {
+    return findProcess(`--data-dir=${join(host.dataDir, "etcd", "data")}`, process.getuid?.() ?? 0);
+  }
+
+  /** Kills the server and its etcd. */
+  async kill(host: Host): Promise<void> {
+    await this.process(host).killHard();
+    const pid = this.etcdPid(host);
+    if (pid !== undefined) sendSignal(pid, "SIGKILL");
+  }
+
+  logs(): string {
+    return [...this.#processes].map(([{ name }, { stderr }]) => `── ${name}\n${stderr}`).join("\n");
+  }
+
+  /** Call it before `Lab.dispose`, because etcd outlives its server. */
+  async dispose(): Promise<void> {
+    for (const host of this.#processes.keys()) await this.kill(host);
+    for (const { dataDir } of this.#processes.keys()) await stopEtcd(join(dataDir, "etcd"), systemClock);
+  }
+}

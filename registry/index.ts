@@ -4,6 +4,7 @@
  * store, registry, clock })` implements RegistryWrites.
  */
 
+export { bootstrapKey } from "./acl/acl-codec.ts";
 export {
   type AclEntry,
   type AclKind,

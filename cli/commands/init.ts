@@ -18,6 +18,7 @@ import { isWildcard, printJoinWord } from "../setup/join-word.ts";
 import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
 import { defaultPools, listenersOf, poolsIn, portsOf, rangesOfNewFabric } from "../setup/resources.ts";
+import { assertNoRestorePending } from "../setup/restoration.ts";
 import { refused, type Settings } from "../setup/settings.ts";
 import type { Grants } from "./acl-fields.ts";
 
@@ -26,7 +27,7 @@ interface InitOptions extends SetupOptions {
 }
 
 const controlPort = 8502;
-const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
+export const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
 /** A repeated command prints the same join token while it is valid for this long. */
 const joinTokenLeftMinMs = 3600_000;
 const anonymousPath = `/v1/acl/token/${anonymousTokenId}`;
@@ -35,6 +36,7 @@ const dnsTemplate = "builtin/dns";
 export async function init(options: InitOptions): Promise<void> {
   const machine = await observeMachine("init");
   assertSuits("init", machine);
+  assertNoRestorePending(machine);
   const address = await hostAddress(options.advertise ?? machine.settings.value("advertise"));
   const desired = desiredSettings(machine, options, address);
   const server = serverOf(desired, address);
@@ -100,13 +102,8 @@ function desiredSettings(machine: Machine, options: InitOptions, address: Ip): S
     assertUnchanged("init", "--default-pool", currentPools ?? "unset", chosenPools);
   }
   const isNew = settings.owner === undefined;
-  const setsListener = (isNew || options.advertise !== undefined) && !settings.isOperators("grpc");
-  // Without a chosen address the host's may change, or arrive after the start.
-  const isChosen = (options.advertise ?? settings.value("advertise")) !== undefined;
-  const ip = isChosen ? address : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
-  const port = listenersOf(settings)["grpc"]?.port ?? controlPort;
   return settings.with("init", {
-    grpc: setsListener ? printHostPort({ ip, port }) : undefined,
+    grpc: listenerOf(settings, options, address),
     acl: isNew ? "deny" : undefined,
     "acl-initial-token-file": isNew ? adminTokenPath : undefined,
     "default-pool": hasStore ? undefined : defaultPools(chosenPools ?? currentPools),
@@ -115,8 +112,19 @@ function desiredSettings(machine: Machine, options: InitOptions, address: Ip): S
   });
 }
 
+/** Returns the value of the key `grpc`, or undefined if the current one stays. */
+export function listenerOf(settings: Settings, options: SetupOptions, address: Ip): string | undefined {
+  const isNew = settings.owner === undefined;
+  const setsListener = (isNew || options.advertise !== undefined) && !settings.isOperators("grpc");
+  // Without a chosen address the host's may change, or arrive after the start.
+  const isChosen = (options.advertise ?? settings.value("advertise")) !== undefined;
+  const ip = isChosen ? address : parseIp(familyOf(address) === 4 ? "0.0.0.0" : "::");
+  const port = listenersOf(settings)["grpc"]?.port ?? controlPort;
+  return setsListener ? printHostPort({ ip, port }) : undefined;
+}
+
 /** Returns the address at which nodes reach the server. @throws CLI_SETUP_REFUSED if there is none */
-function serverOf(settings: Settings, address: Ip): HostPort {
+export function serverOf(settings: Settings, address: Ip): HostPort {
   if (isLoopback(address))
     throw refused(
       "init",
@@ -132,7 +140,7 @@ function serverOf(settings: Settings, address: Ip): HostPort {
 }
 
 /** Returns the token of an earlier run, unless it is revoked, used up, about to expire, or of a replaced authority. */
-async function keptToken(client: ApiClient, path: string): Promise<NewJoinToken | undefined> {
+export async function keptToken(client: ApiClient, path: string): Promise<NewJoinToken | undefined> {
   if (!existsSync(path)) return undefined;
   const token = readValue("", path);
   const { id, fingerprint } = parseToken(token);

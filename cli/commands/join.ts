@@ -14,6 +14,7 @@ import { assertPortsFree, observeMachine } from "../setup/machine.ts";
 import {
   assertSuits,
   assertUnchanged,
+  awaitsRecovery,
   isConnected,
   type Machine,
   otherFabric,
@@ -66,7 +67,9 @@ export async function join(
         const listed = known.length > 0 || rows.length === 0 ? "" : `\n\n${table(["RANGE", "USE"], rows)}`;
         return {
           fields: { server, uses: [...portsOf(desired), ...ranges] },
-          text: `Node ${ready.node} is in the fabric of the server at ${server}.${listed}`,
+          text: awaitsRecovery(ready)
+            ? `Node ${ready.node} has reached the server at ${server}, and joins after \`heddle recover finish\` there.`
+            : `Node ${ready.node} is in the fabric of the server at ${server}.${listed}`,
         };
       },
     },

@@ -140,7 +140,7 @@ async function restoreFile(file: string, command: Command, progress: Progress) {
 }
 
 /** @throws FILES_READ_FAILED, API_SNAPSHOT_DAMAGED, API_SNAPSHOT_NEWER */
-async function unpack(file: string): ReturnType<typeof unpackSnapshot> {
+export async function unpack(file: string): ReturnType<typeof unpackSnapshot> {
   try {
     return await unpackSnapshot(createReadStream(file));
   } catch (cause) {

@@ -1,5 +1,5 @@
 /** `heddle init` and `heddle join`. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { define } from "./options.ts";
 
 const epilog = `
@@ -14,11 +14,23 @@ export function defineSetup(program: Command): void {
       "set up this machine as the server and first node of a new fabric, with TLS, ACLs, DNS and hourly backups",
       "heddle init",
       "heddle init --advertise 192.0.2.10 --default-pool 10.72.0.0/16 --dry-run",
-    ).option(
-      "--default-pool <cidr...>",
-      "address pools of the network `default`; none creates no network (default: ranges that this host does not use)",
-    ),
-  ).action(async (options) => (await import("../commands/init.ts")).init(options));
+      "heddle init --restore heddle-20260101T120000Z.snapshot",
+    )
+      .addOption(
+        new Option(
+          "--restore <file>",
+          "bring back the fabric of this complete backup, instead of creating one",
+        ).conflicts("defaultPool"),
+      )
+      .option(
+        "--default-pool <cidr...>",
+        "address pools of the network `default`; none creates no network (default: ranges that this host does not use)",
+      ),
+  ).action(async (options) =>
+    options.restore === undefined
+      ? (await import("../commands/init.ts")).init(options)
+      : (await import("../commands/init-restore.ts")).initFromBackup(options.restore, options),
+  );
   setupOptions(
     define(
       program,

@@ -14,7 +14,7 @@ import { notReady } from "../commands/status.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 import { statusIn } from "./machine.ts";
-import { type Change, isConnected, type Machine } from "./plan.ts";
+import { awaitsRecovery, type Change, isConnected, type Machine } from "./plan.ts";
 import type { Resource } from "./resources.ts";
 import type { Settings } from "./settings.ts";
 
@@ -116,6 +116,7 @@ async function whenReady({ runDir, certified }: Machine): Promise<ProcessStatus>
   for (;;) {
     const status = await statusIn(runDir);
     const nowMs = performance.now();
+    if (status && awaitsRecovery(status)) return status;
     if (status && isConnected(status)) {
       connectedMs ??= nowMs;
       if (!notReady(status.components) || nowMs - connectedMs > settleMaxMs) return status;

@@ -39,7 +39,16 @@ export interface Machine {
 }
 
 export interface Change {
-  readonly kind: "secret" | "settings" | "certificate" | "enable" | "restart" | "start" | "acl" | "token";
+  readonly kind:
+    | "secret"
+    | "settings"
+    | "store"
+    | "certificate"
+    | "enable"
+    | "restart"
+    | "start"
+    | "acl"
+    | "token";
   /** A path, a unit, or the name of a record in the store. */
   readonly target: string;
   readonly summary: string;
@@ -158,6 +167,12 @@ export function planJoin(
 
 export function isConnected(status: ProcessStatus | undefined): boolean {
   return status?.components.some(({ name, state }) => name === "server" && state === "ok") ?? false;
+}
+
+/** True if the server admits no node before `heddle recover finish`. */
+export function awaitsRecovery(status: ProcessStatus | undefined): boolean {
+  const server = status?.components.find(({ name }) => name === "server");
+  return server?.details?.["errorCode"] === "IPAM_RECOVERING";
 }
 
 /** Returns the changes after which the unit of the command runs with the desired settings. */

@@ -32,7 +32,7 @@ export const cliCodes = [
   "CLI_SETUP_FAILED",
   /**
    * `heddle init` or `heddle join` changed nothing, because the machine lacks systemd, Heddle's units or a free port,
-   * or because it is already set up in another way.
+   * or because it is already set up in another way. `heddle init --restore` also refuses a machine that has a fabric.
    * Fix: Follow the message. A machine that was set up by hand keeps working without these commands.
    */
   "CLI_SETUP_REFUSED",

@@ -94,7 +94,13 @@ export function serverComponent({ state }: ControlClient, refusal?: string): Com
     summary: connected
       ? `connected to ${welcome?.server} at ${address}${lostStore}`
       : `not connected (${contact}): ${refusal ?? error?.message ?? address}`,
-    details: { address, views, revision: welcome?.revision, lastContactMs },
+    details: {
+      address,
+      views,
+      revision: welcome?.revision,
+      lastContactMs,
+      errorCode: connected ? undefined : error?.code,
+    },
   };
 }
 

@@ -1,0 +1,143 @@
+/**
+ * `heddle init --restore FILE`: sets up an empty machine as the only server of the fabric in a complete backup.
+ * `cli/setup/restoration.ts` has the decisions.
+ *
+ * Always holds: the store appears by one rename, with the mark of a recovery in it. No server therefore sees a part of the backup,
+ * or gives out an address before the nodes have reported theirs.
+ */
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Ip } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
+import { hostAddress, printHostPort, restoreFullBackup } from "../../daemon/index.ts";
+import { ipamKeys } from "../../ipam/index.ts";
+import { bootstrapKey, type SnapshotRecord } from "../../registry/index.ts";
+import { openStore, syncPath } from "../../store/index.ts";
+import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
+import { printJoinWord } from "../setup/join-word.ts";
+import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
+import { assertUnchanged, type Machine } from "../setup/plan.ts";
+import { listenersOf, portsOf } from "../setup/resources.ts";
+import {
+  assertRestorable,
+  type Backup,
+  notesOf,
+  planRestore,
+  remainingSteps,
+  withBackup,
+} from "../setup/restoration.ts";
+import type { Settings } from "../setup/settings.ts";
+import { joinTokenSpec, keptToken, listenerOf, serverOf } from "./init.ts";
+import { unpack } from "./snapshot.ts";
+
+const afterwards = `Root on this machine has all rights without a token, and the ACL tokens of the backup are valid again.
+The backup has no join tokens, and this server is the only one. After the recovery, further servers join with new tokens.
+Repeat the settings of the old server, such as \`upstream\` or \`acl: allow\`, in /etc/heddle/heddle.yaml, and run this command again.`;
+
+export async function initFromBackup(file: string, options: SetupOptions): Promise<void> {
+  const machine = await observeMachine("init");
+  const { backup, records } = await readBackup(file);
+  assertRestorable(machine, backup);
+  const address = await hostAddress(options.advertise ?? machine.settings.value("advertise"));
+  const node = nodeName(machine, options.node);
+  const desired = withBackup(ownSettings(machine, options, node, address), backup);
+  const server = serverOf(desired, address);
+  if (machine.roles.length === 0) await assertPortsFree("init", listenersOf(desired));
+
+  const client = localClient(machine.runDir, "server");
+  const tokenPath = join(machine.runDir, "join.token");
+  let token = machine.status && (await keptToken(client, tokenPath))?.token;
+  await carryOut(
+    {
+      machine,
+      desired,
+      changes: planRestore(machine, desired, backup, token !== undefined),
+      uses: portsOf(desired),
+      notes: notesOf(backup, node),
+      apply: {
+        store: () => writeStore(join(machine.dataDir, "store.sqlite"), records),
+        async token() {
+          ({ token } = await client.createToken(joinTokenSpec));
+          writePrivate(tokenPath, `${token}\n`);
+        },
+      },
+      async conclude() {
+        const word = printJoinWord(token ?? "", server);
+        const recovery = await client.recovery();
+        const steps = remainingSteps(recovery, { server: printHostPort(server), word });
+        const remaining =
+          steps.length === 0
+            ? `The recovery has ended, so the backup was not applied again. To add a node, run as root there:\n\n  heddle join ${word}`
+            : `Running containers keep their addresses. No node joins before you have taken these steps:\n\n${steps.map((step, at) => `${at + 1}. ${step}`).join("\n")}\n\n${afterwards}`;
+        return {
+          fields: { server: printHostPort(server), join: word, backup, recovery },
+          text: `Node ${node} runs the server of the restored fabric. ${remaining}`,
+        };
+      },
+    },
+    options,
+  );
+}
+
+/** Restores into memory once, so that every fault of the file shows before the first change. */
+async function readBackup(file: string) {
+  const { head, records } = await unpack(file);
+  if (head.version !== 2)
+    throw new FabricError(
+      "CLI_USAGE",
+      `restore ${file}: the file has user data only; use a backup of \`heddle snapshot save --all\`, such as those in /var/lib/heddle-backup`,
+    );
+  await restoreInto("memory", records);
+  const keys = records.map(({ key }) => key);
+  const backup: Backup = {
+    file,
+    at: head.at,
+    revision: head.revision,
+    datacenter: head.datacenter,
+    nodes: keys.flatMap((key) => (key.startsWith(ipamKeys.nodes) ? key.slice(ipamKeys.nodes.length) : [])),
+    hasAcls: keys.includes(bootstrapKey),
+  };
+  return { backup, records };
+}
+
+function ownSettings(machine: Machine, options: SetupOptions, node: string, address: Ip): Settings {
+  const { settings, hasJournal } = machine;
+  if (hasJournal) assertUnchanged("init", "--node", nodeName(machine, undefined), node);
+  return settings.with("init", {
+    grpc: listenerOf(settings, options, address),
+    node: options.node === undefined || hasJournal ? undefined : node,
+    advertise: options.advertise && address,
+  });
+}
+
+async function writeStore(path: string, records: readonly SnapshotRecord[]): Promise<void> {
+  const partial = `${path}.partial`;
+  // SQLite would apply the log of an earlier file to the new one.
+  const remove = (file: string) => {
+    for (const suffix of ["", "-wal", "-shm"]) rmSync(file + suffix, { force: true });
+  };
+  remove(partial);
+  try {
+    await restoreInto(`sqlite:${partial}`, records);
+    if (existsSync(`${partial}-wal`) || existsSync(path))
+      throw new FabricError(
+        "CLI_SETUP_FAILED",
+        `write ${path}: the disk is full, or a server has started meanwhile; correct that, then run this command again`,
+      );
+    remove(path);
+    renameSync(partial, path);
+    syncPath(dirname(path));
+  } finally {
+    remove(partial);
+  }
+}
+
+async function restoreInto(spec: string, records: readonly SnapshotRecord[]): Promise<void> {
+  const store = await openStore(spec, { clock: systemClock });
+  try {
+    await restoreFullBackup(store, systemClock, records);
+  } finally {
+    await store.close();
+  }
+}

@@ -3,7 +3,7 @@
  * minor version at a time and never downgrades it, so a program that does not fit the cluster is passed over.
  */
 import { execFile } from "node:child_process";
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { FabricError } from "../base/errors/index.ts";
@@ -58,8 +58,37 @@ export async function findEtcd(
     if (problem === undefined) return { path, version };
     why ??= `${path}${version && ` (${version})`} ${problem}`;
   }
-  why ??= "etcd is not installed; install the package heddle-etcd, or run `apt install etcd-server`";
+  why ??= `etcd is not installed; ${installAdvice(osRelease())}`;
   throw new FabricError("ETCD_PROGRAM_UNFIT", `find etcd: ${why}`);
+}
+
+/**
+ * Returns how to install etcd on the system that this text of os-release(5) describes. heddle-etcd is in no repository, so the
+ * command names its file. Debian 11 and Ubuntu 22.04 have only etcd 3.3, and Red Hat Enterprise Linux has none.
+ */
+export function installAdvice(osRelease: string): string {
+  const field = (name: string) => new RegExp(`^${name}=["']?([^"'\\n]*)`, "m").exec(osRelease)?.[1];
+  const id = field("ID");
+  const family = `${id} ${field("ID_LIKE")}`;
+  // Debian's testing has no number.
+  const release = Number.parseFloat(field("VERSION_ID") ?? "Infinity");
+  const run = (own: string, other: string | false) =>
+    `run \`${own}\` with the package from Heddle's release${other ? `, or \`${other}\`` : ""}`;
+  if (/debian|ubuntu/.test(family)) {
+    const hasEtcd = (id === "debian" && release >= 12) || (id === "ubuntu" && release >= 24);
+    return run("apt install ./heddle-etcd_*.deb", hasEtcd && "apt install etcd-server");
+  }
+  if (/fedora|rhel|centos/.test(family))
+    return run("dnf install ./heddle-etcd-*.rpm", id === "fedora" && "dnf install etcd");
+  return `copy the program of etcd 3.6 to ${packagedEtcd}`;
+}
+
+function osRelease(): string {
+  try {
+    return readFileSync("/etc/os-release", "utf8");
+  } catch {
+    return "";
+  }
 }
 
 function usualPaths(): readonly string[] {

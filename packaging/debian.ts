@@ -18,7 +18,7 @@ export interface PackageOptions {
 export async function buildDebian(
   root: string,
   architecture: Architecture,
-  { output, fast }: PackageOptions,
+  options: PackageOptions,
 ): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "heddle-deb-"));
   try {
@@ -36,13 +36,18 @@ export async function buildDebian(
     rmSync(join(directory, configuration));
     const version = versionOf(manifest.version);
     writeFileSync(join(control, "control"), controlFile(architecture.debian, version, sizeKiB(directory)));
-    const file = join(output, `heddle_${version}_${architecture.debian}.deb`);
-    const compression = fast ? ["-Zgzip", "-z1"] : ["-Zxz", "-z6"];
-    runTool("dpkg-deb", ["--root-owner-group", ...compression, "--build", directory, file], "dpkg");
-    return file;
+    return packDebian(directory, `heddle_${version}_${architecture.debian}.deb`, options);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+/** Returns the file. */
+export function packDebian(directory: string, name: string, { output, fast }: PackageOptions): string {
+  const file = join(output, name);
+  const compression = fast ? ["-Zgzip", "-z1"] : ["-Zxz", "-z6"];
+  runTool("dpkg-deb", ["--root-owner-group", ...compression, "--build", directory, file], "dpkg");
+  return file;
 }
 
 /** Makes a pre-release sort before its release in dpkg and rpm: `1.0.0-rc.1` becomes `1.0.0~rc.1`. */
@@ -58,7 +63,7 @@ Architecture: ${architecture}
 Maintainer: Heddle contributors <root@localhost>
 Installed-Size: ${installedKiB}
 Depends: libc6 (>= 2.28), libstdc++6 (>= 5), nftables, netbase
-Suggests: bird2
+Suggests: bird2, heddle-etcd
 Section: net
 Priority: optional
 Description: container networking and service discovery
@@ -68,6 +73,6 @@ Description: container networking and service discovery
 `;
 }
 
-function sizeKiB(directory: string): number {
+export function sizeKiB(directory: string): number {
   return Number.parseInt(runTool("du", ["-sk", directory], "coreutils"), 10);
 }

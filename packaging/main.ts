@@ -1,6 +1,7 @@
 /**
- * `npm run package [-- --format deb|rpm] [--arch amd64|arm64] [--output DIR] [--fast]`: Debian and RPM packages for all
- * architectures, in `dist/packages/`. Prints the files, and its progress on standard error.
+ * `npm run package [-- --package heddle|heddle-etcd] [--format deb|rpm] [--arch amd64|arm64] [--output DIR] [--fast]`: Debian and
+ * RPM packages for all architectures, in `dist/packages/`. Prints the files, and its progress on standard error.
+ * heddle-etcd needs Go and minutes, so it is built only on request.
  */
 
 import { mkdirSync } from "node:fs";
@@ -9,45 +10,77 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../base/errors/index.ts";
 import { architectures } from "./architecture.ts";
 import { buildDebian } from "./debian.ts";
+import { buildEtcdDebian, buildEtcdRpm, compileEtcd, pinnedEtcd } from "./etcd-package.ts";
 import { buildRpm } from "./rpm.ts";
 import { stage } from "./stage.ts";
 
-const builders = { deb: buildDebian, rpm: buildRpm };
+const formats = [
+  { name: "deb", heddle: buildDebian, etcd: buildEtcdDebian },
+  { name: "rpm", heddle: buildRpm, etcd: buildEtcdRpm },
+];
+
+interface Step {
+  readonly title: string;
+  /** Returns the package, if the step builds one. */
+  run(): Promise<string | undefined> | string | undefined;
+}
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
-      format: { type: "string", multiple: true, default: Object.keys(builders) },
+      package: { type: "string", multiple: true, default: ["heddle"] },
+      format: { type: "string", multiple: true, default: formats.map(({ name }) => name) },
       arch: { type: "string", multiple: true, default: architectures.map(({ debian }) => debian) },
       output: { type: "string" },
       fast: { type: "boolean", default: false },
     },
   });
-  const { fast } = values;
+  const packages = chosen("package", values.package, ["heddle", "heddle-etcd"], (name) => name);
+  const targets = chosen("arch", values.arch, architectures, ({ debian }) => debian);
+  const builders = chosen("format", values.format, formats, ({ name }) => name);
   const root = join(import.meta.dirname, "..");
-  const output = resolve(values.output ?? join(root, "dist/packages"));
-  mkdirSync(output, { recursive: true });
-  const builds = values.arch.flatMap((name) => {
-    const architecture = architectures.find(({ debian }) => debian === name);
-    if (!architecture)
-      throw new Error(
-        `package for ${name}: expected ${architectures.map(({ debian }) => debian).join(" or ")}`,
-      );
-    return values.format.map((format) => {
-      const build = Object.entries(builders).find(([each]) => each === format)?.[1];
-      if (!build)
-        throw new Error(`build a ${format} package: expected ${Object.keys(builders).join(" or ")}`);
-      return { title: `${format} for ${name}`, run: () => build(root, architecture, { output, fast }) };
+  const options = { output: resolve(values.output ?? join(root, "dist/packages")), fast: values.fast };
+  const steps: Step[] = [];
+  // First, so that a missing Go ends the run at once.
+  for (const target of packages.includes("heddle-etcd") ? targets : []) {
+    const compiled = join(root, "dist/etcd", target.debian);
+    steps.push({
+      title: `compiling etcd ${pinnedEtcd()} for ${target.debian}; the first time takes minutes`,
+      run: () => void compileEtcd(compiled, target),
     });
-  });
-  const progress = (step: number, title: string) =>
-    process.stderr.write(`[${step}/${builds.length + 1}] ${Math.round(process.uptime())} s: ${title}\n`);
-  progress(1, "building the bundle, the manual and the list of components");
-  await stage(root);
-  for (const [at, { title, run }] of builds.entries()) {
-    progress(at + 2, `building the ${title}${fast ? "" : "; compressing Node with xz takes minutes"}`);
-    process.stdout.write(`${await run()}\n`);
+    for (const { name, etcd } of builders)
+      steps.push({
+        title: `building the ${name} of heddle-etcd for ${target.debian}`,
+        run: () => etcd(compiled, target, options),
+      });
   }
+  if (packages.includes("heddle")) {
+    steps.push({
+      title: "building the bundle, the manual and the list of components",
+      run: async () => void (await stage(root)),
+    });
+    const note = options.fast ? "" : "; compressing Node with xz takes minutes";
+    for (const target of targets)
+      for (const { name, heddle } of builders)
+        steps.push({
+          title: `building the ${name} for ${target.debian}${note}`,
+          run: () => heddle(root, target, options),
+        });
+  }
+  mkdirSync(options.output, { recursive: true });
+  for (const [at, { title, run }] of steps.entries()) {
+    process.stderr.write(`[${at + 1}/${steps.length}] ${Math.round(process.uptime())} s: ${title}\n`);
+    const file = await run();
+    if (file) process.stdout.write(`${file}\n`);
+  }
+}
+
+function chosen<T>(flag: string, names: readonly string[], all: readonly T[], nameOf: (each: T) => string) {
+  return names.map((name) => {
+    const found = all.find((each) => nameOf(each) === name);
+    if (!found) throw new Error(`read --${flag} ${name}: expected ${all.map(nameOf).join(" or ")}`);
+    return found;
+  });
 }
 
 try {

@@ -13,7 +13,7 @@ import { runTool } from "./run-tool.ts";
 export async function buildRpm(
   root: string,
   architecture: Architecture,
-  { output, fast }: PackageOptions,
+  options: PackageOptions,
 ): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "heddle-rpm-"));
   try {
@@ -21,31 +21,41 @@ export async function buildRpm(
     await withNativePackages(root, architecture, (packages) =>
       writePayload(root, payload, packages, { zshFunctions: "usr/share/zsh/site-functions" }),
     );
-    const spec = join(directory, "heddle.spec");
-    writeFileSync(spec, specFile(payload, fast));
-    const defines = {
-      _topdir: directory,
-      _rpmdir: output,
-      _build_name_fmt: "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm",
-    };
-    const args = Object.entries(defines).flatMap(([name, value]) => ["--define", `${name} ${value}`]);
-    runTool("rpmbuild", ["-bb", "--quiet", "--target", `${architecture.rpm}-linux`, ...args, spec], "rpm");
-    return join(output, `heddle-${versionOf(manifest.version)}-1.${architecture.rpm}.rpm`);
+    packRpm(directory, specFile(payload), architecture, options);
+    return join(options.output, `heddle-${versionOf(manifest.version)}-1.${architecture.rpm}.rpm`);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Programs of another architecture pass through as they are: nothing is stripped, scanned or compiled. */
-function specFile(payload: string, fast: boolean): string {
+/** Works in `directory`. Programs of another architecture pass through as they are: nothing is stripped, scanned or compiled. */
+export function packRpm(
+  directory: string,
+  spec: string,
+  architecture: Architecture,
+  { output, fast }: PackageOptions,
+): void {
+  const file = join(directory, "package.spec");
+  const globals = `%global debug_package %{nil}
+%global __os_install_post %{nil}
+%global _binary_payload ${fast ? "w1.gzdio" : "w6.xzdio"}
+`;
+  writeFileSync(file, globals + spec);
+  const defines = {
+    _topdir: directory,
+    _rpmdir: output,
+    _build_name_fmt: "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm",
+  };
+  const args = Object.entries(defines).flatMap(([name, value]) => ["--define", `${name} ${value}`]);
+  runTool("rpmbuild", ["-bb", "--quiet", "--target", `${architecture.rpm}-linux`, ...args, file], "rpm");
+}
+
+function specFile(payload: string): string {
   const scripts = join(import.meta.dirname, "rpm");
   const sections = readdirSync(scripts).map(
     (name) => `%${name}\n${readFileSync(join(scripts, name), "utf8")}`,
   );
-  return `%global debug_package %{nil}
-%global __os_install_post %{nil}
-%global _binary_payload ${fast ? "w1.gzdio" : "w6.xzdio"}
-Name: heddle
+  return `Name: heddle
 Version: ${versionOf(manifest.version)}
 Release: 1
 Summary: Container networking and service discovery
@@ -53,6 +63,7 @@ License: ${manifest.license}
 AutoReqProv: no
 Requires: nftables
 Suggests: bird
+Suggests: heddle-etcd
 
 %description
 Heddle gives containers addresses, carries their packets between hosts, checks
@@ -69,14 +80,14 @@ ${sections.join("\n")}`;
 }
 
 /** Files and links, and the folders that are Heddle's own. */
-function filesOf(payload: string): readonly string[] {
+export function filesOf(payload: string): readonly string[] {
   const entries = readdirSync(payload, { recursive: true, withFileTypes: true });
   const paths = entries.map((entry) => ({
     path: join(entry.parentPath, entry.name).slice(payload.length),
     isDirectory: entry.isDirectory(),
   }));
   return paths
-    .filter(({ path, isDirectory }) => !isDirectory || /\/heddle(\/|$)/.test(path))
+    .filter(({ path, isDirectory }) => !isDirectory || /\/heddle(-etcd)?(\/|$)/.test(path))
     .map(({ path, isDirectory }) => {
       if (path === `/${configuration}`) return `%config(noreplace) %attr(0600,root,root) "${path}"`;
       return `${isDirectory ? "%dir " : ""}%attr(-,root,root) "${path}"`;

@@ -4,9 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { architectures } from "../../packaging/architecture.ts";
+import { buildEtcdRpm } from "../../packaging/etcd-package.ts";
 import { buildRpm } from "../../packaging/rpm.ts";
 import { stage } from "../../packaging/stage.ts";
 import { run } from "../lab/command.ts";
+import { etcdPackage } from "../lab/debian-package.ts";
 import { projectRoot } from "../rules/source-files.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "heddle-rpm-test-"));
@@ -32,6 +34,18 @@ test("its scripts are shell, and start no service", () => {
   expect(scripts).toMatch(/^preuninstall scriptlet .*\nif \[ "\$1" = 0 \]/m);
   run(["sh", "-n"], { input: scripts.replace(/^\w+ scriptlet .*$/gm, "") });
   expect(scripts).not.toMatch(/^ *systemctl .*\b(start|enable)\b/m);
+});
+
+test("heddle-etcd has only the program and its licences, and no script", () => {
+  const etcd = etcdPackage(buildEtcdRpm, directory);
+  expect(run(["rpm", "-qp", "--queryformat", "[%{FILEMODES:perms} %{FILENAMES}\n]", etcd])).toBe(
+    `drwxr-xr-x /usr/lib/heddle
+-rwxr-xr-x /usr/lib/heddle/etcd
+drwxr-xr-x /usr/share/doc/heddle-etcd
+-rw-r--r-- /usr/share/doc/heddle-etcd/copyright
+`,
+  );
+  expect(run(["rpm", "-qp", "--scripts", etcd])).toBe("");
 });
 
 test("installed into an empty root, it runs with its bundled Node", () => {

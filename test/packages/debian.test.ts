@@ -5,9 +5,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
+import { buildEtcdDebian } from "../../packaging/etcd-package.ts";
 import { ready, run, waitFor } from "../lab/command.ts";
 import { DebianMachine } from "../lab/debian-machine.ts";
-import { debianPackage } from "../lab/debian-package.ts";
+import { debianPackage, etcdPackage } from "../lab/debian-package.ts";
 import { Lab } from "../lab/lab.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { longBeforeAll, longTest, shortTest } from "../suite.ts";
@@ -15,11 +16,15 @@ import { longBeforeAll, longTest, shortTest } from "../suite.ts";
 const lab = new Lab();
 const host = lab.addHost("debian", 1);
 const debian = new DebianMachine(host);
+/** Only the restore boots it. */
+const worker = new DebianMachine(lab.addHost("worker", 1));
 const apt = (...args: readonly string[]) =>
   debian.run(["env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-y", "--no-install-recommends", ...args]);
 const inMachine = (path: string) => join(debian.root, path);
 const settingsFile = inMachine("etc/heddle/heddle.yaml");
 const heddle = (...args: readonly string[]) => debian.run(["heddle", ...args]);
+
+const movedAddress = host.address.replace(/\d+$/, "200");
 
 let network: readonly string[];
 let files: readonly string[];
@@ -36,6 +41,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await debian.dispose();
+  await worker.dispose();
   await lab.dispose();
 });
 
@@ -141,6 +147,17 @@ longTest("a purge leaves no file, route, rule or setting", async () => {
   expect(filesOf(debian.root)).toEqual(files);
 });
 
+longTest("heddle-etcd brings only the program and its licences", () => {
+  etcdPackage(buildEtcdDebian, inMachine("srv"));
+  const before = new Set(filesOf(debian.root));
+  debian.run(["sh", "-c", "cd /srv && apt install ./heddle-etcd_*.deb"]);
+  const added = filesOf(debian.root).filter((path) => !before.has(path) && !/heddle(-etcd)?$/.test(path));
+  expect(added).toEqual(["/usr/lib/heddle/etcd", "/usr/share/doc/heddle-etcd/copyright"]);
+  expect(debian.run(["/usr/lib/heddle/etcd", "--version"])).toContain("etcd Version");
+  apt("purge", "heddle-etcd");
+  expect(filesOf(debian.root)).toEqual([...before]);
+});
+
 longTest("an upgrade from a release whose configuration is a conffile keeps it without a question", () => {
   debian.run(["sh", "-ec", earlierPackage]);
   writeFileSync(settingsFile, "zone: b\n");
@@ -172,6 +189,59 @@ longTest("init continues after it was killed, and then has nothing more to chang
     expect(host.run(["curl", "-si", "-XPUT", `http://127.0.0.1:8500/v1/${path}`])).toMatch(/^HTTP\S+ 403/);
   expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
 });
+
+longTest(
+  "init --restore brings the fabric back at another address, and no address is used twice",
+  async () => {
+    await worker.boot();
+    run(["cp", inMachine("srv/heddle.deb"), join(worker.root, "srv")]);
+    worker.run(["apt-get", "-y", "--no-install-recommends", "install", "/srv/heddle.deb"]);
+    worker.run(["heddle", "join", setUp("init").join]);
+    const secret = readFileSync(inMachine("etc/heddle/admin.token"), "utf8").trim();
+    heddle("kv", "put", "motto", "kept");
+    heddle("snapshot", "save", "/srv/user");
+    heddle("snapshot", "save", "--all", "/srv/all");
+    const restore = ["init", "--restore", "/srv/all", "--advertise", movedAddress];
+    expect(refusal(...restore)).toContain("this machine already has a fabric");
+    heddle("snapshot", "restore", "/srv/all", "--user-data");
+    // The backup knows neither this network nor the worker's block in it.
+    heddle("network", "create", "late", "--pool", "10.91.0.0/24");
+    worker.run(["heddle", "cni", "install", "--network", "late"]);
+    const { address } = attachContainer(worker);
+
+    apt("purge", "heddle");
+    apt("install", "/srv/heddle.deb");
+    host.run(["ip", "address", "add", `${movedAddress}/32`, "dev", "eth0"]);
+    debian.run(["sh", "-c", "head -c -9 /srv/all >/srv/cut"]);
+    const before = filesWithoutCache();
+    expect(refusal("init", "--restore", "/srv/cut")).toContain("API_SNAPSHOT_DAMAGED");
+    expect(debian.tryRun(["heddle", "init", "--restore", "/srv/user"]).stderr).toContain(
+      "has user data only",
+    );
+    expect(heddle(...restore, "--dry-run")).toMatch(/restore \/srv\/all.*2 nodes: debian, worker/s);
+    expect(filesWithoutCache()).toEqual(before);
+
+    killedAtSystemctl(...restore);
+    const printed = heddle(...restore);
+    console.log(printed);
+    expect(printed).toContain("No report has come yet from debian");
+    expect(setUp(...restore).changes).toEqual([]);
+    const word = /heddle join (\S+)/.exec(printed)?.[1] ?? "";
+    expect(worker.run(["heddle", "join", word])).toContain("joins after `heddle recover finish`");
+    await waitFor("the worker's report", () => /^worker /m.test(heddle("recover", "status")) || undefined);
+    heddle("recover", "finish", "--gone", "debian");
+    await waitFor("the route to the worker's container", () => answers(address) || undefined);
+    heddle("cni", "install", "--network", "late");
+    const added = attachContainer();
+    expect(added.address).not.toBe(address);
+    await end(added);
+    const get = (token: string) => host.run(["curl", "-s", `127.0.0.1:8500/v1/kv/motto?raw&token=${token}`]);
+    expect([get(secret), get("")]).toEqual(["kept", expect.stringContaining("Permission denied")]);
+    expect(heddle(...restore)).toMatch(/^Nothing needs to change.*The recovery has ended/s);
+    await worker.cutPower();
+    host.run(["ip", "address", "del", `${movedAddress}/32`, "dev", "eth0"]);
+  },
+);
 
 longTest("a purge removes the settings of init, and keeps the files of other programs", () => {
   writeFileSync(inMachine("etc/heddle/etcd.key"), "");
@@ -282,8 +352,8 @@ async function end({ holder }: Container): Promise<void> {
 }
 
 /** Creates a network namespace and calls the plugin, as a runtime does. */
-function attachContainer(): Container {
-  const holder = debian.run(["sh", "-c", "unshare --net sleep infinity >/dev/null 2>&1 & echo $!"]).trim();
+function attachContainer(machine = debian): Container {
+  const holder = machine.run(["sh", "-c", "unshare --net sleep infinity >/dev/null 2>&1 & echo $!"]).trim();
   const script = `
     until [ "$(readlink /proc/${holder}/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do :; done
     conf=/etc/cni/net.d/10-heddle.conflist
@@ -291,7 +361,7 @@ function attachContainer(): Container {
     echo "{\\"cniVersion\\":\\"1.0.0\\",\\"name\\":\\"test\\",\\"type\\":\\"heddle\\",\\"network\\":\\"$network\\"}" |
       CNI_COMMAND=ADD CNI_CONTAINERID=c${holder} CNI_NETNS=/proc/${holder}/ns/net CNI_IFNAME=eth0 \\
       CNI_PATH=/opt/cni/bin /opt/cni/bin/heddle`;
-  const { ips } = JSON.parse(debian.run(["sh", "-c", script])) as { ips: readonly { address: string }[] };
+  const { ips } = JSON.parse(machine.run(["sh", "-c", script])) as { ips: readonly { address: string }[] };
   return { address: ips[0]?.address.split("/")[0] ?? "", holder };
 }
 

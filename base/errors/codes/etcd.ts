@@ -17,8 +17,8 @@ export const etcdCodes = [
   "ETCD_MEMBER_STATE",
   /**
    * etcd is not installed, is older than 3.4, or has a version that cannot use the existing data.
-   * Fix: Install the version that the message names. On Debian and Ubuntu, `apt install etcd-server` installs etcd; the
-   * package's own service is not needed.
+   * Fix: Install the package `heddle-etcd`, or the version that the message names. If you use the etcd of your
+   * distribution, its service is not needed.
    */
   "ETCD_PROGRAM_UNFIT",
   /**

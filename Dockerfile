@@ -1,6 +1,11 @@
-# Heddle with nft and BIRD, plus a load balancer and curl for the demo in docker-compose.yml. Tools and packages that
+# Heddle with nft, BIRD and etcd, plus a load balancer and curl for the demo in docker-compose.yml. Tools and packages that
 # the base image already has are not fetched, so a complete base image builds offline.
 ARG BASE=node:24-bookworm-slim
+ARG GO_BASE=golang:1.26-bookworm
+
+FROM ${GO_BASE} AS etcd
+COPY packaging/etcd /src
+RUN [ -x /usr/lib/heddle/etcd ] || sh /src/build /usr/lib/heddle
 
 FROM ${BASE} AS build
 WORKDIR /opt/heddle
@@ -14,6 +19,7 @@ RUN for tool in nft bird chown haproxy curl nsenter; do command -v "$tool" || mi
     [ -z "$missing" -a -f /etc/protocols ] || { apt-get update \
     && apt-get install -y --no-install-recommends nftables netbase bird2 haproxy curl util-linux \
     && rm -rf /var/lib/apt/lists/*; }
+COPY --from=etcd /usr/lib/heddle /usr/lib/heddle
 WORKDIR /opt/heddle
 COPY --from=build /opt/heddle/node_modules/@koromix node_modules/@koromix
 COPY --from=build /opt/heddle/dist/release dist/release

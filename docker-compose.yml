@@ -7,7 +7,7 @@
 #   docker compose stop web2          and curl again
 #
 # Each node is a container that simulates a host, with its own network namespace and agent. Workloads share
-# their node's network and PID namespaces, as programs on a host do.
+# their node's network and PID namespaces, as programs on a host do. examples/compose/three-servers.yml has several servers.
 
 x-image: &image
   image: heddle:compose
@@ -40,6 +40,7 @@ services:
       context: .
       args:
         BASE: ${HEDDLE_BASE:-node:24-bookworm-slim}
+        GO_BASE: ${HEDDLE_GO_BASE:-golang:1.26-bookworm}
     command: ["server", "--grpc", "0.0.0.0:8502", "--insecure"]
 
   node1:

@@ -11,17 +11,19 @@ import {
   mkdtempSync,
   readFileSync,
   realpathSync,
+  renameSync,
   rmSync,
   symlinkSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pageSourcesFile } from "../../cli/bundle/page.ts";
+import { packagedEtcd } from "../../etcd/index.ts";
 import { projectRoot } from "../rules/source-files.ts";
 import { run } from "./command.ts";
 
 const programs = [
-  ..."sh cat cut env dirname head kill ln mkdir mount readlink rm sed sleep".split(" "),
+  ..."sh cat cut env dirname head kill ln mkdir mount mv readlink rm sed seq sleep".split(" "),
   ..."bird chown curl haproxy nft nsenter unshare".split(" "),
 ];
 
@@ -39,12 +41,15 @@ export function importBaseImage(socketPath: string, name: string): void {
   }
 }
 
-/** Writes the folders, the programs and Node. */
+/** Writes the folders, the programs and Node. This machine's etcd stands in for the one that the image compiles. */
 export function writeBaseRoot(root: string): void {
   for (const each of ["bin", "tmp", "run", "etc", "usr/local/bin", "var/lib", "proc", "sys"])
     mkdirSync(join(root, each), { recursive: true });
   symlinkSync("/run", join(root, "var/run"));
   for (const program of programs) copyProgram(root, program);
+  copyProgram(root, "etcd");
+  mkdirSync(dirname(join(root, packagedEtcd)), { recursive: true });
+  renameSync(join(root, "bin/etcd"), join(root, packagedEtcd));
   for (const table of ["/etc/protocols", "/etc/services"]) cpSync(table, join(root, table));
   copyFileSync(process.execPath, join(root, "bin/node"));
   copyLibraries(root, process.execPath);

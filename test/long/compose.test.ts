@@ -4,7 +4,7 @@
  * disturbed, taken down. Only the base image is ours, as no registry can be reached.
  */
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { importBaseImage } from "../lab/base-image.ts";
 import { tryRun, waitFor } from "../lab/command.ts";
 import { Engine } from "../lab/engine.ts";
@@ -21,9 +21,9 @@ const programs = [["docker-compose"], ...(hasPlugin ? [["docker", "compose"]] : 
 
 type Compose = (...args: readonly string[]) => string;
 
-function composeWith(program: readonly string[]): Compose {
-  const env = { DOCKER_HOST: `unix://${engine.socketPath}`, HEDDLE_BASE: base };
-  const command = [...program, "-p", "demo", "-f", join(projectRoot, "docker-compose.yml")];
+function composeWith(program: readonly string[], file = "docker-compose.yml"): Compose {
+  const env = { DOCKER_HOST: `unix://${engine.socketPath}`, HEDDLE_BASE: base, HEDDLE_GO_BASE: base };
+  const command = [...program, "-p", "demo", "-f", join(projectRoot, file)];
   return (...args) => host.run([...command, ...args], { env, timeoutMs: 240_000 });
 }
 
@@ -103,3 +103,20 @@ describe.each(programs.map((program) => ({ name: program.join(" "), program })))
     });
   },
 );
+
+test("three-servers.yml survives the loss of its first server, and a stop of all", async () => {
+  const compose = composeWith(["docker-compose"], "examples/compose/three-servers.yml");
+  onTestFinished(({ task }) => {
+    if (task.result?.state === "fail") process.stderr.write(compose("logs", "--tail", "40"));
+    compose("down", "-v", "-t", "0");
+  });
+  const heddle = (n: number, ...args: readonly string[]) =>
+    engine.docker("exec", `demo_server${n}_1`, "heddle", ...args);
+  compose("up", "-d", "--build");
+  await waitFor("three voters", () => /3 of 3 etcd members/.test(heddle(1, "status")) || undefined, 90_000);
+  compose("kill", "server1");
+  await waitFor("a write", () => heddle(2, "kv", "put", "still", "works"), 30_000);
+  compose("stop");
+  compose("start");
+  expect(await waitFor("a read", () => heddle(1, "kv", "get", "still"), 90_000)).toBe("works");
+}, 300_000);

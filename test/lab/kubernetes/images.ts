@@ -85,7 +85,7 @@ export function buildHeddleImage(directory: string): string {
     writeBaseRoot(root);
     chmodSync(join(root, "tmp"), 0o1777);
     for (const tool of find(/for tool in ([^;]+);/).split(" ")) copyProgram(root, tool);
-    for (const [, line = ""] of stage.matchAll(/^COPY (?:--from=\S+ )?(.+)$/gm)) {
+    for (const [, line = ""] of stage.matchAll(/^COPY (?!--from=etcd)(?:--from=\S+ )?(.+)$/gm)) {
       const sources = line.split(" ").map((path) => (path.startsWith(home) ? relative(home, path) : path));
       const target = sources.pop() ?? "";
       for (const source of sources) {

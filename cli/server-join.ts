@@ -2,11 +2,10 @@
  * `--server` and `--join-token` of `heddle server` and `heddle up`. In a configuration file that a server shares with an
  * agent, these keys belong to the agent. A server therefore takes them from there only if the token admits a server.
  */
-import { existsSync } from "node:fs";
 import { FabricError } from "../base/errors/index.ts";
 import { oneValue, readValue } from "../base/files/index.ts";
 import { isServerToken, parseServerToken } from "../control/index.ts";
-import { memberDirectory, readJoinRecord, type ServerOptions } from "../daemon/index.ts";
+import { runsEtcd, type ServerOptions } from "../daemon/index.ts";
 import { serverAddress } from "./options.ts";
 
 export interface JoinFlags {
@@ -27,7 +26,7 @@ export function serverJoinOption(flags: JoinFlags, isAsked: boolean): Pick<Serve
     if (servers.length > 0) return { join: { servers: servers.map(serverAddress), token } };
     throw new FabricError("CLI_USAGE", "read --join-token: no server is set; add --server HOST:PORT");
   }
-  if (!isAsked || existsSync(memberDirectory(dataDir)) || readJoinRecord(dataDir).pending) return {};
+  if (!isAsked || runsEtcd(dataDir)) return {};
   throw (
     token ??
     new FabricError(

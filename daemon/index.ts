@@ -42,10 +42,11 @@ export {
 export { findingsOf } from "./process/status/row-findings.ts";
 export { version } from "./process/version.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
-export { joinRecordPath, memberDirectory, readJoinRecord } from "./server/replication/join-record.ts";
+export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
 
 /** Loads the functions with which a further server asks for its admission, and with them `etcd/`. */
 export const loadEnlist = () => import("./server/replication/enlist.ts");
+export const loadMemberPurge = () => import("./server/replication/purge-member.ts");
 
 /** Returns the address at which an agent on this host would be reached. @throws DAEMON_OPTION_INVALID, ADDR_INVALID_IP */
 export async function hostAddress(advertise?: string): Promise<Ip> {

@@ -2,9 +2,9 @@
 import { createServer } from "node:net";
 import { type Ip, joinHostPort, parseIp } from "../base/addr/index.ts";
 import { FabricError } from "../base/errors/index.ts";
+import { etcdPorts } from "../store/index.ts";
 
-/** TCP ports that all servers must reach on each other. */
-export const etcdPorts = { client: 8504, peer: 8505 } as const;
+export { etcdPorts };
 
 export const clientAddress = (address: Ip) => joinHostPort(address, etcdPorts.client);
 export const clientUrl = (address: Ip) => `https://${clientAddress(address)}`;

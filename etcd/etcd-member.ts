@@ -337,6 +337,18 @@ export function etcdPhase(directory: string): MemberRecord["phase"] | undefined 
   return new MemberDirectory(directory).read()?.phase;
 }
 
+/** True if the directory has the cluster's only voter, as far as its readable record says. */
+export function isOnlyVoter(path: string): boolean {
+  try {
+    const directory = new MemberDirectory(path);
+    const record = directory.read();
+    if (record?.phase !== "member" || !directory.hasData) return false;
+    return record.members.every(({ id, isLearner }) => isLearner || id === record.id);
+  } catch {
+    return false;
+  }
+}
+
 /** Ends the etcd of a directory whose server does not run. */
 export function stopEtcd(directory: string, clock: Clock): Promise<void> {
   return new EtcdProcess(new MemberDirectory(directory), clock, memberLimits).stop();

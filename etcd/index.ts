@@ -5,6 +5,7 @@ export {
   checkEtcdHost,
   EtcdMember,
   etcdPhase,
+  isOnlyVoter,
   type MemberOptions,
   purgeEtcd,
   stopEtcd,

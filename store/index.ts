@@ -9,7 +9,7 @@ export { Election, type Work } from "./election.ts";
 export type { EngineAccess } from "./engine-access.ts";
 export type { EtcdAdmin, EtcdStatus, ListedMember } from "./etcd/admin.ts";
 export type { EtcdStore } from "./etcd/etcd-store.ts";
-export { etcdLimits } from "./etcd/limits.ts";
+export { etcdLimits, etcdPorts } from "./etcd/limits.ts";
 export { eachPut, type Follower, follow } from "./follow.ts";
 export { MemoryStore } from "./memory/memory-store.ts";
 export { cannotMove, MovableStore, type MoveStep, moveLimits } from "./movable-store.ts";

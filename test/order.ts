@@ -34,6 +34,7 @@ export const longest = {
     "test/long/docker-restarts-engine.test.ts",
     "test/long/host-networks.test.ts",
     "test/long/production.test.ts",
+    "test/long/own-etcd.test.ts",
     "test/e2e/clouds.test.ts",
     "test/e2e/docker.test.ts",
     "test/e2e/trace.test.ts",

@@ -12,6 +12,7 @@ import {
   type HostUses,
   type RunningProcess,
   runningProcesses,
+  runsEtcd,
 } from "../../daemon/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
@@ -66,7 +67,14 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
     ofServer ? askServer(runDir, ofServer) : {},
   ]);
   const pids = processes.map(({ pid }) => pid);
-  const examined = await examineHost({ dataDir, fix, pids, ...agent.facts, ...server.facts });
+  const examined = await examineHost({
+    dataDir,
+    fix,
+    pids,
+    runsEtcd: runsEtcd(dataDir),
+    ...agent.facts,
+    ...server.facts,
+  });
   const gaps = [agent.gap, server.gap, fabricGap].filter((gap) => gap !== undefined);
   // The row `host` repeats the checks, as they were before the fixes.
   const rows = [agent, server]

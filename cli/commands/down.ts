@@ -2,18 +2,27 @@
  * `heddle down [--purge | --rollback RELEASE] [--dry-run]`: stops the processes of this run directory. Containers stay
  * connected, because the kernel keeps its configuration. `--purge` also removes that configuration and the node's journal
  * of addresses, `--rollback` only the part that an earlier release does not know. The store (keys, catalog, address
- * plan) belongs to the fabric and is never removed.
+ * plan) belongs to the fabric and is never removed, but `--purge` deletes this server's copy of a replicated one.
  *
  * A process of a systemd unit is stopped through systemd, which would otherwise restart it. The unit stays enabled.
  */
 
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration, someOf } from "../../base/text/index.ts";
-import { assertMayRollBack, isSuspended, type RunningProcess, runningProcesses } from "../../daemon/index.ts";
+import {
+  assertMayRollBack,
+  isSuspended,
+  loadMemberPurge,
+  memberDirectory,
+  type RunningProcess,
+  runningProcesses,
+} from "../../daemon/index.ts";
 import { planPurge, purge, rollBack } from "../../features/index.ts";
 import type { RollbackTarget } from "../../overlay/index.ts";
+import { readMarker } from "../../store/index.ts";
 import { connect } from "../connection.ts";
 import { storedSetNames } from "../declaration/stored-sets.ts";
 import type { ProcessFlags } from "../options.ts";
@@ -23,6 +32,7 @@ import { startingUnits, stopUnit, unitOf } from "../service-manager.ts";
 interface DownFlags extends ProcessFlags {
   readonly purge?: boolean;
   readonly rollback?: RollbackTarget;
+  readonly keepEtcdData?: boolean;
   readonly force?: boolean;
   readonly dryRun?: boolean;
 }
@@ -34,6 +44,11 @@ const packagedRunDir = "/run/heddle";
 
 export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
+  if (flags.rollback && !flags.force && readMarker(join(flags.dataDir, "store.sqlite")))
+    throw new FabricError(
+      "CLI_USAGE",
+      `roll back to ${flags.rollback}: that release cannot open a store that has moved to etcd; keep this release on the servers, or save a complete backup, add --force, and restore the backup`,
+    );
   if (flags.rollback && !flags.force)
     assertMayRollBack(flags.rollback, running.length > 0 ? await connect(flags).status() : undefined);
   const lacksSets = flags.rollback !== undefined && flags.rollback < "0.5.0";
@@ -56,6 +71,10 @@ export async function down(flags: DownFlags): Promise<void> {
     for (const unit of units) stopUnit(unit);
     for (const each of runningProcesses(flags.runDir)) await stop(each);
     if (flags.purge) done.push(...(await purge(flags)));
+  }
+  if (flags.purge && existsSync(memberDirectory(flags.dataDir))) {
+    const how = { isDryRun: flags.dryRun ?? false, keepsData: flags.keepEtcdData ?? false };
+    done.push(...(await (await loadMemberPurge()).purgeMember(flags.dataDir, how)));
   }
   if (flags.rollback) done.push(...(await rollBack(flags, flags.rollback, flags.dryRun ?? false)));
   print(flags, { dryRun: flags.dryRun ?? false, steps: done }, () =>

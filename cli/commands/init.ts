@@ -1,23 +1,30 @@
 /**
- * `heddle init`: sets up an installed package as the server and first node of a fabric, and prints the command for
- * further nodes. `cli/setup/plan.ts` has the order of the changes, and decision 084 the reasons for the settings.
+ * `heddle init`: sets up an installed package as the server and first node of a fabric, and prints the commands for
+ * further nodes and servers. `cli/setup/plan.ts` has the order of the changes, and decision 084 the reasons for the settings.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiClient, NewJoinToken } from "../../api/index.ts";
 import { familyOf, type Ip, isLoopback, parseIp } from "../../base/addr/index.ts";
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError, messageOf } from "../../base/errors/index.ts";
 import { readValue } from "../../base/files/index.ts";
 import { count } from "../../base/text/index.ts";
-import { parseToken } from "../../control/index.ts";
+import { isServerToken, parseServerToken, parseToken } from "../../control/index.ts";
 import { type HostPort, hostAddress, printHostPort } from "../../daemon/index.ts";
 import { anonymousTokenId } from "../../registry/index.ts";
 import { carryOut, nodeName, type SetupOptions, writePrivate } from "../setup/carry-out.ts";
 import { isWildcard, printJoinWord } from "../setup/join-word.ts";
 import { assertPortsFree, localClient, observeMachine } from "../setup/machine.ts";
 import { adminTokenPath, assertSuits, assertUnchanged, type Machine, planInit } from "../setup/plan.ts";
-import { defaultPools, listenersOf, poolsIn, portsOf, rangesOfNewFabric } from "../setup/resources.ts";
+import {
+  defaultPools,
+  listenersOf,
+  memberPortsOf,
+  poolsIn,
+  portsOf,
+  rangesOfNewFabric,
+} from "../setup/resources.ts";
 import { assertNoRestorePending } from "../setup/restoration.ts";
 import { refused, type Settings } from "../setup/settings.ts";
 import type { Grants } from "./acl-fields.ts";
@@ -28,6 +35,7 @@ interface InitOptions extends SetupOptions {
 
 const controlPort = 8502;
 export const joinTokenSpec = { uses: 100, ttlMs: 24 * 3600_000 };
+const serverTokenSpec = { role: "server", uses: 2, ttlMs: joinTokenSpec.ttlMs } as const;
 /** A repeated command prints the same join token while it is valid for this long. */
 const joinTokenLeftMinMs = 3600_000;
 const anonymousPath = `/v1/acl/token/${anonymousTokenId}`;
@@ -47,6 +55,10 @@ export async function init(options: InitOptions): Promise<void> {
   const tokenPath = join(machine.runDir, "join.token");
   const isRunning = machine.status !== undefined;
   let token = isRunning ? await keptToken(client, tokenPath) : undefined;
+  const serverTokenPath = join(machine.runDir, "join-server.token");
+  let serverToken = isRunning ? await keptToken(client, serverTokenPath) : undefined;
+  const noEtcd = await (await import("../../etcd/index.ts")).findEtcd().then(() => undefined, messageOf);
+  const needsServerToken = noEtcd === undefined && !serverToken;
   // The request fails while a changed key `acl` waits for the restart.
   const hasDnsRights = isRunning && (await anonymous(client).then(mayReadNames, () => false));
   const isDrawn =
@@ -55,9 +67,14 @@ export async function init(options: InitOptions): Promise<void> {
     {
       machine,
       desired,
-      changes: planInit(machine, desired, { hasDnsRights, hasJoinToken: token !== undefined }),
+      changes: planInit(machine, desired, {
+        hasDnsRights,
+        hasJoinToken: token !== undefined,
+        needsServerToken,
+      }),
       uses: [
         ...portsOf(desired),
+        ...(noEtcd === undefined ? memberPortsOf() : []),
         ...(machine.hasStore ? poolsIn(machine.status) : rangesOfNewFabric(desired)),
       ],
       notes: isDrawn ? ["The ranges of containers are drawn at random; `--default-pool` chooses them."] : [],
@@ -68,6 +85,10 @@ export async function init(options: InitOptions): Promise<void> {
           token = await client.createToken(joinTokenSpec);
           writePrivate(tokenPath, `${token.token}\n`);
         },
+        async "server-token"() {
+          serverToken = await client.createToken(serverTokenSpec);
+          writePrivate(serverTokenPath, `${serverToken.token}\n`);
+        },
       },
       async conclude({ node }) {
         if (!token)
@@ -77,13 +98,23 @@ export async function init(options: InitOptions): Promise<void> {
           );
         const { usesLeft, expiresAtMs } = token;
         const word = printJoinWord(token.token, server);
+        const joinServer = serverToken && printJoinWord(serverToken.token, server);
+        const further = serverToken
+          ? `To survive the loss of a machine, the fabric needs three servers. To add a server, install the package and etcd there and run as root:
+
+  heddle join ${joinServer}
+
+This line gives full control of the fabric. It admits ${count(serverToken.usesLeft, "server")} until ${new Date(serverToken.expiresAtMs).toISOString()}; \`heddle token rm ${serverToken.id}\` revokes it.`
+          : `Further servers need etcd on this machine (${noEtcd?.replace(/^find etcd: /, "")}). Then \`heddle token create --role server\` prints their line.`;
         return {
-          fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs },
+          fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs, joinServer },
           text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
 
   heddle join ${word}
 
-Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.`,
+Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.
+
+${further}`,
         };
       },
     },
@@ -143,7 +174,7 @@ export function serverOf(settings: Settings, address: Ip): HostPort {
 export async function keptToken(client: ApiClient, path: string): Promise<NewJoinToken | undefined> {
   if (!existsSync(path)) return undefined;
   const token = readValue("", path);
-  const { id, fingerprint } = parseToken(token);
+  const { id, fingerprint } = isServerToken(token) ? parseServerToken(token) : parseToken(token);
   const listed = (await client.tokens()).find((each) => each.id === id);
   if (!listed || listed.expiresAtMs - Date.now() < joinTokenLeftMinMs) return undefined;
   const [signing] = (await client.authorityStatus()).authorities;

@@ -6,7 +6,13 @@ import { join as joinPath } from "node:path";
 import { systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { readText } from "../../base/files/index.ts";
-import { AgentTrust, authorityOfToken, fabricOfAuthorities, parseToken } from "../../control/index.ts";
+import {
+  AgentTrust,
+  authorityOfToken,
+  fabricOfAuthorities,
+  isServerToken,
+  parseToken,
+} from "../../control/index.ts";
 import { hostAddress } from "../../daemon/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
@@ -28,6 +34,7 @@ export async function join(
   options: SetupOptions & { readonly force?: boolean },
 ): Promise<void> {
   const word = parseJoinWord(text.startsWith("@") ? readText("the token", text.slice(1)) : text);
+  if (isServerToken(word.token)) return (await import("./join-server.ts")).joinServer(word, options);
   const { server } = word;
   parseToken(word.token);
   const machine = await observeMachine("join");

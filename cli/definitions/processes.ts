@@ -203,8 +203,9 @@ export function defineProcesses(program: Command): void {
   )
     .option(
       "--purge",
-      "also remove Heddle's interfaces, routes and rules, which disconnects the containers, and this node's record of addresses and services",
+      "also remove Heddle's interfaces, routes and rules, which disconnects the containers, this node's record of addresses and services, and this server's member of etcd",
     )
+    .option("--keep-etcd-data", "with --purge: stop this server's member of etcd, but keep its data")
     .addOption(
       new Option(
         "--rollback <release>",

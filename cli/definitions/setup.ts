@@ -35,7 +35,7 @@ export function defineSetup(program: Command): void {
     define(
       program,
       "join",
-      "set up this machine as a further node of a fabric",
+      "set up this machine as a further node or server of a fabric, as the token says",
       "heddle join heddle1.ID.SECRET.FINGERPRINT@192.0.2.10:8502",
       "heddle join @join.txt --node web1 --dry-run",
     )

@@ -14,7 +14,7 @@ import { notReady } from "../commands/status.ts";
 import { print } from "../print.ts";
 import { table } from "../table.ts";
 import { statusIn } from "./machine.ts";
-import { awaitsRecovery, type Change, isConnected, type Machine } from "./plan.ts";
+import { awaitsRecovery, type Change, isConnected, type Machine, unitOfCommand } from "./plan.ts";
 import type { Resource } from "./resources.ts";
 import type { Settings } from "./settings.ts";
 
@@ -76,7 +76,7 @@ function planText({ changes, uses, notes }: Setup): string {
 
 async function make({ kind, target }: Change, { desired, machine, apply }: Setup): Promise<void> {
   if (kind === "settings") writePrivate(target, desired.text);
-  else if (kind === "restart" || kind === "start") systemctl([kind], target);
+  else if (kind === "restart" || kind === "start" || kind === "disable") systemctl([kind], target);
   else if (kind !== "enable") await apply[kind]?.();
   else {
     try {
@@ -84,6 +84,9 @@ async function make({ kind, target }: Change, { desired, machine, apply }: Setup
     } catch (error) {
       // The unit would otherwise restart five times per second, and at every boot.
       if (!machine.units[target]?.isEnabled) spawnSync("systemctl", ["disable", "--now", "--", target]);
+      // The start of a server has stopped the agent of a node.
+      const agent = unitOfCommand.join;
+      if (target !== agent && machine.units[agent]?.isActive) spawnSync("systemctl", ["start", "--", agent]);
       throw error;
     }
   }

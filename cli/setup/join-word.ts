@@ -1,7 +1,6 @@
 /**
  * The argument of `heddle join`: a join token and the address of a server, as `TOKEN@HOST:PORT`. The word has no character
- * that a shell interprets, so an IPv6 address stands without brackets, and the port is always there. The word does not
- * say what the token admits: that is in the token's record in the store.
+ * that a shell interprets, so an IPv6 address stands without brackets, and the port is always there.
  */
 import type { ApiClient, ProcessStatus } from "../../api/index.ts";
 import { isIp, isLoopback, parseIp } from "../../base/addr/index.ts";

@@ -11,6 +11,7 @@ import {
   type HostPort,
   journalPath,
   printHostPort,
+  readJoinRecord,
   runningProcesses,
 } from "../../daemon/index.ts";
 import { configPath } from "../config/configured.ts";
@@ -36,6 +37,7 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
     status,
     hasNewerSettings: hasFile && status !== undefined && statSync(configPath).mtimeMs > status.startedAtMs,
     hasStore: existsSync(join(dataDir, "store.sqlite")),
+    isInvited: readJoinRecord(dataDir).pending !== undefined,
     hasJournal: existsSync(journalPath(dataDir)),
     certified: await certifiedIdentity(join(dataDir, "identity")),
     hasAdminToken: existsSync(adminTokenPath),
@@ -46,7 +48,7 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
 }
 
 function assertCanSetUp(command: SetupCommand): void {
-  const byHand = command === "init" ? "`heddle up`" : "`heddle agent`";
+  const byHand = command === "join" ? "`heddle agent`" : "`heddle up`";
   if (process.getuid?.() !== 0)
     throw new FabricError(
       "CLI_PERMISSION",

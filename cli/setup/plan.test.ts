@@ -1,6 +1,14 @@
 import { describe, expect, test } from "vitest";
 import type { ProcessStatus } from "../../api/index.ts";
-import { assertSuits, type Change, type Machine, planInit, planJoin, type StoreFacts } from "./plan.ts";
+import {
+  assertSuits,
+  type Change,
+  type Machine,
+  planInit,
+  planJoin,
+  planServerJoin,
+  type StoreFacts,
+} from "./plan.ts";
 import { Settings, type SetupCommand } from "./settings.ts";
 
 type State = Machine & StoreFacts;
@@ -28,12 +36,14 @@ const fresh: State = {
 };
 
 function desiredOf(command: SetupCommand, { settings }: State, advertise?: string): Settings {
-  return settings.with(command, { ...(command === "init" ? { acl: "deny" } : { server: "a:1" }), advertise });
+  return settings.with(command, { ...(command === "join" ? { server: "a:1" } : { acl: "deny" }), advertise });
 }
 
 function plan(command: SetupCommand, state: State, advertise?: string): readonly Change[] {
   assertSuits(command, state);
   const desired = desiredOf(command, state, advertise);
+  if (command === "server")
+    return planServerJoin(command, state, desired, !state.isInvited && !state.hasStore);
   return command === "init" ? planInit(state, desired, state) : planJoin(state, desired, "n1");
 }
 
@@ -42,7 +52,8 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
   const process = {
     status: connected,
     hasJournal: true,
-    hasStore: command === "init",
+    hasStore: command !== "join",
+    isInvited: false,
     hasNewerSettings: false,
   };
   let now = state;
@@ -56,6 +67,9 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
       start: { hasBackup: true },
       acl: { hasDnsRights: true },
       token: { hasJoinToken: true },
+      "server-token": { needsServerToken: false },
+      admission: { isInvited: true },
+      disable: { units: { ...now.units, [target]: { isEnabled: false, isActive: false } } },
     };
     now = { ...now, ...effects[kind] };
   }
@@ -81,7 +95,17 @@ test("join gets the certificate before it writes a setting", () => {
   expect(kinds(plan("join", fresh))).toEqual(["certificate", "settings", "enable"]);
 });
 
-describe.each(["init", "join"] as const)("%s", (command) => {
+test("a node becomes a server, also when the command is repeated after any of its changes", () => {
+  const node = setUpBy("join");
+  const changes = plan("server", node);
+  expect(kinds(changes)).toEqual(["admission", "settings", "enable", "disable", "enable", "start"]);
+  for (let made = 0; made <= changes.length; made++) {
+    const killed = changed("server", node, changes.slice(0, made));
+    expect(plan("server", killed)).toEqual(changes.slice(made));
+  }
+});
+
+describe.each(["init", "join", "server"] as const)("%s", (command) => {
   test("reaches the same state when it is repeated after any of its changes", () => {
     const changes = plan(command, fresh);
     for (let made = 0; made <= changes.length; made++) {

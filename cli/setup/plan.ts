@@ -8,11 +8,15 @@
 import type { ProcessStatus } from "../../api/index.ts";
 import type { FabricError } from "../../base/errors/index.ts";
 import type { Role } from "../../daemon/index.ts";
-import { refused, type Settings, type SetupCommand } from "./settings.ts";
+import { labelOf, refused, type Settings, type SetupCommand } from "./settings.ts";
 
 export const adminTokenPath = "/etc/heddle/admin.token";
 export const backupTimer = "heddle-backup.timer";
-export const unitOfCommand = { init: "heddle.service", join: "heddle-agent.service" } as const;
+export const unitOfCommand = {
+  init: "heddle.service",
+  join: "heddle-agent.service",
+  server: "heddle.service",
+} as const;
 
 export interface UnitState {
   readonly isEnabled: boolean;
@@ -28,6 +32,8 @@ export interface Machine {
   /** True if the settings changed after the running process had started. */
   readonly hasNewerSettings: boolean;
   readonly hasStore: boolean;
+  /** True if the servers have admitted this machine, and it has not joined their etcd yet. */
+  readonly isInvited?: boolean;
   readonly hasJournal: boolean;
   /** The content of the node's certificate. */
   readonly certified: { readonly name: string; readonly fabric: string } | undefined;
@@ -48,7 +54,10 @@ export interface Change {
     | "restart"
     | "start"
     | "acl"
-    | "token";
+    | "token"
+    | "server-token"
+    | "admission"
+    | "disable";
   /** A path, a unit, or the name of a record in the store. */
   readonly target: string;
   readonly summary: string;
@@ -58,6 +67,7 @@ export interface Change {
 const foreignKeys = {
   init: ["store", "server", "join-token", "insecure", "acl", "acl-initial-token-file"],
   join: ["store", "server", "join-token", "insecure", "grpc"],
+  server: ["store", "server", "join-token", "insecure", "acl", "acl-initial-token-file"],
 } as const;
 
 const startOver =
@@ -68,22 +78,25 @@ export function assertSuits(command: SetupCommand, machine: Machine): void {
   const { settings, hasStore, hasJournal, certified, units, roles, dataDir } = machine;
   const ownUnit = unitOfCommand[command];
   const isNew = settings.owner === undefined;
-  if (!isNew && settings.owner !== command)
-    throw refused(command, `this machine was set up by \`heddle ${settings.owner}\`; ${startOver}`);
+  // A node can become a server, and its agent runs until then.
+  const wasNode = command === "server" && certified !== undefined && !isNew && settings.owner !== "init";
+  const ownUnits: readonly string[] = [ownUnit, ...(wasNode ? [unitOfCommand.join] : [])];
+  if (settings.owner !== undefined && settings.owner !== command && !wasNode)
+    throw refused(command, `this machine was set up by ${labelOf(settings.owner)}; ${startOver}`);
   // `heddle join` gets the certificate before it writes the settings.
-  if (isNew && (hasStore || hasJournal || (certified && command === "init")))
+  if (isNew && (hasStore || hasJournal || (certified && command !== "join")))
     throw refused(
       command,
       `${dataDir} has the data of a ${hasStore ? "server" : "node"} that was set up in another way; ${startOver}`,
     );
   for (const [unit, { isEnabled, isActive }] of Object.entries(units)) {
-    if (unit === backupTimer || (unit === ownUnit && !isNew) || !(isEnabled || isActive)) continue;
+    if (unit === backupTimer || (ownUnits.includes(unit) && !isNew) || !(isEnabled || isActive)) continue;
     const fix = isNew
       ? `run \`systemctl disable --now ${unit}\``
       : "manage this machine without this command";
     throw refused(command, `${unit} was ${isEnabled ? "enabled" : "started"} by hand; ${fix}`);
   }
-  if (roles.length > 0 && !units[ownUnit]?.isActive)
+  if (roles.length > 0 && !ownUnits.some((unit) => units[unit]?.isActive))
     throw refused(command, `heddle ${roles[0]} runs outside of systemd; stop it with \`heddle down\``);
   const key = foreignKeys[command].find((each) => isNew && settings.value(each) !== undefined);
   if (key) throw refused(command, `${settings.place(key)} sets ${key}; remove that line`);
@@ -108,10 +121,12 @@ export function assertUnchanged(
     throw refused(command, `this machine is already set up with ${flag} ${current}; omit the option`);
 }
 
-/** The records that an earlier run has created in the store. Both fields are false while the server is not running. */
+/** The records that an earlier run has created in the store. None is known while the server is not running. */
 export interface StoreFacts {
   readonly hasDnsRights: boolean;
   readonly hasJoinToken: boolean;
+  /** False without a program of etcd. */
+  readonly needsServerToken?: boolean;
 }
 
 export function planInit(machine: Machine, desired: Settings, store: StoreFacts): readonly Change[] {
@@ -137,13 +152,47 @@ export function planInit(machine: Machine, desired: Settings, store: StoreFacts)
       target: "join token",
       summary: "create a token that admits further nodes",
     });
+  if (store.needsServerToken)
+    changes.push({
+      kind: "server-token",
+      target: "join token for servers",
+      summary: "create a token that admits two further servers",
+    });
+  // After the join token, with which the server creates its authority.
+  return [...changes, ...backups(machine)];
+}
+
+/** @param needsAdmission false if the machine has an invitation, or is a member */
+export function planServerJoin(
+  command: SetupCommand,
+  machine: Machine,
+  desired: Settings,
+  needsAdmission: boolean,
+): readonly Change[] {
+  const changes: Change[] = [];
+  if (needsAdmission)
+    changes.push({
+      kind: "admission",
+      target: `${machine.dataDir}/etcd`,
+      summary: "join the servers, and keep a copy of the store",
+    });
+  // A server reads its invitation only at its start.
+  const hasNewerSettings = machine.hasNewerSettings || needsAdmission || machine.isInvited === true;
+  changes.push(...startWith(command, { ...machine, hasNewerSettings }, desired));
+  const target = unitOfCommand.join;
+  if (machine.units[target]?.isEnabled)
+    changes.push({ kind: "disable", target, summary: "disable it; containers stay connected" });
+  return [...changes, ...backups(machine)];
+}
+
+function backups(machine: Machine): readonly Change[] {
+  const changes: Change[] = [];
   if (!isRunning(machine.units[backupTimer]))
     changes.push({
       kind: "enable",
       target: backupTimer,
       summary: "enable hourly backups to /var/lib/heddle-backup",
     });
-  // After the join token, with which the server creates its authority.
   if (!machine.hasBackup)
     changes.push({ kind: "start", target: "heddle-backup.service", summary: "make the first backup" });
   return changes;
@@ -190,7 +239,7 @@ function startWith(command: SetupCommand, machine: Machine, desired: Settings): 
   if (units[target]?.isActive && (isEdited || hasNewerSettings || machine.status === undefined))
     changes.push({ kind: "restart", target, summary: "restart it; containers stay connected" });
   if (!isRunning(units[target])) {
-    const processes = command === "init" ? "the server and the agent" : "the agent";
+    const processes = command === "join" ? "the agent" : "the server and the agent";
     changes.push({ kind: "enable", target, summary: `start ${processes}, now and at every boot` });
   }
   return changes;

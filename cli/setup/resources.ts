@@ -7,6 +7,7 @@ import { type HostPort, type HostUses, parseHostPort, printHostPort } from "../.
 import { containerDns, uniqueLocalBlock, usedRanges } from "../../host/index.ts";
 import { defineNetwork, drawPool, usesOf } from "../../ipam/index.ts";
 import { drawServiceRanges } from "../../registry/index.ts";
+import { etcdPorts } from "../../store/index.ts";
 import { defaultPoolOption } from "../options.ts";
 import type { Settings } from "./settings.ts";
 
@@ -43,6 +44,13 @@ export function portsOf(settings: Settings): readonly Resource[] {
     ...port("TCP", http, "HTTP API and web page"),
     ...port("UDP, TCP", dns, "DNS for this host"),
     ...port("UDP, TCP", containerDns, "DNS for containers"),
+  ];
+}
+
+export function memberPortsOf(): readonly Resource[] {
+  const value = `TCP ${Object.values(etcdPorts).join(", ")}`;
+  return [
+    { kind: "port", value, purpose: "etcd, once there are several servers; open them between the servers" },
   ];
 }
 

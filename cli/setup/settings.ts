@@ -5,12 +5,15 @@
 import { FabricError } from "../../base/errors/index.ts";
 import { type ConfigEntry, parseConfig } from "../config/parse-config.ts";
 
-export type SetupCommand = "init" | "join";
+/** `server` is `heddle join` with the token of a server. */
+export type SetupCommand = "init" | "join" | "server";
 export type SettingValues = Readonly<Record<string, string | undefined>>;
 
+export const labelOf = (command: SetupCommand) =>
+  command === "server" ? "`heddle join` for a server" : `\`heddle ${command}\``;
 const beginLine = (command: SetupCommand) =>
-  `# Begin of the settings of \`heddle ${command}\`. You may edit them.`;
-const endLine = (command: SetupCommand) => `# End of the settings of \`heddle ${command}\`.`;
+  `# Begin of the settings of ${labelOf(command)}. You may edit them.`;
+const endLine = (command: SetupCommand) => `# End of the settings of ${labelOf(command)}.`;
 
 export class Settings {
   readonly path: string;
@@ -24,7 +27,7 @@ export class Settings {
     this.path = path;
     this.text = text;
     this.#entries = parseConfig(path, text).entries;
-    this.owner = (["init", "join"] as const).find((command) => text.includes(beginLine(command)));
+    this.owner = (["init", "join", "server"] as const).find((command) => text.includes(beginLine(command)));
   }
 
   /** Returns a list with spaces between its values, as the file may also have it. */
@@ -55,6 +58,9 @@ export class Settings {
     if (this.owner === undefined) {
       const before = this.text === "" ? "" : `${this.text.replace(/\n?$/, "\n")}\n`;
       settings = new Settings(this.path, `${before}${beginLine(command)}\n${endLine(command)}\n`);
+    } else if (this.owner === "join" && command === "server") {
+      const text = this.text.replace(beginLine("join"), beginLine(command));
+      settings = new Settings(this.path, text.replace(endLine("join"), endLine(command)));
     }
     for (const [key, value] of Object.entries(values))
       if (value !== undefined && value !== settings.value(key)) settings = settings.#set(command, key, value);

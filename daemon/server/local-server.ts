@@ -18,6 +18,8 @@ export interface LocalServer {
   announce(identity: ServerIdentity): Promise<void>;
   /** `ServerStore.moveTo`, for callers that are not parts. */
   moveStore(target: StoreLocation): Promise<void>;
+  /** True if this server has a member of the etcd that Heddle runs. */
+  runsEtcd(): boolean;
   status(): Promise<readonly ComponentStatus[]>;
   readonly metrics: Meter;
   /** The backends that parts add to the routes about this process. An agent has its own. */

@@ -15,6 +15,7 @@ import { apiPart, issuerPart } from "./parts/backends.ts";
 import { controlPart } from "./parts/control.ts";
 import { presencePart } from "./parts/duties.ts";
 import { poolsPart, storePart } from "./parts/state.ts";
+import { replicationPart } from "./replication/part.ts";
 import { selfOf, serverIdentity } from "./server-identity.ts";
 import type { ServerPart } from "./server-part.ts";
 
@@ -40,6 +41,7 @@ export async function runServer(
     localAddress: parts.get(controlPart).localAddress,
     containerPools: parts.get(poolsPart).containerPools,
     moveStore: (target) => storage.moveTo(target),
+    runsEtcd: () => parts.get(replicationPart).member !== undefined,
     announce: parts.get(presencePart),
     status: () => parts.status(),
     metrics: () => parts.metrics(),

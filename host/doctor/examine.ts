@@ -12,6 +12,8 @@ export interface ExamineOptions {
   readonly pids: readonly number[];
   /** Port for agents, if a server runs in a process of its own. */
   readonly controlPort?: number;
+  /** True if the data directory has a member of etcd, or an invitation. */
+  readonly runsEtcd?: boolean;
   readonly fix: boolean;
 }
 
@@ -28,9 +30,14 @@ export interface Examination {
 }
 
 export async function examineHost(options: ExamineOptions): Promise<Examination> {
-  const { dataDir, uses = defaultUses(dataDir), pids, controlPort, fix } = options;
+  const { dataDir, uses = defaultUses(dataDir), pids, controlPort, runsEtcd, fix } = options;
   const host = systemHost();
-  const used = { ...uses, pids: [...new Set([...uses.pids, ...pids])], ...(controlPort && { controlPort }) };
+  const used = {
+    ...uses,
+    pids: [...new Set([...uses.pids, ...pids])],
+    ...(controlPort && { controlPort }),
+    ...(runsEtcd && { runsEtcd }),
+  };
   let reports = await inspect(host, used);
   const fixed = fix
     ? applyFixes(

@@ -60,6 +60,8 @@ export interface HostUses {
   readonly probes?: ProbeFindings;
   /** Port for agents of other hosts. */
   readonly controlPort?: number;
+  /** True on a server with a member of the etcd that Heddle runs. */
+  readonly runsEtcd?: boolean;
   readonly listens: readonly ListenAddress[];
   readonly dataDir: string;
   /** Process ids of Heddle on this host. */

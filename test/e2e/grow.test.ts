@@ -4,8 +4,10 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
-import { type Background, ready, waitFor } from "../lab/command.ts";
+import { Background, ready, waitFor } from "../lab/command.ts";
+import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { GrownFabric } from "../lab/grown-fabric.ts";
+import { heddleCommand } from "../lab/heddle.ts";
 import type { Host } from "../lab/host.ts";
 import { Lab } from "../lab/lab.ts";
 
@@ -103,6 +105,21 @@ test("a refused server changes nothing on either side, and spends no token", asy
   expect(await fabric.api(s1).tokens()).toMatchObject([{ usesLeft: 1 }, { role: "server", usesLeft: 1 }]);
 });
 
+test("a server with the operator's etcd creates no token for a server", async () => {
+  const etcd = await EtcdCluster.start({ size: 1 });
+  const runDir = join(lab.directory, "own-etcd");
+  const places = ["--run-dir", runDir, "--data-dir", runDir, "--json"];
+  const own = new Background(heddleCommand("server", "--store", `etcd:${etcd.urls}`, ...places));
+  try {
+    await ready(own);
+    const client = new ApiClient({ kind: "unix", path: join(runDir, "server.sock") });
+    await expect(client.createToken({ role: "server" })).rejects.toThrow("with the same --store");
+  } finally {
+    await own.stop();
+    await etcd.dispose();
+  }
+});
+
 test("two further servers join, and clients lose no write, no answer and no lock", async () => {
   onTestFailed(() => void process.stderr.write(fabric.logs()));
   ({ ID: session } = await agent.json<{ ID: string }>("PUT", "/v1/session/create", { TTL: "1h" }));
@@ -148,4 +165,22 @@ test("after the loss of the first server and its etcd, writes work within 5 s", 
 
   await fabric.start(s1, "--acl", "deny");
   expect(String(await fabric.api(s1, admin).kvGet("after"))).toBe("1");
+}, 60_000);
+
+test("a first server that is killed during its move continues, and the waiting server joins", async () => {
+  const joiner = lab.addHost("joiner", 1);
+  const killed = await fabric.start(spare);
+  await fabric.api(spare).kvPut("before", "1");
+  const joining = fabric.launch(joiner, ...(await fabric.joinOptions(spare)));
+  await waitFor("the copy", () => killed.stderr.includes("copied") || undefined);
+  await killed.killHard();
+  await fabric.start(spare);
+  await ready(joining);
+  expect(String(await fabric.api(joiner).kvGet("before"))).toBe("1");
+
+  // The only voter has the store, which a purge keeps.
+  const purge = (host: Host) => host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
+  await Promise.all([purge(joiner), purge(spare)]);
+  expect([joiner, spare].map((host) => fabric.etcdPid(host))).toEqual([undefined, undefined]);
+  expect([joiner, spare].map(({ dataDir }) => existsSync(join(dataDir, "etcd")))).toEqual([false, true]);
 }, 60_000);

@@ -34,6 +34,9 @@ trap '{ export -p; umask -p; echo "cd $PWD"; } >/run/shell-state' EXIT
 set -eo pipefail
 eval "$0"`;
 
+/** Runs between two pages, for what a page cannot show. `machine` returns a machine by its name. */
+export type Interlude = (machine: (name: string) => PackagedHost) => Promise<void>;
+
 const commandMaxMs = 200_000;
 
 export class Reader {
@@ -42,14 +45,16 @@ export class Reader {
    * @throws at the first step that differs from its page
    */
   async follow(
-    paths: string | readonly string[],
+    paths: string | readonly (string | Interlude)[],
     setup: (machine: PackagedHost) => void = () => {},
   ): Promise<void> {
-    const steps = [paths].flat().flatMap((path) => {
+    const course = [paths].flat().flatMap((path): readonly (Step | Interlude)[] => {
+      if (typeof path === "function") return [path];
       const ofPage = stepsOf(readFileSync(join(projectRoot, "docs", path), "utf8"));
       if (ofPage.length === 0) throw new Error(`${path} has no commands`);
       return ofPage;
     });
+    const steps = course.filter((step) => typeof step !== "function");
     const lab = new Lab();
     const machines = new Map<string, PackagedHost>();
     const off = new Set<PackagedHost>();
@@ -64,7 +69,11 @@ export class Reader {
         if (steps.some(({ command }) => /^docker[ -]/.test(command))) machine.sh(startDocker);
         setup(machine);
       }
-      for (const step of steps) {
+      for (const step of course) {
+        if (typeof step === "function") {
+          await step((name) => machines.get(name) as PackagedHost);
+          continue;
+        }
         const machine = machines.get(step.host) as PackagedHost;
         if (off.delete(machine)) {
           lab.resetNetwork(machine.host);

@@ -79,6 +79,7 @@ export const hostWatchPart = agentPart({
     const arriving = (): Partial<HostUses> => Object.assign({}, ...shares.map((share) => share()));
     const uses = () => ({
       ...arriving(),
+      ...(server?.runsEtcd() && { runsEtcd: true }),
       ...(probes && { probes: probes.findings }),
       ...agentUses({
         options,

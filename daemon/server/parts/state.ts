@@ -16,7 +16,7 @@ export const storePart = serverPart({
   name: "store",
   needs: { replication: replicationPart },
   async open(context, { replication }) {
-    const storage = await ServerStore.open(context, replication.location);
+    const storage = await replication.withQuorum(() => ServerStore.open(context, replication.location));
     context.teardown.add("store", () => storage.store.close());
     return { value: storage };
   },

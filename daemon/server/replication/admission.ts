@@ -37,13 +37,13 @@ export class ServerAdmission {
   async assertPossible(): Promise<string> {
     const { store, insecure } = this.#options;
     const file = storeFile(store);
-    if (store === "memory") throw refused("its store is in memory; start it without --store");
+    if (store === "memory") throw refused("the store is in memory; start the first server without --store");
     if (file === undefined)
       throw refused(
-        `its store is your own ${store.startsWith("etcd:") ? "etcd" : "Consul"}; start further servers with the same --store, and without a token`,
+        `the store is your own ${store.startsWith("etcd:") ? "etcd" : "Consul"}; start further servers with the same --store, and without a token`,
       );
     if (insecure)
-      throw refused("it runs with --insecure, and a server joins only over TLS; remove that option");
+      throw refused("the first one runs with --insecure, but servers join only over TLS; remove that option");
     if (!this.#replication.member) await findEtcd().catch(onThisServer);
     return file;
   }
@@ -60,8 +60,9 @@ export class ServerAdmission {
         `${own.address} and ${address} cannot reach each other; give both servers --grpc with an address of their network`,
       );
     if (name === own.name || address === own.address)
-      throw refused(
-        `it is ${own.name} at ${own.address} itself; give the new server another host name and address`,
+      throw new FabricError(
+        "ETCD_CHANGE_REFUSED",
+        `admit ${name}: ${own.name} at ${own.address} is a server already; give the new one another host name and address`,
       );
     const settings = { datacenter, ...(acl && { acl }) };
     if (isProbe && !this.#replication.member) return { ...settings, version: (await findEtcd()).version };
@@ -93,11 +94,11 @@ export class ServerAdmission {
 }
 
 function refused(why: string): FabricError {
-  return new FabricError("DAEMON_CANNOT_GROW", `add a server to the first one: ${why}`);
+  return new FabricError("DAEMON_CANNOT_GROW", `admit a server: ${why}`);
 }
 
 /** The operator reads the error on the joining machine, and must know where to act. */
 function onThisServer(cause: unknown): never {
   if (!isFabricError(cause)) throw cause;
-  throw new FabricError(cause.code, `on the first server: ${cause.message}`, { cause });
+  throw new FabricError(cause.code, `on the admitting server: ${cause.message}`, { cause });
 }

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { type Clock, systemClock } from "../../../base/clock/index.ts";
+import { systemClock as clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { askToAdmitServer, parseServerToken } from "../../../control/index.ts";
 import { checkEtcdHost, etcdPhase, findEtcd } from "../../../etcd/index.ts";
@@ -22,14 +22,15 @@ export const enlistLimits = {
   retryMs: 500,
 } as const;
 
-export type EnlistOptions = MemberPlace & Pick<ServerOptions, "store" | "datacenter" | "acl">;
+type ProbeOptions = MemberPlace & Pick<ServerOptions, "store">;
+type EnlistOptions = ProbeOptions & Pick<ServerOptions, "datacenter" | "acl">;
 
 /**
  * Returns the settings of the fabric if it would admit this server. Changes nothing on either side.
  * @throws DAEMON_CANNOT_GROW, CONTROL_TOKEN_REFUSED, CONTROL_UNAVAILABLE, ETCD_PROGRAM_UNFIT, ETCD_CANNOT_LISTEN
  */
 export async function probeAdmission(
-  options: EnlistOptions,
+  options: ProbeOptions,
   join: ServerJoin,
   waitMs = 0,
 ): Promise<Admission> {
@@ -72,17 +73,17 @@ export async function enlist(options: EnlistOptions, join: ServerJoin, waitMs = 
   const { invitation, move } = await ask(options, join, claim, enlistLimits.admitMs, false);
   if (!invitation || move === undefined)
     throw refused("the reply is incomplete; install the same release on both servers");
-  writeJoinRecord(dataDir, { tokenId, acl: options.acl ? undefined : acl, pending: { invitation, move } });
+  const pending = { invitation, move, datacenter, ...(acl && { acl }) };
+  writeJoinRecord(dataDir, { tokenId, acl: options.acl ? undefined : acl, pending });
 }
 
 /** Tries the servers in turn, and again for `waitMs` while none answers. */
 async function ask(
-  options: EnlistOptions,
+  options: MemberPlace,
   { servers, token }: ServerJoin,
   claim: string | undefined,
   waitMs: number,
   isProbe: boolean,
-  clock: Clock = systemClock,
 ): Promise<Admission> {
   const { name, address } = memberOf(options);
   const request = { name, address, isProbe, claim: claim ?? "" };

@@ -8,6 +8,7 @@ import { FabricError } from "../../../base/errors/index.ts";
 import { makeDirectory, readText, writeWhole } from "../../../base/files/index.ts";
 import { parseJson } from "../../../base/text/index.ts";
 import type { Invitation } from "../../../etcd/index.ts";
+import type { ServerOptions } from "../../process/options.ts";
 
 export interface JoinRecord {
   /** A secret that lets this server repeat its request with a token that it has used up. */
@@ -20,7 +21,7 @@ export interface JoinRecord {
   readonly pending?: PendingJoin | undefined;
 }
 
-interface PendingJoin {
+interface PendingJoin extends Pick<ServerOptions, "datacenter" | "acl"> {
   readonly invitation: Invitation;
   readonly move: string;
   /** True once the files of an earlier member are deleted. */
@@ -30,6 +31,19 @@ interface PendingJoin {
 /** The folder of a server's member. It exists only on a server that has one. */
 export function memberDirectory(dataDir: string): string {
   return join(dataDir, "etcd");
+}
+
+/** True from the admission on, and on the first server from the first admission on. */
+export function runsEtcd(dataDir: string): boolean {
+  return existsSync(memberDirectory(dataDir)) || isInvited(dataDir);
+}
+
+function isInvited(dataDir: string): boolean {
+  try {
+    return readJoinRecord(dataDir).pending !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 export function joinRecordPath(dataDir: string): string {

@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
+import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
@@ -12,6 +13,10 @@ import type { ServerOptions } from "../../process/options.ts";
 import { serverIdentity } from "../server-identity.ts";
 import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
+
+/** Short, because systemd starts Docker only after the first attempt of `heddle up`. */
+const quorumWaitMs = 12_000;
+const retryMs = 100;
 
 export class Replication {
   readonly #context: ServerContext;
@@ -58,6 +63,26 @@ export class Replication {
     this.#member = await (await import("./open-member.ts")).openMember(this.#context, this.memberOptions);
   }
 
+  /** Repeats the opening of the store for a while, because the other servers may be starting too. @throws its errors */
+  async withQuorum<T>(open: () => Promise<T>): Promise<T> {
+    const { clock } = this.#context;
+    const endMs = clock.monotonicMs() + quorumWaitMs;
+    for (;;) {
+      try {
+        return await open();
+      } catch (error) {
+        const cause = isFabricError(error, "STORE_MOVED") ? error.cause : undefined;
+        if (!this.#member || !isFabricError(cause, "STORE_UNAVAILABLE")) throw error;
+        if (clock.monotonicMs() < endMs) {
+          await clock.sleep(retryMs);
+          continue;
+        }
+        const why = this.#member.problems()[0]?.message ?? "etcd has no quorum; start the other servers";
+        throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why}`, { cause });
+      }
+    }
+  }
+
   /** Takes the member into which the store has moved. */
   async adopt(member: EtcdMember): Promise<void> {
     if (this.#isClosed) return member.close();
@@ -93,7 +118,7 @@ export type MemberPlace = Pick<
 export function memberOf(options: MemberPlace): Pick<MemberOptions, "directory" | "name" | "address"> {
   return {
     directory: memberDirectory(options.dataDir),
-    name: options.node?.toLowerCase() ?? serverIdentity(options).name,
+    name: (options.node ?? serverIdentity(options).name).toLowerCase(),
     address: memberAddress(options),
   };
 }

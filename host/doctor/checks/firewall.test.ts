@@ -31,6 +31,14 @@ test("packets without a tunnel need a rule only while a direct path is in use", 
   ]);
 });
 
+test("the ports of etcd need rules only on a server that runs it", () => {
+  const closed = [":INPUT ACCEPT [0:0]", "-A INPUT -p tcp --dport 8503:8510 -j DROP"];
+  expect(problems("filter", closed)).toEqual([]);
+  expect(problems("filter", closed, { runsEtcd: true }).join()).toMatch(
+    /blocks etcd of the servers .*--dport 8504 .*--dport 8505 /s,
+  );
+});
+
 test("a public address is named if no outside client can reach it", () => {
   expect(problems("filter", onlyFabric, served).join()).toMatch(
     /public address 198\.51\.100\.7 .*--ctorigdst 198/,

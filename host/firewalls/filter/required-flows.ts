@@ -10,6 +10,7 @@ import {
   parseIp,
 } from "../../../base/addr/index.ts";
 import { hostPrefix, vxlanDevice } from "../../../overlay/index.ts";
+import { etcdPorts } from "../../../store/index.ts";
 import { containerDns, type HostUses } from "../../doctor/uses.ts";
 import type { Packet } from "./packet-filter.ts";
 
@@ -191,6 +192,12 @@ function nodeFlows(uses: HostUses, inLink: string): readonly RequiredFlow[] {
       kind: "control",
       purpose: `agents joining (TCP ${controlPort})`,
       packet: { ...packet, protocol: "tcp", port: controlPort },
+    });
+  for (const port of uses.runsEtcd ? Object.values(etcdPorts) : [])
+    flows.push({
+      kind: "control",
+      purpose: `etcd of the servers (TCP ${port})`,
+      packet: { ...packet, protocol: "tcp", port },
     });
   return flows;
 }

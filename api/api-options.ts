@@ -20,6 +20,7 @@ import type {
 import type { FabricStatusBackend } from "./heddle/fabric-status-routes.ts";
 import type { PolicyBackend } from "./heddle/policy.ts";
 import type { PublicAddressBackend } from "./heddle/public-addresses.ts";
+import type { ClusterBackend } from "./heddle/servers.ts";
 import type { SetBackend, SetRecords } from "./heddle/sets.ts";
 import type { BarrierBackend } from "./heddle/wait.ts";
 import type { ApiHandler, ApiRequest } from "./http/request.ts";
@@ -67,6 +68,7 @@ export interface ServerBackends {
   readonly authorities?: AuthorityBackend;
   readonly recovery?: RecoveryBackend;
   readonly fabricStatus?: FabricStatusBackend;
+  readonly cluster?: ClusterBackend;
   readonly policies?: PolicyBackend;
   readonly autopilot?: AutopilotSettings;
   readonly bgp?: BgpBackend;

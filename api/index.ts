@@ -84,6 +84,7 @@ export type { Leave, LeftNode } from "./heddle/leave.ts";
 export type { PolicyBackend } from "./heddle/policy.ts";
 export type { PublicAddressBackend, PublicAddressShape } from "./heddle/public-addresses.ts";
 export type { RightsAnswer } from "./heddle/rights.ts";
+export type { ClusterBackend, ServerList } from "./heddle/servers.ts";
 export type {
   ImportedSet,
   PlanStep,

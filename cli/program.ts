@@ -32,10 +32,11 @@ import { definePolicy } from "./definitions/policy.ts";
 import { defineProcesses } from "./definitions/processes.ts";
 import { defineRecover } from "./definitions/recover.ts";
 import { defineRender } from "./definitions/render.ts";
+import { defineServers, serverSubcommands } from "./definitions/servers.ts";
 import { defineService } from "./definitions/service.ts";
 import { defineSetup } from "./definitions/setup.ts";
 import { defineSnapshot } from "./definitions/snapshot.ts";
-import { defineServerForget, defineStatus } from "./definitions/status.ts";
+import { defineStatus } from "./definitions/status.ts";
 import { defineToken } from "./definitions/token.ts";
 import { defineTrace } from "./definitions/trace.ts";
 import { defineVersion } from "./definitions/version.ts";
@@ -47,7 +48,7 @@ import { exitStatusOf, reportError } from "./exit.ts";
 const definitions: readonly ((program: Command) => void)[] = [
   defineSetup,
   defineProcesses,
-  defineServerForget,
+  defineServers,
   defineStatus,
   defineDoctor,
   defineDeclaration,
@@ -85,7 +86,7 @@ const definitions: readonly ((program: Command) => void)[] = [
 const sharedDefinitions: readonly (readonly [readonly string[], typeof definitions])[] = [
   [
     [...roles, "reload", "down"],
-    [defineProcesses, defineServerForget],
+    [defineProcesses, defineServers],
   ],
   [["init", "join"], [defineSetup]],
   [["plan", "apply", "set"], [defineDeclaration]],
@@ -152,12 +153,11 @@ export async function runProgram(): Promise<void> {
     if (error.code !== "EPIPE") throw error;
   });
   try {
-    const [first = "", second] = process.argv.slice(2);
+    const [first = "", second = ""] = process.argv.slice(2);
     const program = createProgramFor(first);
     // For other commands, `--version` may also follow the command.
-    // `server` has options of the same names as its subcommand.
     program.enablePositionalOptions(
-      ["watch", "lock"].includes(first) || (first === "server" && second === "forget"),
+      ["watch", "lock"].includes(first) || (first === "server" && serverSubcommands.includes(second)),
     );
     await program.parseAsync();
   } catch (error) {

@@ -41,6 +41,7 @@ export {
 } from "./process/pid-file.ts";
 export { findingsOf } from "./process/status/row-findings.ts";
 export { version } from "./process/version.ts";
+export { replicatedList } from "./server/cluster/server-list.ts";
 export { fullBackup, restoreFullBackup } from "./server/full-backup.ts";
 export { memberDirectory, readJoinRecord, runsEtcd } from "./server/replication/join-record.ts";
 

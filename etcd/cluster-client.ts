@@ -126,6 +126,15 @@ export class ClusterClient {
     if (isLastStep) await this.#admin.recordVoters(at, rest).catch(() => false);
   }
 
+  /**
+   * Makes the store's record list a voter that is gone. The next open of the store then gives it a new id and begins a
+   * recovery of the address plan, in one transaction. The record alone may be too old to show the lost voters.
+   */
+  async markForced(view: ClusterView): Promise<void> {
+    if (!(await this.#admin.recordVoters(via(view), [...view.members.map(({ id }) => id), "lost"])))
+      throw refused("mark the store as recovered", "another server wrote at the same time; try again");
+  }
+
   /** Moves the leader's role away from the member, which spares the cluster an election. */
   async handOver({ members }: ClusterView, member: MemberView): Promise<void> {
     const next = votersOf(members).find((each) => each.id !== member.id && isUp(each));

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { parseIp } from "../base/addr/index.ts";
 import { systemClock } from "../base/clock/index.ts";
-import type { Store } from "../store/index.ts";
+import { hasReplaced, type Store } from "../store/index.ts";
 import { EtcdMembers } from "../test/lab/etcd-members.ts";
 import { longDescribe, shortDescribe } from "../test/suite.ts";
 import { EtcdMember, etcdPhase, etcdPorts, findEtcd, type Invitation, purgeEtcd } from "./index.ts";
@@ -30,7 +30,7 @@ shortDescribe("members of etcd", () => {
       );
       expect(modes).toEqual([0o700, 0o600, 0o600]);
       await expect(lab.server(1).leave()).rejects.toThrow("s1 has the only working copy");
-      await expect(lab.server(1).forceNewCluster()).rejects.toThrow("etcd has a quorum");
+      await expect(lab.force(1, [])).rejects.toThrow("etcd has a quorum");
 
       const pid = lab.pid(1);
       await lab.open(1);
@@ -88,7 +88,7 @@ longDescribe("members of etcd that join, leave and fail", () => {
       await lab.server(3).leave();
       await lab.open(3);
       expect([lab.pid(3), lab.causes(3)]).toEqual([undefined, ["removed s3"]]);
-      await lab.settled(1, "s1 (s2)");
+      await lab.settled(1, "s1 (s2)", ["two-servers"]);
       // The shrink to one voter must not look like a forced new cluster.
       expect([await keysOf(second), (await lab.store(1)).id]).toEqual([["a", "b"], first.id]);
     });
@@ -150,7 +150,7 @@ longDescribe("members of etcd that join, leave and fail", () => {
       expect(await keysOf(store)).toEqual(["a"]);
     });
 
-    test("a survivor forces a new cluster, which old members cannot reach, and grows again", async () => {
+    test("a survivor forces a new cluster through kills, old members stay off, and it grows again", async () => {
       await using lab = new EtcdMembers(7);
       await lab.three();
       const before = await lab.store(3);
@@ -158,22 +158,32 @@ longDescribe("members of etcd that join, leave and fail", () => {
       await lab.lose(1);
       await lab.lose(2);
       await until(() => expect(lab.causes(3)).toContain("no-quorum"));
-      await lab.server(3).forceNewCluster();
+      await expect(lab.force(3, ["s1"])).rejects.toThrow("you have not confirmed the loss of s2");
+      await expect(lab.force(3, ["s1", "s2", "s3"])).rejects.toThrow(
+        "s3 still responds, or is no other server",
+      );
       await lab.lose(3);
+      expect(await lab.force(3, ["s1", "s2"], false)).toBe("prepared");
+      // Each process is killed one step later than the one before it.
+      const forcer = join(import.meta.dirname, "../test/crash/etcd-forcer.ts");
+      const { directory, name, address } = lab.options(3);
+      for (const step of ["decided", "forced", "marked"]) {
+        const child = spawn(process.execPath, [forcer, directory, name, address, step], { stdio: "inherit" });
+        expect([step, await once(child, "exit")]).toEqual([step, [null, "SIGKILL"]]);
+      }
+      await expect(lab.store(3)).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
       await lab.open(3);
       await lab.settled(3, "s3");
       expect(readFileSync(`/proc/${lab.pid(3)}/cmdline`, "utf8")).not.toContain("force");
       const after = await lab.store(3);
-      expect([await keysOf(after), after.id === before.id]).toEqual([["a"], false]);
+      expect([await keysOf(after), hasReplaced(after.id, before.id)]).toEqual([["a"], true]);
 
       await lab.open(1);
-      await until(() => expect(lab.causes(1)).toContain("member-foreign s3"));
-      await expect(lab.join(1, 3)).rejects.toThrow("purge this server first");
-      await purgeEtcd(lab.options(1).directory, systemClock);
+      expect([lab.pid(1), lab.causes(1)]).toEqual([undefined, ["replaced s1"]]);
       await lab.join(1, 3);
       await lab.settled(1, "(s1) s3");
       await lab.lose(3);
-      await expect(lab.server(1).forceNewCluster()).rejects.toThrow("no voter's data");
+      await expect(lab.force(1, ["s3"])).rejects.toThrow("no voter's data");
     });
 
     test("members follow a changed address, and a member that has lost its data joins under a new id", async () => {

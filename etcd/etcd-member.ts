@@ -14,10 +14,11 @@ import { known, refused } from "./cluster-client.ts";
 import { type ClusterView, type MemberView, oldestVersion, votersDown } from "./cluster-view.ts";
 import { joinStep, removalStep, type Step } from "./decisions.ts";
 import { EtcdProcess } from "./etcd-process.ts";
+import { forceIfRequested } from "./forced-cluster.ts";
 import { type MemberLimits, memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
-import { clusterProblems, type EtcdProblem } from "./problems.ts";
+import { clusterProblems, type EtcdProblem, recordProblem } from "./problems.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 import { Steward } from "./steward.ts";
 
@@ -44,6 +45,7 @@ export class EtcdMember {
   readonly #runner: Runner;
   readonly #queue = new KeyedQueue();
   readonly #listeners = new Listeners<[spec: string]>();
+  readonly #forced = new Listeners<[]>();
   #spec: string;
   /** Why the last pass has not done its work, and since when passes have not. */
   #blocked: { readonly why: string; readonly sinceMs: number } | undefined;
@@ -125,7 +127,7 @@ export class EtcdMember {
     const local = member.#local;
     try {
       await local.certify();
-      await member.#alone(() => (record.phase === "founding" ? local.found() : member.#steward.supervise()));
+      await member.#alone(() => (record.phase === "founding" ? local.found() : member.#resume()));
     } catch (error) {
       await (record.phase === "founding" ? member.stop() : member.close());
       throw error;
@@ -147,25 +149,36 @@ export class EtcdMember {
     return this.#listeners.add(listener);
   }
 
-  /** Asks all members now. */
-  members(): Promise<ClusterView> {
-    return this.#local.look();
+  /** Calls the listener when this member has become a new cluster. The store must then be opened again. */
+  onForced(listener: () => void): () => void {
+    return this.#forced.add(listener);
   }
 
-  /** Returns the problems that the last pass has found, those of this server's member first. */
-  problems(): readonly EtcdProblem[] {
-    const { record, options, lastView, failure, isDataLost } = this.#local;
+  /** Asks all members now. */
+  async members(): Promise<ClusterView> {
+    const { isForcing } = this.#local.record;
+    const view = await this.#local.look();
+    return isForcing || this.#local.record.isForcing ? { ...view, hasQuorum: false } : view;
+  }
+
+  /** The view of the last pass; undefined before the first one, and for a member that was removed. */
+  get lastView(): ClusterView | undefined {
+    return this.isRemoved ? undefined : this.#local.lastView;
+  }
+
+  get isRemoved(): boolean {
+    return this.#local.record.phase === "removed";
+  }
+
+  /** Returns the problems, by default those of the last pass. Those of this server's member come first. */
+  problems(lastView = this.lastView): readonly EtcdProblem[] {
+    const { record, options, failure, isDataLost } = this.#local;
     const own = (cause: EtcdProblem["cause"], message: string) => [{ cause, member: record.name, message }];
-    if (record.phase === "removed")
-      return own("removed", "this server was removed from etcd; join again with a new token");
-    if (isDataLost)
-      return own(
-        "data-lost",
-        `${options.directory.data} is lost; run \`heddle server forget ${record.name}\` on another server, and join again`,
-      );
+    const final = recordProblem(record, isDataLost);
+    if (final) return [final];
     const { why = "it waits for its turn", sinceMs = Number.POSITIVE_INFINITY } = this.#blocked ?? {};
     const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
-    const cluster = lastView ? clusterProblems(lastView, record.id, this.#steward.installed) : [];
+    const cluster = lastView ? clusterProblems(lastView, record, this.#steward.installed) : [];
     const others = cluster.filter(({ member }) => member !== record.name);
     if (failure !== undefined) return [...own("not-running", messageOf(failure)), ...others];
     if (record.phase === "joining")
@@ -204,33 +217,6 @@ export class EtcdMember {
     await this.stop();
   }
 
-  /**
-   * Makes this voter a cluster of its own, without the writes that only the others had. It gets a new authority, so that
-   * the others cannot talk to it, and the store must be opened again. After a kill the call must be repeated.
-   * @throws ETCD_CHANGE_REFUSED, ETCD_START
-   */
-  forceNewCluster(): Promise<void> {
-    return this.#alone(async () => {
-      const local = this.#local;
-      const action = "force a new cluster";
-      const { hasQuorum, members } = await local.observe();
-      const own = members.find(({ id }) => id === local.record.id);
-      if (hasQuorum)
-        throw refused(action, "etcd has a quorum; run `heddle server forget NAME` for servers that are gone");
-      // etcd panics when a learner is forced (etcd#13213).
-      if (!own || own.isLearner || !local.options.directory.hasData)
-        throw refused(action, "this server has no voter's data; run this on a voter, or restore a backup");
-      await local.program();
-      await local.process.stop();
-      local.save({ authority: await createEtcdAuthority(), rejoins: false });
-      await local.restart(["--force-new-cluster"]);
-      await local.answering();
-      // A learner can outlast the flag (etcd#20893).
-      await this.#remove(action, ({ id }) => id !== own.id);
-      await local.observe();
-    });
-  }
-
   /** Ends the care, and leaves etcd running for the next `open`. */
   async close(): Promise<void> {
     await this.#runner.close();
@@ -255,10 +241,27 @@ export class EtcdMember {
     this.#listeners.notify(spec);
   }
 
+  /** Precedes the open of the store, which must use neither a replaced cluster nor one that is about to be forced. */
+  async #resume(): Promise<void> {
+    const local = this.#local;
+    // The passes repeat a failed attempt, and report it.
+    await this.#force().catch(waitAfter);
+    const { phase, members, isForcing } = local.record;
+    if (isForcing || (phase === "member" && (await local.yieldToSuccessor(members)))) return;
+    await this.#steward.supervise();
+  }
+
+  #force(): Promise<void> {
+    const removeOthers = () => this.#remove("recover the quorum", ({ id }) => id !== this.#local.record.id);
+    return forceIfRequested(this.#local, removeOthers, () => this.#forced.notify());
+  }
+
   async #pass(): Promise<void> {
     if (this.#runner.isClosed) return;
     const { clock, limits } = this.#local.options;
-    const step = await this.#steward.pass().catch(waitAfter);
+    const step = await this.#force()
+      .then(() => this.#steward.pass())
+      .catch(waitAfter);
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#blocked?.sinceMs ?? nowMs;
     this.#blocked = "why" in step ? { why: step.why, sinceMs } : undefined;

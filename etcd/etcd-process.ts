@@ -12,13 +12,14 @@ import { argumentsOf, findProcess, sendSignal } from "../base/process/index.ts";
 import { parseJson } from "../base/text/index.ts";
 import { assertPortsFree, clientUrl, peerUrl } from "./addresses.ts";
 import type { MemberLimits } from "./limits.ts";
-import { type KnownMember, type MemberDirectory, textOf } from "./member-directory.ts";
+import { type KnownMember, type MemberDirectory, type TlsFiles, textOf } from "./member-directory.ts";
 import { etcdEnvironment } from "./program.ts";
 
 export interface Launch {
   readonly program: string;
   readonly name: string;
   readonly address: Ip;
+  readonly tls: TlsFiles;
   /** etcd reads these only while it has no data. */
   readonly others: readonly KnownMember[];
   /** Further flags for this one start. */
@@ -137,8 +138,8 @@ export class EtcdProcess {
     }
   }
 
-  #arguments({ name, address, others, flags }: Launch): string[] {
-    const { caFile, certFile, keyFile } = this.#directory.tls;
+  #arguments({ name, address, tls, others, flags }: Launch): string[] {
+    const { caFile, certFile, keyFile } = tls;
     const peers = others.map((other) => `${other.id}=${peerUrl(other.address)}`);
     return [
       `--name=${name}`,

@@ -10,6 +10,7 @@ export {
   purgeEtcd,
   stopEtcd,
 } from "./etcd-member.ts";
+export { type ForceOutcome, InspectedMember } from "./inspected-member.ts";
 export { memberLimits } from "./limits.ts";
 export type { Invitation } from "./member-directory.ts";
 export type { EtcdProblem } from "./problems.ts";

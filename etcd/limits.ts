@@ -24,6 +24,8 @@ export const memberLimits = {
   stalledMs: 120_000,
   /** Time for a join, including the wait for other joins. */
   joinMs: 300_000,
+  /** Time for which `heddle recover quorum` waits for the server. */
+  forceMs: 120_000,
   /** History that etcd keeps at least, for watches that resume and for reads of several pages. */
   historyMinutes: 5,
   /** Size of the database at which etcd refuses writes. */

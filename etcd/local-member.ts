@@ -8,11 +8,13 @@ import { randomUUID } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
 import { backoffMs, type Clock } from "../base/clock/index.ts";
 import { loadEtcdAdmin } from "../store/index.ts";
+import { etcdPorts } from "./addresses.ts";
+import { hasReplaced } from "./certificates.ts";
 import { ClusterClient, known } from "./cluster-client.ts";
-import { type ClusterView, isUp, oldestVersion } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, oldestVersion } from "./cluster-view.ts";
 import { EtcdProcess } from "./etcd-process.ts";
 import type { MemberLimits } from "./limits.ts";
-import type { MemberDirectory, MemberRecord } from "./member-directory.ts";
+import type { KnownMember, MemberDirectory, MemberRecord } from "./member-directory.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 
 export interface LocalOptions {
@@ -141,10 +143,9 @@ export class LocalMember {
     await this.certify();
     const { name, id, members } = this.#record;
     const others = members.filter((member) => member.id !== id);
-    await this.process.start(
-      { program, name, address: this.options.address, others, flags },
-      this.options.onExit,
-    );
+    const { address, directory, onExit } = this.options;
+    const tls = directory.tlsOf(this.#record);
+    await this.process.start({ program, name, address, tls, others, flags }, onExit);
   }
 
   /** Waits until the member takes part in a quorum. @throws ETCD_START */
@@ -168,6 +169,22 @@ export class LocalMember {
     await this.restart(["--initial-cluster-state=new", `--initial-cluster-token=${randomUUID()}`]);
     const { members } = await this.answering();
     this.save({ phase: "member", id: members[0]?.id });
+  }
+
+  /** Ends this member for good if one of the others has forced a new cluster without it. Returns true in that case. */
+  async yieldToSuccessor(others: readonly KnownMember[]): Promise<boolean> {
+    const { authority, id } = this.#record;
+    const asked = others.filter((member) => member.id !== id);
+    const answers = await Promise.all(
+      asked.map(({ address }) =>
+        hasReplaced(authority, address, etcdPorts.client, this.options.limits.probeMs),
+      ),
+    );
+    const successor = asked[answers.indexOf(true)];
+    if (!successor) return false;
+    this.save({ phase: "removed", id: undefined, rejoins: false, successor: labelOf(successor) });
+    await this.process.stop();
+    return true;
   }
 
   /** Records that the cluster has removed this member. Its data stays until the next join. */

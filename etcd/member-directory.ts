@@ -46,6 +46,24 @@ export interface MemberRecord extends Invitation {
   readonly elders: readonly string[];
   /** True while the member removes itself in order to join again as a learner. */
   readonly rejoins?: boolean;
+  /** True from the decision to force a new cluster until the store in it is marked as recovered. */
+  readonly isForcing?: boolean;
+  /** The member that has forced a new cluster without this one. */
+  readonly successor?: string;
+  /** True once the cluster had three voters, until it is back at one member. */
+  readonly wasRedundant?: boolean;
+}
+
+/** The operator's order to force a new cluster, or the reason why the server has not followed it. */
+export interface ForceRequest {
+  readonly gone?: readonly string[];
+  readonly refusal?: string;
+}
+
+export interface TlsFiles {
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
 }
 
 const format = 1;
@@ -67,8 +85,10 @@ export class MemberDirectory {
   readonly path: string;
   readonly data: string;
   readonly log: string;
-  readonly tls: { readonly caFile: string; readonly certFile: string; readonly keyFile: string };
+  readonly tls: TlsFiles;
+  readonly #forcingTls: TlsFiles;
   readonly #record: string;
+  readonly #request: string;
 
   constructor(path: string) {
     this.path = resolve(path);
@@ -76,7 +96,24 @@ export class MemberDirectory {
     this.data = file("data");
     this.log = file("etcd.log");
     this.tls = { caFile: file("ca.pem"), certFile: file("member.pem"), keyFile: file("member.key") };
+    this.#forcingTls = { ...this.tls, caFile: file("next-ca.pem"), certFile: file("next-member.pem") };
     this.#record = file("member.json");
+    this.#request = file("force.json");
+  }
+
+  /** A cluster that is being forced uses other files than the store does, so no store can open it too early. */
+  tlsOf({ isForcing }: MemberRecord): TlsFiles {
+    return isForcing ? this.#forcingTls : this.tls;
+  }
+
+  get forceRequest(): ForceRequest | undefined {
+    return existsSync(this.#request) ? (Object(parseJson(textOf(this.#request))) as ForceRequest) : undefined;
+  }
+
+  /** The file is readable for a server that runs as another user than the command; the folder keeps others out. */
+  set forceRequest(request: ForceRequest | undefined) {
+    if (request) writeWhole(this.#request, JSON.stringify(request), 0o644);
+    else rmSync(this.#request, { force: true });
   }
 
   /** Without its write-ahead log, a member has forgotten its votes. */
@@ -108,8 +145,9 @@ export class MemberDirectory {
   }
 
   /** Writes the PEM files that are missing or out of date. etcd reads its certificate for each connection. */
-  async certify({ name, authority, key }: MemberRecord, address: Ip, nowMs: number) {
-    const { caFile, certFile, keyFile } = this.tls;
+  async certify(record: MemberRecord, address: Ip, nowMs: number) {
+    const { name, authority, key } = record;
+    const { caFile, certFile, keyFile } = this.tlsOf(record);
     const needs = { authority, key, addresses: certifiedAddresses(address), nowMs };
     const previous = textOf(certFile);
     const cert = isCurrent(previous, needs) ? previous : await issueCertificate(name, needs);

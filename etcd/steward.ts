@@ -4,7 +4,7 @@
  */
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
-import { type ClusterView, isUp, labelOf } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, votersOf } from "./cluster-view.ts";
 import { conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
 import type { LocalMember } from "./local-member.ts";
 
@@ -34,6 +34,10 @@ export class Steward {
     await this.#tendFiles();
     await this.supervise();
     const view = await local.observe();
+    if (await local.yieldToSuccessor(view.members.filter(({ state }) => state === "foreign"))) {
+      this.#onStep(`stop etcd, because ${local.record.successor} has recovered the quorum without it`);
+      return { kind: "none" };
+    }
     const { id, phase, rejoins } = local.record;
     if (id !== undefined && view.hasQuorum && !view.members.some((member) => member.id === id)) {
       await local.noteRemoval();
@@ -46,6 +50,10 @@ export class Steward {
     // A removal that has not happened by now has failed, and a later one is not this member's own.
     if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))
       local.save({ rejoins: false });
+    if (view.hasQuorum && votersOf(view.members).length > 2) local.save({ wasRedundant: true });
+    // One member also remains for a moment when the younger of two voters becomes a learner.
+    if (this.#hasLasted("alone", view.members.length === 1 ? id : undefined, limits.changeMs))
+      local.save({ wasRedundant: false });
     const self = { ...local.record, address, installed: this.installed };
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));
   }

@@ -23,3 +23,4 @@ export { again, type Change, type Contention, readKeys, retry, update } from "./
 
 /** Loads the client for etcd's own administration, and with it gRPC. */
 export const loadEtcdAdmin = () => import("./etcd/admin.ts");
+export { hasReplaced, storeReplaced } from "./core/succession.ts";

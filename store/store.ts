@@ -130,7 +130,7 @@ export interface StoreMember {
 }
 
 export interface Store {
-  /** UUID of this history; survives a restart. Revisions of two stores are comparable only when their ids are equal. */
+  /** Id of this history; survives a restart. Revisions of two stores are comparable only when their ids are equal. */
   readonly id: string;
   /** @throws STORE_UNAVAILABLE, STORE_CLOSED */
   range(prefix: string, options?: RangeOptions): Promise<RangeResult>;

@@ -1,6 +1,5 @@
-/** `/v1/heddle/status/fabric`, and the removal of a server from those that it expects. */
+/** `/v1/heddle/status/fabric`: the problems of the whole fabric. */
 import type { Rights } from "../../registry/index.ts";
-import { empty } from "../http/request.ts";
 import { json } from "../http/route.ts";
 import { type FabricStatus, fabricStatusShape } from "./fabric-status.ts";
 import { type Operation, operation } from "./operation.ts";
@@ -11,8 +10,6 @@ export const fabricStatusPath = "/v1/heddle/status/fabric";
 export interface FabricStatusBackend {
   /** Returns the status without the checks that the rights hide. */
   read(rights: Rights): Promise<FabricStatus>;
-  /** @throws DAEMON_SERVER_NOT_FOUND, DAEMON_SERVER_RUNNING */
-  forgetServer(nameOrAddress: string): Promise<void>;
 }
 
 export function fabricStatusOperations(backend: FabricStatusBackend): readonly Operation[] {
@@ -34,19 +31,6 @@ export function fabricStatusOperations(backend: FabricStatusBackend): readonly O
           status,
           status.checks.hidden > 0 ? { "X-Consul-Results-Filtered-By-ACLs": "true" } : {},
         );
-      },
-    }),
-    operation({
-      id: "forgetServer",
-      needs: "operator:write",
-      method: "DELETE",
-      path: "/v1/heddle/servers/{name}",
-      summary: "Stops expecting a server that no longer runs.",
-      argument: { description: "Name, `HOST:PORT` or id of the server." },
-      answers: { 204: { description: "Done." } },
-      handle: async ({ rest }) => {
-        await backend.forgetServer(rest);
-        return empty(204);
       },
     }),
   ];

@@ -27,6 +27,7 @@ import { publicAddressesOperation, releaseClusterOperation } from "./public-addr
 import { recoveryOperations } from "./recovery.ts";
 import { relayOperations } from "./relays.ts";
 import { rightsOperation } from "./rights.ts";
+import { serverOperations } from "./servers.ts";
 import { setOperations } from "./sets.ts";
 import { traceOperation } from "./trace.ts";
 import { trustOperations } from "./trust.ts";
@@ -64,6 +65,7 @@ export const onServer: readonly ((parts: OperationParts) => readonly Operation[]
   ({ context, backends: { addresses } }) => (addresses ? addressOperations(context, addresses) : []),
   ({ backends: { recovery } }) => (recovery ? recoveryOperations(recovery) : []),
   ({ backends: { fabricStatus } }) => (fabricStatus ? fabricStatusOperations(fabricStatus) : []),
+  ({ backends: { cluster, trust } }) => (cluster ? serverOperations(cluster, trust !== undefined) : []),
   ({ backends: { barrier } }) => (barrier ? [waitOperation(barrier)] : []),
   ({ backends: { policies } }) => (policies ? policyOperations(policies) : []),
   ({ backends: { bgp } }) => (bgp ? bgpOperations(bgp) : []),

@@ -79,6 +79,9 @@ function reportText({ phase, nodes, missing, conflicts, networks }: RecoveryRepo
     `networks: ${networks.join(", ") || "none"}`,
     ...(missing.length > 0 ? [`missing: ${missing.join(", ")}`] : []),
     ...conflicts.map(({ why }) => `conflict: ${why}`),
+    nodes.length > 0 && missing.length > 0
+      ? `wait for the missing nodes; if none of their containers runs, run \`heddle recover finish --gone ${missing.join(" ")}\``
+      : "",
     ready ? "all known nodes have reported; run `heddle recover finish`" : "",
   ]
     .filter((line) => line !== "")

@@ -1,6 +1,7 @@
-/** `heddle status --fabric` and `heddle server forget`. The status exits with 1 unless all is well. */
+/** `heddle status --fabric`. It exits with 1 unless all is well. */
 import type { FabricStatus, Flow, Flows } from "../../api/index.ts";
 import { connect } from "../connection.ts";
+import { explained, type MemberFlags } from "../local-member.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
 import { fabricText } from "./status-fabric-text.ts";
@@ -9,8 +10,12 @@ import { fabricText } from "./status-fabric-text.ts";
 const refusalAgeMaxMs = 20_000;
 const refusalsTimeoutMs = 3000;
 
-export async function fabricStatus(options: RemoteOptions): Promise<void> {
-  const status = await connect(options).json<FabricStatus>("GET", "/v1/heddle/status/fabric");
+export async function fabricStatus(options: MemberFlags): Promise<void> {
+  const status = await connect(options)
+    .json<FabricStatus>("GET", "/v1/heddle/status/fabric")
+    .catch(async (failure: unknown) => {
+      throw await explained(failure, options);
+    });
   const refused = options.json || status.state !== "ok" ? [] : await currentRefusals(options, status);
   print(options, status, () => fabricText(status, refused));
   if (status.state !== "ok") process.exitCode = 1;
@@ -22,13 +27,4 @@ async function currentRefusals(options: RemoteOptions, status: FabricStatus): Pr
     .json<Flows>("GET", "/v1/heddle/flows?verdict=refused")
     .catch(() => undefined);
   return found?.flows.filter(({ atMs }) => status.observedAtMs - atMs < refusalAgeMaxMs) ?? [];
-}
-
-export async function forgetServer(server: string, options: RemoteOptions): Promise<void> {
-  await connect(options).send("DELETE", `/v1/heddle/servers/${encodeURIComponent(server)}`);
-  print(
-    options,
-    { forgotten: server },
-    () => `server ${server} is no longer expected; remove it from --server of the agents`,
-  );
 }

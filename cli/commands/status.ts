@@ -7,12 +7,12 @@ import { isFabricError } from "../../base/errors/index.ts";
 import { descriptorShortageIn, type RunningProcess, runningProcesses } from "../../daemon/index.ts";
 import { connect, isLocal } from "../connection.ts";
 import { reportError } from "../exit.ts";
-import type { RemoteOptions } from "../options.ts";
+import { explained, type MemberFlags } from "../local-member.ts";
 import { print } from "../print.ts";
 import { askProcess } from "../silent-process.ts";
 import { table } from "../table.ts";
 
-interface StatusOptions extends RemoteOptions {
+interface StatusOptions extends MemberFlags {
   readonly ready?: boolean;
 }
 
@@ -51,7 +51,7 @@ async function ask(options: StatusOptions): Promise<ProcessStatus | undefined> {
     return await askProcess(asked, () => connect(options).status());
   } catch (failure) {
     const isClosed = options.http === undefined && isFabricError(failure, "API_UNREACHABLE");
-    const error = (isClosed && descriptorShortageIn(options.runDir)) || failure;
+    const error = (isClosed && descriptorShortageIn(options.runDir)) || (await explained(failure, options));
     if (!options.ready || !isFabricError(error)) throw error;
     reportError(error, options.json ?? false);
     process.exitCode = 1;

@@ -24,6 +24,21 @@ export function defineRecover(program: Command): void {
       ),
     ),
   ).action(async (_, command) => (await import("../commands/recover.ts")).begin(command));
+  configurable(
+    running(
+      define(
+        recover,
+        "quorum",
+        "make this server the only member of etcd, after most servers were lost for good, and begin a recovery; run it as root",
+        "heddle recover quorum --force                # asks for the names of the lost servers",
+        "heddle recover quorum --force --gone s1 s2",
+      ),
+    ),
+    "only its directories are used",
+  )
+    .option("--force", "accept the loss of the writes that only the lost servers had")
+    .option("--gone <server...>", "the lost servers; you confirm that they are off, and stay off")
+    .action(async (options) => (await import("../commands/recover-quorum.ts")).recoverQuorum(options));
   remote(
     define(
       recover,

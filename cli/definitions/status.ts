@@ -1,6 +1,6 @@
-/** `heddle status`, and `heddle server forget`, which changes what it expects. */
+/** `heddle status`. */
 import { type Command, Option } from "commander";
-import { define, remote } from "./options.ts";
+import { dataDirOption, define, remote } from "./options.ts";
 
 export function defineStatus(program: Command): void {
   remote(
@@ -20,6 +20,7 @@ export function defineStatus(program: Command): void {
         "show the problems of the whole fabric, each with its fix: servers, store, nodes, paths between nodes, pools and health checks",
       ).conflicts("ready"),
     )
+    .addOption(dataDirOption())
     .addHelpText(
       "after",
       `
@@ -31,23 +32,5 @@ With --fabric, 1 if the fabric has a problem or its state is unknown. Maintenanc
       options.fabric
         ? (await import("../commands/status-fabric.ts")).fabricStatus(options)
         : (await import("../commands/status.ts")).status(options),
-    );
-}
-
-/** Adds `forget` to the command `server`. */
-export function defineServerForget(program: Command): void {
-  const server = program.commands.find((command) => command.name() === "server") ?? program;
-  remote(
-    define(
-      server,
-      "forget",
-      "forget a retired server, so that `heddle status --fabric` no longer reports it as missing",
-      "heddle server forget s3",
-      "heddle server forget 192.0.2.13:8502",
-    ),
-  )
-    .argument("<server>", "name or address, as in `heddle status --fabric`")
-    .action(async (name, options) =>
-      (await import("../commands/status-fabric.ts")).forgetServer(name, options),
     );
 }

@@ -38,6 +38,7 @@ import {
 } from "./server-choice.ts";
 import { SilenceTimeout } from "./silence-timeout.ts";
 import { StoreContact } from "./store-contact.ts";
+import { StoreRefusals } from "./store-refusals.ts";
 import { joinFailure, moved, unavailable } from "./unavailable.ts";
 import type { ViewHandle } from "./view-handle.ts";
 import { ViewTable } from "./view-table.ts";
@@ -69,8 +70,7 @@ export class ControlClient {
   /** Ends the current session. */
   #lose: (error: FabricError) => void = noop;
   #moveTo: string | undefined;
-  /** True if a server has refused the node lease because it comes from another store. */
-  #isLeaseForeign = false;
+  readonly #refusals = new StoreRefusals();
   #waiting = new AbortController();
 
   constructor(options: ControlClientOptions) {
@@ -290,8 +290,7 @@ export class ControlClient {
     await connection.close(false);
     this.#connection = undefined;
     this.#serverReport = undefined;
-    // A recovery that begins later may adopt the lease.
-    if (error.code.startsWith("IPAM_RECOVER")) this.#isLeaseForeign = error.code === "IPAM_RECOVERY_STATE";
+    this.#refusals.note(error);
     if (error.code === "IPAM_RECOVERING") await this.#connector.reportInventory(address, this.#ending.signal);
     return { lastedMs, code: error.code };
   }
@@ -306,10 +305,11 @@ export class ControlClient {
   async #join(connection: Connection): Promise<void> {
     const sentAtMs = this.#clock.monotonicMs();
     const welcome = readWelcome(await connection.open(this.#hello()), sentAtMs);
+    this.#refusals.assertCurrent(welcome);
     await this.#options.onJoined?.(welcome);
     if (connection.lost) throw connection.lost;
     this.#welcome = welcome;
-    this.#isLeaseForeign = false;
+    this.#refusals.isLeaseForeign = false;
     this.#connected = true;
     this.#error = undefined;
     this.#sinceMs = this.#clock.monotonicMs();
@@ -327,7 +327,7 @@ export class ControlClient {
 
   #hello(): Hello {
     const hello = helloOf(this.#options, this.#welcome);
-    const joinsAsNew = this.#isLeaseForeign && !this.#options.hasContainers?.();
+    const joinsAsNew = this.#refusals.isLeaseForeign && !this.#options.hasContainers?.();
     return joinsAsNew ? { ...hello, storeId: "", epoch: 0n } : hello;
   }
 

@@ -8,6 +8,7 @@ const serverRows = [
   "configuration",
   "recovery",
   "store",
+  "etcd",
   "redundancy",
   "registry",
   "sets",

@@ -8,6 +8,7 @@ export type { BackupRecord } from "./backups/backup-log.ts";
 export { examineBackups } from "./backups/examine-backups.ts";
 export { backupsPart } from "./backups/part.ts";
 export { barrierPart } from "./barrier/part.ts";
+export { clusterPart } from "./cluster/part.ts";
 export { apiPart, backendsPart, federationPart, issuerPart } from "./parts/backends.ts";
 export { controlPart, recoveryPart } from "./parts/control.ts";
 export { presencePart, singletonsPart } from "./parts/duties.ts";

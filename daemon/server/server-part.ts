@@ -25,6 +25,10 @@ export interface ServerHooks {
   assertMayGrow?(): Promise<void>;
   /** Replies to a server that has shown a valid token. One part has this hook. */
   readonly admitServer?: ControlServerOptions["admitServer"];
+  /** Removes this server from the service `consul`, because it has left. */
+  delist?(): Promise<void>;
+  /** Called when this server has forgotten another one at a client's request. */
+  serverForgotten?(): void;
   /** Sends the server's report to its agents. */
   reportToAgents?(json: string): void;
   /** Adds backends to the API. Parts with this hook precede the part `API`. */

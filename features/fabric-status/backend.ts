@@ -2,7 +2,9 @@
 import type { FabricStatusBackend } from "../../api/index.ts";
 import type { FabricObserver, FabricObserverOptions } from "./observer.ts";
 
-export function fabricStatusBackend(options: FabricObserverOptions): FabricStatusBackend {
+export function fabricStatusBackend(
+  options: FabricObserverOptions,
+): FabricStatusBackend & { invalidate(): void } {
   let loading: Promise<FabricObserver> | undefined;
   const observer = () => {
     loading ??= import("./observer.ts").then((loaded) => new loaded.FabricObserver(options));
@@ -10,9 +12,10 @@ export function fabricStatusBackend(options: FabricObserverOptions): FabricStatu
   };
   return {
     read: async (rights) => (await observer()).read(rights),
-    async forgetServer(nameOrAddress) {
-      await options.watch.roster.forget(nameOrAddress);
-      (await loading)?.invalidate();
-    },
+    invalidate: () =>
+      void loading?.then(
+        (loaded) => loaded.invalidate(),
+        () => undefined,
+      ),
   };
 }

@@ -38,6 +38,7 @@ export const fabricStatusPart = serverPart({
     });
     return {
       backends: { fabricStatus },
+      serverForgotten: fabricStatus.invalidate,
       overviewMetrics: async () => fabricMetrics(await fabricStatus.read(allRights)),
     };
   },

@@ -19,12 +19,15 @@ export interface ServerFacts {
 }
 
 export function examineServers(facts: ServerFacts): Findings<"servers" | "store" | "observedBy"> {
-  const { servers, store } = facts;
+  const { servers } = facts;
+  const { isReplicated, ...store } = facts.store;
   const self = servers.find(({ isSelf }) => isSelf);
   const observedBy = self ? labelOf(self, servers) : "";
   const isStoreLost = store.state === "lost";
   const rows = rowProblems(servers).filter(({ subject }) => !isStoreLost || subject !== "store");
   const refusesWrites = store.state === "ok" && rows.some(({ subject }) => subject === "store");
+  const ofMembers = isReplicated ? [] : [...lostMembers(store, observedBy), ...pair(store)];
+  const ofLoss = rows.some(({ subject }) => subject === "etcd") ? [] : [lostStore(facts, observedBy)];
   return {
     observedBy,
     servers: servers.map(({ isSelf: _, rows: __, ...server }) => server),
@@ -34,7 +37,7 @@ export function examineServers(facts: ServerFacts): Findings<"servers" | "store"
       members: store.members.map(({ voterId: _, isRemoved: __, removal: ___, ...member }) => member),
     },
     problems: [
-      ...(isStoreLost ? [lostStore(facts, observedBy)] : [...lostMembers(store, observedBy), ...pair(store)]),
+      ...(isStoreLost ? ofLoss : ofMembers),
       ...servers.filter(({ state }) => state === "missing").map((server) => missing(server, servers)),
       ...rows,
     ],

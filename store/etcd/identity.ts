@@ -15,6 +15,7 @@ import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { RollbackOptions } from "../core/rollback.ts";
 import { decodeStoreRecord, encodeStoreRecord, foreignKeys, type StoreRecord } from "../core/store-record.ts";
+import { successorId } from "../core/succession.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Keyspace } from "./keyspace.ts";
@@ -70,7 +71,7 @@ export async function identify(
       return { id: stored.id, revision: Number(header?.revision), created: false, isMoved };
     }
     if (!kv && !(await isEmpty(cluster, space, header, action))) throw foreignKeys(space.prefix);
-    const record = newRecord(newId(), cluster, header, members, stored?.move);
+    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored?.move);
     const marks = kv && rollback ? rollback.marks() : [];
     const made = await writeRecord(cluster, space, kv, record, marks, action);
     if (made?.succeeded)
@@ -131,7 +132,8 @@ export async function renameStore(
     const [kv] = kvs;
     const stored = kv && decodeStoreRecord(kv.value, space.prefix);
     if (stored && stored.id !== id) return;
-    const record = newRecord(newId(), cluster, header, await votingMembers(cluster), stored?.move);
+    const members = await votingMembers(cluster);
+    const record = newRecord(idAfter(stored, members, newId()), cluster, header, members, stored?.move);
     const made = await writeRecord(cluster, space, kv, record, marks(), action);
     if (made?.succeeded) return;
   }
@@ -179,6 +181,14 @@ export function storeRecordIn({ value }: KeyValue): StoreRecord | undefined {
   } catch {
     return undefined;
   }
+}
+
+function idAfter(
+  stored: StoreRecord | undefined,
+  members: readonly string[] | undefined,
+  id: string,
+): string {
+  return stored && isForced(stored.members, members) ? successorId(id, stored.id) : id;
 }
 
 function newRecord(

@@ -6,7 +6,13 @@ import { expect, vi } from "vitest";
 import { parseIp } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
 import { findProcess, sendSignal } from "../../base/process/index.ts";
-import { EtcdMember, type Invitation, type MemberOptions, purgeEtcd } from "../../etcd/index.ts";
+import {
+  EtcdMember,
+  InspectedMember,
+  type Invitation,
+  type MemberOptions,
+  purgeEtcd,
+} from "../../etcd/index.ts";
 import { openStore, type Store } from "../../store/index.ts";
 import { requireSandbox } from "../world.ts";
 
@@ -69,6 +75,12 @@ export class EtcdMembers implements AsyncDisposable {
     for (const n of [1, 2, 3]) await this.settled(n, "s1 s2 s3");
   }
 
+  /** Does what `heddle recover quorum --force` does. */
+  async force(n: number, gone: readonly string[], isServerRunning = true): Promise<string | undefined> {
+    const member = await InspectedMember.open(this.options(n).directory, systemClock);
+    return member?.force(gone, () => isServerRunning);
+  }
+
   pid(n: number): number | undefined {
     return findProcess(`--data-dir=${this.options(n).directory}/data`, process.getuid?.() ?? 0);
   }
@@ -100,12 +112,12 @@ export class EtcdMembers implements AsyncDisposable {
       .map(({ cause, member }) => (member ? `${cause} ${member}` : cause));
   }
 
-  /** Waits until the server sees these roles, and has no problem. */
-  async settled(n: number, roles: string): Promise<void> {
-    await vi.waitFor(
-      async () => expect([await this.roles(n), this.server(n).problems()]).toEqual([roles, []]),
-      { interval: 200, timeout: 60_000 },
-    );
+  /** Waits until the server sees these roles, and has only these problems. */
+  async settled(n: number, roles: string, causes: readonly string[] = []): Promise<void> {
+    await vi.waitFor(async () => expect([await this.roles(n), this.causes(n)]).toEqual([roles, causes]), {
+      interval: 200,
+      timeout: 60_000,
+    });
   }
 
   async store(n: number): Promise<Store> {

@@ -10,7 +10,7 @@ import { plainText } from "../../http/request.ts";
 import { type Call, json, type Route } from "../../http/route.ts";
 import { hostJson } from "../operator/host.ts";
 import { consulVersion, memberJson } from "../operator/members.ts";
-import { leaderAddress, serversOf } from "../operator/servers.ts";
+import { type Cluster, leaderAddress, serversOf } from "../operator/servers.ts";
 
 /** Patroni reads this value before it creates its session. */
 const sessionTtlMinNs = registryLimits.sessionTtlMinMs * 1e6;
@@ -25,6 +25,7 @@ export interface SelfParts {
     readonly datacenters?: Pick<Datacenters, "linked">;
     /** Present if ACLs are enabled. */
     readonly acl?: object;
+    readonly cluster?: Cluster;
   };
 }
 
@@ -111,8 +112,10 @@ function statsOf({ self, agent, server }: SelfParts) {
         acl: server.acl ? "enabled" : "disabled",
         known_datacenters: 1 + (server.datacenters?.linked().length ?? 0),
         known_servers: serversOf(registry, self).length,
-        leader: serversOf(registry, self).some(({ id, isLeader }) => isLeader && id === self.id),
-        leader_addr: leaderAddress(registry, self),
+        leader: serversOf(registry, self, server.cluster).some(
+          ({ id, isLeader }) => isLeader && id === self.id,
+        ),
+        leader_addr: leaderAddress(registry, self, server.cluster),
       }),
     },
     runtime: {

@@ -50,7 +50,7 @@ export const onServer: readonly ((parts: ServerParts) => readonly Route[])[] = [
   ({ context, backends }) => queryRoutes(context, backends),
   ({ context }) => coordinateRoutes(context),
   ({ context, clock }) => eventRoutes(context, clock),
-  ({ context, self }) => statusRoutes(context, self),
+  ({ context, self, backends }) => statusRoutes(context, self, backends.cluster),
   ({ context, self }) => sessionRoutes(context, self),
   ({ context, self, backends }) => operatorRoutes(context, self, backends),
   ({ self, backends: { autopilot } }) => (autopilot ? [autopilotRoute(autopilot, self)] : []),

@@ -1,6 +1,7 @@
 /**
- * Consul's operator routes. Consensus is the store's job, so every running server is shown as a healthy voter while the
- * responding one follows its store. Revision and last contact are those of the responding server.
+ * Consul's operator routes. If the servers run etcd, they show its members. With any other store, every running server
+ * is a healthy voter while the responding one follows its store. Revision and last contact are those of the responding
+ * server.
  */
 import type { RouteBackends } from "../../access/route-backends.ts";
 import type { SelfInfo } from "../../agent/agent-backend.ts";
@@ -14,30 +15,30 @@ import { type ListedServer, serversOf } from "../operator/servers.ts";
 export function operatorRoutes(
   context: ReadContext,
   self: SelfInfo,
-  backends: Pick<RouteBackends, "usage">,
+  backends: Pick<RouteBackends, "usage" | "cluster">,
 ): readonly Route[] {
   const { registry } = context;
   const serversFor = (call: Call) => {
     call.rights().assert("operator", "", "read");
     assertDatacenter(call.query, registry.datacenter);
-    return serversOf(registry, self);
+    return serversOf(registry, self, backends.cluster);
   };
 
   const raft = (call: Call) => {
-    const Servers = serversFor(call).map(({ id, name, peerAddress, isLeader }) => ({
+    const Servers = serversFor(call).map(({ id, name, peerAddress, isLeader, isVoter }) => ({
       ID: id,
       Node: name,
       Address: peerAddress,
       Leader: isLeader,
       ProtocolVersion: "3",
-      Voter: true,
+      Voter: isVoter,
       LastIndex: registry.index,
     }));
     // Consul reports no index for the configuration either.
     return json(call, { Servers, Index: 0 });
   };
 
-  const healthOf = ({ id, name, peerAddress, startedAtMs }: ListedServer) => ({
+  const healthOf = ({ id, name, peerAddress, startedAtMs, isHealthy }: ListedServer) => ({
     ID: id,
     Name: name,
     Address: peerAddress,
@@ -45,24 +46,30 @@ export function operatorRoutes(
     LastContact: `${registry.contact().lastContactMs}ms`,
     LastTerm: 0,
     LastIndex: registry.index,
-    Healthy: registry.contact().following,
+    Healthy: isHealthy,
     StableSince: new Date(startedAtMs).toISOString(),
   });
 
-  /** One server is enough, as long as the store works. */
-  const summaryOf = ({ length }: readonly ListedServer[]) => {
+  const summaryOf = (servers: readonly ListedServer[]) => {
     const { following } = registry.contact();
-    return { Healthy: following, FailureTolerance: following ? length - 1 : 0 };
+    // Without an etcd of their own, one server is enough, as long as the store works.
+    const { hasQuorum = following, lossesSurvived = servers.length - 1 } = backends.cluster?.recent() ?? {};
+    const Healthy = hasQuorum && servers.every(({ isHealthy }) => isHealthy);
+    return { Healthy, FailureTolerance: hasQuorum ? lossesSurvived : 0 };
   };
+
+  /** Without a store, a server cannot know that another one has failed. */
+  const livenessOf = ({ id }: ListedServer) =>
+    id === self.id || registry.servers().some((server) => server.id === id) ? "alive" : "failed";
 
   const health = (call: Call) => {
     const servers = serversFor(call);
     const summary = summaryOf(servers);
     const Servers = servers.map((server) => ({
       ...healthOf(server),
-      SerfStatus: "alive",
+      SerfStatus: livenessOf(server),
       Leader: server.isLeader,
-      Voter: true,
+      Voter: server.isVoter,
     }));
     // Clients check only the status code.
     return json(call, { ...summary, Servers }, {}, summary.Healthy ? 200 : 429);
@@ -73,16 +80,16 @@ export function operatorRoutes(
     const summary = summaryOf(servers);
     const stateOf = (server: ListedServer) => ({
       ...healthOf(server),
-      NodeStatus: "alive",
+      NodeStatus: livenessOf(server),
       NodeType: "voter",
-      Status: server.isLeader ? "leader" : "voter",
+      Status: server.isLeader ? "leader" : server.isVoter ? "voter" : "non-voter",
       Meta: { heddle_version: server.version },
     });
     return json(call, {
       ...summary,
       OptimisticFailureTolerance: summary.FailureTolerance,
       Leader: servers.find(({ isLeader }) => isLeader)?.id ?? "",
-      Voters: servers.map(({ id }) => id),
+      Voters: servers.flatMap(({ id, isVoter }) => (isVoter ? id : [])),
       Servers: Object.fromEntries(servers.map((server) => [server.id, stateOf(server)])),
     });
   };

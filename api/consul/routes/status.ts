@@ -4,19 +4,19 @@ import { filterOf, marked, type ReadContext } from "../../blocking/blocking.ts";
 import { assertDatacenter, refuseUnsupported } from "../../blocking/read-mode.ts";
 import { type Call, json, type Route } from "../../http/route.ts";
 import { memberJson } from "../operator/members.ts";
-import { leaderAddress, serversOf } from "../operator/servers.ts";
+import { type Cluster, leaderAddress, serversOf } from "../operator/servers.ts";
 
-export function statusRoutes(context: ReadContext, self: SelfInfo): readonly Route[] {
+export function statusRoutes(context: ReadContext, self: SelfInfo, cluster: Cluster): readonly Route[] {
   const { registry } = context;
   const leader = (call: Call) => {
     assertDatacenter(call.query, registry.datacenter);
-    return json(call, leaderAddress(registry, self));
+    return json(call, leaderAddress(registry, self, cluster));
   };
   const peers = (call: Call) => {
     assertDatacenter(call.query, registry.datacenter);
     return json(
       call,
-      serversOf(registry, self).map(({ peerAddress }) => peerAddress),
+      serversOf(registry, self, cluster).flatMap(({ peerAddress, isVoter }) => (isVoter ? peerAddress : [])),
     );
   };
   const members = (call: Call) => {

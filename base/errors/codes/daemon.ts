@@ -93,8 +93,8 @@ export const daemonCodes = [
    */
   "DAEMON_SERVER_NOT_FOUND",
   /**
-   * `heddle server forget` refuses a server that runs. One that was killed counts as running for another 10 s.
-   * Fix: Stop the server, and repeat the command at another one.
+   * `heddle server forget` refuses a server that runs. One that was killed may count as running for another 10 s.
+   * Fix: Run `heddle server leave` on its host. With your own etcd or Consul, stop the server, and repeat the command.
    */
   "DAEMON_SERVER_RUNNING",
   /**

@@ -78,6 +78,12 @@ export const storeCodes = [
    */
   "STORE_MOVE_REFUSED",
   /**
+   * A node has met a server whose store is outdated, because the quorum was recovered without that server. The node
+   * tries the other servers.
+   * Fix: Stop the outdated server, and join it again with a new token.
+   */
+  "STORE_REPLACED",
+  /**
    * A newer release of Heddle wrote the store. Nothing was changed.
    * Fix: Install that release or a later one.
    */

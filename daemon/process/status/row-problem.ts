@@ -6,6 +6,7 @@ import type { FailingRow } from "./row-watch.ts";
 /** Any other row has the kind `component`, so a new part needs no entry. */
 const kindOfRow: ReadonlyMap<string, ProblemKind> = new Map([
   ["store", "store"],
+  ["etcd", "store"],
   ["recovery", "store"],
   ["server", "server"],
   ["https", "certificate"],

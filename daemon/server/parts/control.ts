@@ -36,7 +36,7 @@ export const controlPart = serverPart({
     const self = selfOf(options, serverIdentity(options));
     const onError = requestFailureLog(log, clock, "forwarded request failed");
     const forwarded = lazyApi({ self, clock, server: api, onError });
-    const foreign = new ForeignNodes(clock);
+    const foreign = new ForeignNodes(clock, store.id);
     const [clusters] = parts.earlier("clusters");
     const control = new ControlServer({
       name: self.node,

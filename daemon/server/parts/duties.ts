@@ -70,6 +70,6 @@ export const presencePart = serverPart({
       await presence.announce(self);
       await watch.join(self);
     };
-    return { value: announce };
+    return { value: announce, delist: () => presence.close() };
   },
 });

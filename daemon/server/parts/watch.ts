@@ -1,4 +1,5 @@
 /** The part that watches the servers and the members of their store, for the status of the fabric. */
+import { replicationPart } from "../replication/part.ts";
 import { MemberWatch } from "../reports/member-watch.ts";
 import { isCrowded } from "../reports/server-directory.ts";
 import { ServerRoster } from "../reports/server-roster.ts";
@@ -8,8 +9,13 @@ import { nodeReportsPart, registryPart, storePart } from "./state.ts";
 
 export const serverWatchPart = serverPart({
   name: "redundancy",
-  needs: { storage: storePart, catalog: registryPart, reports: nodeReportsPart },
-  async open({ clock, teardown, parts }, { storage, catalog: { registry }, reports }) {
+  needs: {
+    replication: replicationPart,
+    storage: storePart,
+    catalog: registryPart,
+    reports: nodeReportsPart,
+  },
+  async open({ clock, teardown, parts }, { replication, storage, catalog: { registry }, reports }) {
     const roster = await ServerRoster.open({
       store: storage.sharedStore,
       registry,
@@ -34,6 +40,9 @@ export const serverWatchPart = serverPart({
     const watch = new ServerWatch({
       get engine() {
         return storage.location.spec.replace(/:.*/s, "");
+      },
+      get isReplicated() {
+        return replication.member !== undefined;
       },
       registry,
       roster,

@@ -18,7 +18,11 @@ export interface WatchedMember extends StoreMember {
 }
 
 /** The store with more facts about its members than the API shows. */
-export type WatchedStore = Omit<FabricStatus["store"], "members"> & { readonly members: Members };
+export type WatchedStore = Omit<FabricStatus["store"], "members"> & {
+  readonly members: Members;
+  /** True if the servers run the etcd themselves. Their row `etcd` then has its problems. */
+  readonly isReplicated?: boolean;
+};
 
 type Members = readonly WatchedMember[];
 

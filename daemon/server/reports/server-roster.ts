@@ -54,6 +54,7 @@ export class ServerRoster {
   #self: ServerRecord | undefined;
   #rows: FailingRow[] = [];
   #isCrowded = false;
+  #hasLeft = false;
 
   /** @throws STORE_UNAVAILABLE */
   static async open(options: ServerRosterOptions): Promise<ServerRoster> {
@@ -78,11 +79,16 @@ export class ServerRoster {
     return this.update(this.#rows);
   }
 
+  /** Stops storing this server, so that the others can forget it. */
+  leave(): void {
+    this.#hasLeft = true;
+  }
+
   /** Stores this server's rows, and the servers without a record. Never rejects: the next call repeats a failed write. */
   async update(rows: FailingRow[]): Promise<void> {
     const { registry, clock } = this.#options;
     this.#rows = rows;
-    if (!this.#stored || !registry.contact().following) return;
+    if (this.#hasLeft || !this.#stored || !registry.contact().following) return;
     const missing = this.list().filter(({ state }) => state === "missing");
     this.#missing.update(
       missing.map(({ id }) => id),
@@ -147,7 +153,7 @@ export class ServerRoster {
     if (!server || others.length > 0) {
       const why = server
         ? `several servers have this name; use one of ${found.map(({ address }) => address).join(", ")}`
-        : "no such server; `heddle status --fabric` lists them";
+        : "no such server; `heddle server ls` lists them";
       throw new FabricError("DAEMON_SERVER_NOT_FOUND", `${action}: ${why}`);
     }
     if (server.state !== "missing")

@@ -22,9 +22,11 @@ import type { ServerRoster } from "./server-roster.ts";
 
 const anyContent = z.object({});
 
-/** `engine` and `members` are read at each use, because the store can move. */
+/** `engine`, `isReplicated` and `members` are read at each use, because the store can move. */
 export interface ServerWatchOptions {
   readonly engine: string;
+  /** True if the servers run the etcd themselves. */
+  readonly isReplicated?: boolean;
   readonly registry: Pick<RegistryReads, "nodes" | "liveness" | "servers" | "contact">;
   readonly roster: ServerRoster;
   readonly reports: Pick<NodeReports, "share">;
@@ -71,14 +73,14 @@ export class ServerWatch {
   }
 
   store(): WatchedStore {
-    const { engine, registry, members: watch } = this.#options;
+    const { engine, isReplicated, registry, members: watch } = this.#options;
     const members = watch?.members ?? [];
     const state = registry.contact().following
       ? members.some(isLost) || isPair(members)
         ? "degraded"
         : "ok"
       : "lost";
-    return { engine, state, members };
+    return { engine, state, members, ...(isReplicated && { isReplicated }) };
   }
 
   /** The row `redundancy`; undefined with an embedded store, which has none to lose. */

@@ -79,6 +79,7 @@ const server = {
   backups: placeholder,
   barrier: placeholder,
   fabricStatus: placeholder,
+  cluster: placeholder,
   recovery: placeholder,
   fabric: placeholder,
   addresses: placeholder,

@@ -1,0 +1,65 @@
+/**
+ * `heddle recover quorum --force`: makes this server's member of etcd a cluster of its own. Access to the data directory
+ * is the right to do so, because no token can be checked without a quorum.
+ */
+import { createInterface } from "node:readline/promises";
+import { FabricError } from "../../base/errors/index.ts";
+import { runningProcesses } from "../../daemon/index.ts";
+import { exitSoon } from "../exit.ts";
+import { localMember } from "../local-member.ts";
+import { print } from "../print.ts";
+
+interface QuorumFlags {
+  readonly runDir: string;
+  readonly dataDir: string;
+  readonly force?: boolean;
+  readonly gone?: readonly string[];
+  readonly json?: boolean;
+}
+
+export async function recoverQuorum(flags: QuorumFlags): Promise<void> {
+  try {
+    await recover(flags);
+  } finally {
+    exitSoon();
+  }
+}
+
+async function recover(flags: QuorumFlags): Promise<void> {
+  const member = await localMember(flags.dataDir);
+  if (!member)
+    throw new FabricError(
+      "ETCD_MEMBER_STATE",
+      `recover the quorum: ${flags.dataDir} has no member of an etcd that Heddle runs; run this on a surviving server, or give its --data-dir`,
+    );
+  const lost = member.toConfirm();
+  if (!flags.force) {
+    const gone = lost.length > 0 ? ` --gone ${lost.join(" ")}` : "";
+    throw new FabricError(
+      "CLI_USAGE",
+      `recover the quorum: writes that only the lost servers had will be lost; if those servers stay off, run \`heddle recover quorum --force${gone}\``,
+    );
+  }
+  const gone = flags.gone ?? (lost.length > 0 && process.stdin.isTTY ? await ask(lost) : []);
+  const isServerRunning = () => runningProcesses(flags.runDir).some(({ role }) => role !== "agent");
+  const state = await member.force(gone, isServerRunning);
+  const first =
+    state === "forced"
+      ? "quorum recovered: this server is now the only member of etcd"
+      : "recovery prepared: the server does not run, and recovers the quorum when you start it";
+  const next = `Nodes get no new addresses until you finish the recovery; \`heddle recover status\` shows the next step.
+Then add servers again with \`heddle token create --role server\`.`;
+  print(flags, { state, gone }, () => `${first}\n${next}`);
+}
+
+async function ask(lost: readonly string[]): Promise<readonly string[]> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const question = `These servers do not respond: ${lost.join(" ")}
+If they are only out of reach, they may still take writes, and those writes will be lost.
+Type their names to confirm that they are off, and stay off: `;
+  try {
+    return (await terminal.question(question).catch(() => "")).split(/[\s,]+/).filter(Boolean);
+  } finally {
+    terminal.close();
+  }
+}

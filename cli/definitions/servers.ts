@@ -1,0 +1,41 @@
+/** The subcommands of `heddle server`, which list and remove servers. */
+import type { Command } from "commander";
+import { dataDirOption, define, remote } from "./options.ts";
+
+/** `server` has options of the same names as these subcommands. */
+export const serverSubcommands = ["ls", "list", "leave", "forget"];
+
+export function defineServers(program: Command): void {
+  const server = program.commands.find((command) => command.name() === "server") ?? program;
+  const commands = () => import("../commands/servers.ts");
+  remote(
+    define(
+      server,
+      "ls",
+      "list the servers with their roles in the store, and show how many may fail; works without a quorum too",
+      "heddle server ls",
+      "heddle server ls --json | jq .lossesSurvived",
+    ),
+  )
+    .addOption(dataDirOption())
+    .action(async (options) => (await commands()).list(options));
+  remote(
+    define(
+      server,
+      "leave",
+      "remove the server of this host from the fabric and from etcd, and stop it; run it as root",
+      "heddle server leave",
+    ),
+  ).action(async (options) => (await commands()).leave(options));
+  remote(
+    define(
+      server,
+      "forget",
+      "forget a server that is lost or retired, and remove its member of etcd, so that a new server can replace it",
+      "heddle server forget s3",
+      "heddle server forget 192.0.2.13:8502",
+    ),
+  )
+    .argument("<server>", "name or address, as in `heddle server ls`")
+    .action(async (name, options) => (await commands()).forget(name, options));
+}

@@ -1,0 +1,57 @@
+/** The etcd member of this host's server, for the commands that must work while that server cannot answer. */
+import { accessSync, constants, existsSync } from "node:fs";
+import { systemClock } from "../base/clock/index.ts";
+import { FabricError, isFabricError } from "../base/errors/index.ts";
+import { memberDirectory } from "../daemon/index.ts";
+import type { InspectedMember } from "../etcd/index.ts";
+import { isLocal } from "./connection.ts";
+import { exitSoon } from "./exit.ts";
+import type { RemoteOptions } from "./options.ts";
+
+export type MemberFlags = RemoteOptions & { readonly dataDir: string };
+
+/** Returns undefined if the directory has no member. @throws CLI_PERMISSION, ETCD_MEMBER_STATE */
+export async function localMember(dataDir: string): Promise<InspectedMember | undefined> {
+  const directory = memberDirectory(dataDir);
+  try {
+    accessSync(directory, constants.R_OK | constants.W_OK);
+  } catch (cause) {
+    if (existsSync(directory) || (cause as NodeJS.ErrnoException).code === "EACCES")
+      throw new FabricError(
+        "CLI_PERMISSION",
+        `read ${directory}: permission denied; run the command as root`,
+        { cause },
+      );
+    return undefined;
+  }
+  // grpc-js sends the IP address of an etcd member as TLS server name, for which Node prints the warning DEP0123.
+  process.noDeprecation = true;
+  return (await import("../etcd/index.ts")).InspectedMember.open(directory, systemClock);
+}
+
+/** Returns the member if the failure of a request means that no server has answered. */
+export async function memberAfter(
+  failure: unknown,
+  flags: MemberFlags,
+): Promise<InspectedMember | undefined> {
+  const isUnanswered =
+    isFabricError(failure) && /^(API_UNREACHABLE|API_NO_SERVER|CONTROL_UNAVAILABLE)$/.test(failure.code);
+  if (!isUnanswered || !isLocal(flags)) return undefined;
+  const member = await localMember(flags.dataDir).catch(() => undefined);
+  if (member) exitSoon();
+  return member;
+}
+
+/** A server that waits for its store has no socket yet. Returns an error with the reason, or else the failure. */
+export async function explained(failure: unknown, flags: MemberFlags): Promise<unknown> {
+  const [problem] = (await memberAfter(failure, flags))?.problems() ?? [];
+  if (
+    !problem ||
+    !isFabricError(failure) ||
+    !["no-quorum", "replaced", "removed", "data-lost"].includes(problem.cause)
+  )
+    return failure;
+  return new FabricError(failure.code, `reach the server of this host: ${problem.message}`, {
+    cause: failure,
+  });
+}

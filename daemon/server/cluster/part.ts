@@ -1,0 +1,92 @@
+/** The part behind `heddle server ls`, `leave` and `forget`, with the row and the metrics of the replicated store. */
+import { type ComponentStatus, gauge, type Metric } from "../../../api/index.ts";
+import { Runner } from "../../../base/clock/index.ts";
+import { count } from "../../../base/text/index.ts";
+import type { EtcdMember } from "../../../etcd/index.ts";
+import { rowOfFindings } from "../../process/status/row-findings.ts";
+import { storePart } from "../parts/state.ts";
+import { serverWatchPart } from "../parts/watch.ts";
+import { replicationPart } from "../replication/part.ts";
+import { serverPart } from "../server-part.ts";
+import { ServerCluster } from "./server-cluster.ts";
+
+/** The pass reads only memory, unless a server is to be forgotten. */
+const followEveryMs = 500;
+
+export const clusterPart = serverPart({
+  name: "cluster",
+  needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart },
+  open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch }) {
+    const delist = () => Promise.all(parts.hooks.map((hooks) => hooks.delist?.()));
+    const onForgotten = () => {
+      for (const hooks of parts.hooks) hooks.serverForgotten?.();
+    };
+    const cluster = new ServerCluster({ replication, storage, watch, delist, onForgotten });
+    let runner: Runner | undefined;
+    const tend = (member: EtcdMember) => {
+      // The open store has the previous authority, and cannot reach the new cluster.
+      member.onForced(() => onRolledBack?.());
+      const pass = () => cluster.follow(member);
+      runner = new Runner({ action: "forget removed servers", clock, intervalMs: followEveryMs, pass });
+      runner.request();
+    };
+    return {
+      backends: { cluster },
+      serve() {
+        if (replication.member) tend(replication.member);
+        else teardown.add("wait for a member", replication.onMember(tend));
+        teardown.add("cluster", () => runner?.close());
+      },
+      status: () => (replication.member ? rowsOf(replication.member) : []),
+      metrics: () => (replication.member ? metricsOf(replication.member, cluster) : []),
+    };
+  },
+});
+
+function rowsOf(member: EtcdMember): ComponentStatus[] {
+  const findings = member.problems().map(({ message }) => {
+    const [summary = "", ...fix] = message.split("; ");
+    return { summary, fix: fix.join("; ") || "see the log" };
+  });
+  const view = member.lastView;
+  if (findings.length > 0 || !view) return rowOfFindings("etcd", findings);
+  const learners = view.members.filter(({ isLearner }) => isLearner).length;
+  const roles = [
+    count(view.members.length - learners, "voter"),
+    ...(learners > 0 ? [count(learners, "learner")] : []),
+  ];
+  const survives =
+    view.lossesSurvived > 0
+      ? `survives the loss of ${count(view.lossesSurvived, "server")}`
+      : "three servers would survive the loss of one";
+  return [{ name: "etcd", state: "ok", summary: `${roles.join(" and ")}; ${survives}` }];
+}
+
+function metricsOf(member: EtcdMember, cluster: ServerCluster): Metric[] {
+  const { hasQuorum = false, lossesSurvived = 0, servers = [] } = cluster.recent() ?? {};
+  const members = servers.flatMap(({ role, etcd }) => (etcd ? { role, ...etcd } : []));
+  const voters = members.filter(({ role }) => role === "voter").length;
+  const down = members.filter(({ state }) => state !== "answering").length;
+  const bytes = Math.max(0, ...members.map(({ databaseBytes = 0 }) => databaseBytes));
+  return [
+    gauge(
+      "heddle.etcd.quorum",
+      "1 if the etcd that the servers run has a quorum, as this server sees it",
+      Number(hasQuorum),
+    ),
+    gauge(
+      "heddle.etcd.losses-survived",
+      "Further servers that may fail while writes still work",
+      lossesSurvived,
+    ),
+    gauge("heddle.etcd.voters", "Members of etcd that count towards its quorum", voters),
+    gauge(
+      "heddle.etcd.learners",
+      "Members of etcd that have a copy of the store, but no vote",
+      members.length - voters,
+    ),
+    gauge("heddle.etcd.members-down", "Members of etcd that do not answer, or have no leader", down),
+    gauge("heddle.etcd.database.bytes", "Size of the largest database of a member of etcd", bytes),
+    gauge("heddle.etcd.problems", "Problems in the status row `etcd`", member.problems().length),
+  ];
+}

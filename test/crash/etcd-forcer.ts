@@ -1,0 +1,18 @@
+/** Opens a member that is to force a new cluster, and kills itself at a step: DIRECTORY NAME ADDRESS STEP. */
+import { parseIp } from "../../base/addr/index.ts";
+import { systemClock } from "../../base/clock/index.ts";
+import { ClusterClient } from "../../etcd/cluster-client.ts";
+import { EtcdMember } from "../../etcd/index.ts";
+import { LocalMember } from "../../etcd/local-member.ts";
+
+const [directory = "", name = "", address = "", step] = process.argv.slice(2);
+const die = (): never => process.kill(process.pid, "SIGKILL") as never;
+const { markForced } = ClusterClient.prototype;
+
+if (step === "decided") LocalMember.prototype.restart = die;
+ClusterClient.prototype.markForced = async function (view) {
+  if (step === "marked") await markForced.call(this, view);
+  die();
+};
+process.noDeprecation = true;
+await EtcdMember.open({ directory, name, address: parseIp(address), clock: systemClock });

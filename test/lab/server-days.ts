@@ -1,0 +1,160 @@
+/**
+ * A fabric of replicated servers under load, and the checks of its promises. Two nodes write keys and attach containers
+ * all the time. Their network has tiny blocks, so that nearly every second container needs a claim in the store.
+ */
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { expect } from "vitest";
+import { ApiClient, type FabricStatus, type ServerList } from "../../api/index.ts";
+import { CniRuntime } from "./cni-runtime.ts";
+import { type Finished, ready, waitFor } from "./command.ts";
+import { GrownFabric } from "./grown-fabric.ts";
+import { heddleCommand } from "./heddle.ts";
+import type { Host } from "./host.ts";
+import { Lab } from "./lab.ts";
+
+const containersMax = 200;
+const settleMs = 90_000;
+
+export class ServerDays implements AsyncDisposable {
+  readonly lab = new Lab();
+  readonly fabric = new GrownFabric("up");
+  readonly nodes = ["n1", "n2"].map((name) => this.lab.addHost(name, 1));
+  /** The hosts that should be members now. */
+  servers: Host[] = [];
+  /** Keys whose writes were acknowledged, in their order. */
+  readonly written: string[] = [];
+  readonly addresses: string[] = [];
+  readonly #agentLogs: (() => string)[] = [];
+  #hosts = 0;
+  #isOver = false;
+  #isHurried = false;
+  #load: Promise<unknown> | undefined;
+
+  newHost(): Host {
+    return this.lab.addHost(`s${++this.#hosts}`, 1);
+  }
+
+  /** Starts one server, the nodes and the load. */
+  async start(): Promise<Host> {
+    const first = this.newHost();
+    this.servers = [first];
+    await this.fabric.start(first);
+    await this.run(first, "heddle network create tiny --pool 10.60.0.0/16 --block-prefix 30");
+    const { token } = await this.fabric.api(first).createToken({ uses: 2 });
+    const runtimes = await Promise.all(this.nodes.map((node) => this.#startNode(node, first, token)));
+    this.#load = Promise.all([...this.nodes.map((node) => this.#write(node)), this.#attach(runtimes)]);
+    return first;
+  }
+
+  /** Runs a command line as the operator would paste it. */
+  attempt(host: Host, line: string): Promise<Finished> {
+    const env = { HEDDLE_RUN_DIR: host.runDir, HEDDLE_DATA_DIR: host.dataDir };
+    return host.runAsync(heddleCommand(...line.split(" ").slice(1)), { env, timeoutMs: settleMs });
+  }
+
+  async run(host: Host, line: string): Promise<string> {
+    const { status, stdout, stderr } = await this.attempt(host, line);
+    expect(status, `${host.name}: ${line}\n${stdout}${stderr}`).toBe(0);
+    return stdout;
+  }
+
+  /** Waits until `heddle status --fabric` on the host advises a command that begins so, and returns that command. */
+  advice(host: Host, start: string): Promise<string> {
+    const find = async () => commandIn((await this.#problems(host)).join("\n"), start);
+    return waitFor(`the advice ${start}`, find, settleMs);
+  }
+
+  list(host: Host): Promise<ServerList> {
+    return this.fabric.api(host).json<ServerList>("GET", "/v1/heddle/servers");
+  }
+
+  /** Waits until all servers agree that they are the healthy voters, Consul's routes say the same, and the load works. */
+  async whole(): Promise<void> {
+    const names = this.servers.map(({ name }) => name).toSorted();
+    const lossesSurvived = Math.floor((names.length - 1) / 2);
+    const servers = names.map((name) => ({ name, role: "voter", state: "present" }));
+    const Servers = names.map((Name) => ({ Name, Voter: true, Healthy: true }));
+    const check = async () => {
+      for (const host of this.servers) {
+        const list = await this.list(host);
+        expect(list).toMatchObject({ hasQuorum: true, lossesSurvived, servers, problems: [] });
+        const get = (path: string) => this.fabric.api(host).json("GET", `/v1/${path}`);
+        const leader = list.servers.find(({ isLeader }) => isLeader);
+        expect(await get("status/leader")).toBe(`${leader?.etcd?.address}:8300`);
+        expect(await get("status/peers")).toHaveLength(names.length);
+        const health = { Healthy: true, FailureTolerance: lossesSurvived, Servers };
+        expect(await get("operator/autopilot/health")).toMatchObject(health);
+        expect(await this.#problems(host)).toEqual([]);
+      }
+      return true;
+    };
+    await waitFor("a whole fabric", check, settleMs);
+    await this.progress();
+    const acknowledged = [...this.written];
+    const stored = new Set(await this.fabric.api(this.servers[0] as Host).kvKeys("load/"));
+    expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
+    expect(this.addresses.filter((each, at) => this.addresses.indexOf(each) !== at)).toEqual([]);
+  }
+
+  /** Waits for further writes through both nodes, and for further containers. */
+  async progress(containers = 2): Promise<void> {
+    const [keys, addresses] = [this.written.length, this.addresses.length];
+    const hasWritten = ({ name }: Host) => this.written.slice(keys).some((key) => key.includes(name));
+    const isDone = () => this.nodes.every(hasWritten) && this.addresses.length >= addresses + containers;
+    this.#isHurried = true;
+    await waitFor("writes and new containers", () => isDone() || undefined, settleMs);
+    this.#isHurried = false;
+  }
+
+  logs(): string {
+    return [this.fabric.logs(), ...this.#agentLogs.map((log) => log())].join("\n");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isOver = true;
+    await this.fabric.dispose();
+    await this.#load;
+    await this.lab.dispose();
+  }
+
+  async #problems(host: Host): Promise<readonly string[]> {
+    const { problems } = await this.fabric.api(host).json<FabricStatus>("GET", "/v1/heddle/status/fabric");
+    return problems.map(({ summary, fix }) => `${summary}; ${fix}`);
+  }
+
+  async #startNode(node: Host, server: Host, token: string): Promise<CniRuntime> {
+    const options = ["--node", node.name, "--no-docker", "--data-dir", node.dataDir, "--json"];
+    const agent = node.start(node.heddle("agent", "--server", `${server.address}:8502`, "--join-token", token, ...options));
+    this.#agentLogs.push(() => `── ${node.name}\n${agent.stderr}`);
+    await ready(agent);
+    await this.run(node, `heddle cni install --network tiny --bin-dir ${node.binDir} --conf-dir ${node.confDir}`);
+    return new CniRuntime({ binDirs: [node.binDir], conf: node.confDir, enter: node.enter });
+  }
+
+  async #write(node: Host): Promise<void> {
+    const agent = new ApiClient({ kind: "unix", path: join(node.runDir, "api.sock") });
+    for (let round = 0; !this.#isOver; round++) {
+      const key = `load/${node.name}/${round}`;
+      if (await agent.kvPut(key, "1").catch(() => false)) this.written.push(key);
+      await setTimeout(100);
+    }
+  }
+
+  /** The containers stay, so no address may come twice. */
+  async #attach(runtimes: readonly CniRuntime[]): Promise<void> {
+    for (let round = 0; !this.#isOver && this.addresses.length < containersMax; round++) {
+      const { attachment } = (this.nodes[round % 2] as Host).addContainer(`c${round}`);
+      const result = await runtimes[round % 2]?.add(attachment).catch(() => undefined);
+      this.addresses.push(...(result?.ips ?? []).map(({ address }) => address));
+      await setTimeout(this.#isHurried ? 100 : 1500);
+    }
+  }
+}
+
+/** Returns the first command in backticks that begins so. @throws if there is none */
+export function commandIn(text: string, start: string): string {
+  const found = text.split("`").find((part, at) => at % 2 === 1 && part.startsWith(start));
+  if (found === undefined) throw new Error(`no \`${start}\` in: ${text}`);
+  return found;
+}

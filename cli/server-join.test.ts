@@ -2,7 +2,8 @@ import { expect, test } from "vitest";
 import { serverJoinOption } from "./server-join.ts";
 
 const rest = `${"0".repeat(12)}.${"s".repeat(43)}.${"f".repeat(43)}`;
-const [ofNode, ofServer] = [`heddle1.${rest}`, `heddle1-server.${rest}`];
+const ofNode = `heddle1.${rest}`;
+const ofServer = `heddle1-server.${rest}`;
 const flags = { dataDir: "/none", server: ["192.0.2.1"] };
 
 test.each([true, false])("the token of a server makes it join (on the command line: %s)", (isAsked) => {

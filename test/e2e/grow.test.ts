@@ -125,7 +125,8 @@ test("two further servers join, and clients lose no write, no answer and no lock
   ({ ID: session } = await agent.json<{ ID: string }>("PUT", "/v1/session/create", { TTL: "1h" }));
   expect(await agent.json("PUT", `/v1/kv/lock?acquire=${session}`, "held")).toBe(true);
   const lock = await agent.json("GET", "/v1/kv/lock");
-  const [second, third] = [await fabric.joinOptions(s1), await fabric.joinOptions(s1)];
+  const second = await fabric.joinOptions(s1);
+  const third = await fabric.joinOptions(s1);
   asker = node.start([process.execPath, "-e", askForever]);
 
   const longestMs = await whileWriting(async () => {

@@ -5,21 +5,13 @@
 import { isLoopback, parseIp } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import type { JoiningServer } from "../../../control/index.ts";
-import { EtcdMember, findEtcd, type Invitation } from "../../../etcd/index.ts";
+import { EtcdMember, findEtcd } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
 import type { ServerStore } from "../server-store.ts";
-import { locationOf, type Replication, storeFile } from "./replication.ts";
-
-/** The reply to a joining server. */
-export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
-  /** The version of etcd that the program of the new server must fit. */
-  readonly version?: string | undefined;
-  /** Identifies the store in etcd. A probe lacks it if the store has not moved yet. */
-  readonly move?: string | undefined;
-  /** Absent in the reply to a probe. */
-  readonly invitation?: Invitation;
-}
+import type { Admission } from "./enlist.ts";
+import { storeFile } from "./member-place.ts";
+import { locationOf, type Replication } from "./replication.ts";
 
 export class ServerAdmission {
   readonly #options: ServerOptions;

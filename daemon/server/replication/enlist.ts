@@ -7,12 +7,11 @@ import { existsSync } from "node:fs";
 import { systemClock as clock } from "../../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { askToAdmitServer, parseServerToken } from "../../../control/index.ts";
-import { checkEtcdHost, etcdPhase, findEtcd } from "../../../etcd/index.ts";
+import { checkEtcdHost, etcdPhase, findEtcd, type Invitation } from "../../../etcd/index.ts";
 import { readMarker } from "../../../store/index.ts";
 import type { ServerJoin, ServerOptions } from "../../process/options.ts";
-import type { Admission } from "./admission.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
-import { type MemberPlace, memberOf, storeFile } from "./replication.ts";
+import { type MemberPlace, memberOf, storeFile } from "./member-place.ts";
 
 export const enlistLimits = {
   /** Time for which a joining server tries servers that it cannot reach. */
@@ -21,6 +20,16 @@ export const enlistLimits = {
   admitMs: 180_000,
   retryMs: 500,
 } as const;
+
+/** The reply to a joining server. */
+export interface Admission extends Pick<ServerOptions, "datacenter" | "acl"> {
+  /** The version of etcd that the program of the new server must fit. */
+  readonly version?: string | undefined;
+  /** Identifies the store in etcd. A probe lacks it if the store has not moved yet. */
+  readonly move?: string | undefined;
+  /** Absent in the reply to a probe. */
+  readonly invitation?: Invitation;
+}
 
 type ProbeOptions = MemberPlace & Pick<ServerOptions, "store">;
 type EnlistOptions = ProbeOptions & Pick<ServerOptions, "datacenter" | "acl">;

@@ -18,7 +18,7 @@ import { placeMarker, readMarker } from "../../../store/index.ts";
 import type { ServerContext } from "../server-part.ts";
 import { enlist, enlistLimits } from "./enlist.ts";
 import { readJoinRecord, writeJoinRecord } from "./join-record.ts";
-import { storeFile } from "./replication.ts";
+import { storeFile } from "./member-place.ts";
 
 /** Returns undefined if the store is not in an etcd that Heddle runs. @throws ETCD_MEMBER_STATE, and errors of a join */
 export async function openMember(

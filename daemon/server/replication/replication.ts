@@ -3,16 +3,14 @@
  * `etcd/` before that. The member opens before the store, and its etcd keeps running when the server stops.
  */
 import { existsSync } from "node:fs";
-import { networkInterfaces } from "node:os";
-import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
 import type { ServerOptions } from "../../process/options.ts";
-import { serverIdentity } from "../server-identity.ts";
 import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
+import { memberOf } from "./member-place.ts";
 
 /** Short, because systemd starts Docker only after the first attempt of `heddle up`. */
 const quorumWaitMs = 12_000;
@@ -103,34 +101,4 @@ export function locationOf(member: EtcdMember): StoreLocation {
     return member.onEndpoints(listener);
   };
   return { ...member.store, followSpec };
-}
-
-/** Returns the path of `sqlite:PATH`. */
-export function storeFile(spec: string): string | undefined {
-  return /^sqlite:(.+)$/s.exec(spec)?.[1];
-}
-
-export type MemberPlace = Pick<
-  ServerOptions,
-  "dataDir" | "node" | "advertise" | "grpc" | "grpcAdvertise" | "http"
->;
-
-export function memberOf(options: MemberPlace): Pick<MemberOptions, "directory" | "name" | "address"> {
-  return {
-    directory: memberDirectory(options.dataDir),
-    name: (options.node ?? serverIdentity(options).name).toLowerCase(),
-    address: memberAddress(options),
-  };
-}
-
-/** etcd needs an address of this host, so an advertised address outside a NAT does not count. */
-function memberAddress(options: MemberPlace): Ip {
-  const { grpc, grpcAdvertise, advertise } = options;
-  if (grpc && grpc.ip !== "0.0.0.0" && grpc.ip !== "::") return grpc.ip;
-  const links = networkInterfaces();
-  const own = Object.values(links).flatMap((addresses = []) => addresses.map(({ address }) => address));
-  const chosen = [grpcAdvertise?.replace(/^\[|\]?:\d+$/g, ""), advertise].find((each) =>
-    own.includes(each ?? ""),
-  );
-  return chosen === undefined ? serverIdentity(options).address : parseIp(chosen);
 }

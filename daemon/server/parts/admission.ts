@@ -1,9 +1,9 @@
 /** The part that admits further servers. It is the last one, because the store may move only while all parts serve. */
 import { FabricError } from "../../../base/errors/index.ts";
-import { storePart } from "../parts/state.ts";
+import type { ServerAdmission } from "../replication/admission.ts";
+import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
-import type { ServerAdmission } from "./admission.ts";
-import { replicationPart } from "./part.ts";
+import { storePart } from "./state.ts";
 
 export const admissionPart = serverPart({
   name: "admission of servers",
@@ -12,7 +12,7 @@ export const admissionPart = serverPart({
     let isServing = false;
     let loading: Promise<ServerAdmission> | undefined;
     const load = () =>
-      (loading ??= import("./admission.ts").then(
+      (loading ??= import("../replication/admission.ts").then(
         ({ ServerAdmission }) => new ServerAdmission(options, replication, storage),
       ));
     return {

@@ -10,6 +10,9 @@ import type { RemoteOptions } from "./options.ts";
 
 export type MemberFlags = RemoteOptions & { readonly dataDir: string };
 
+/** A server's socket denies nothing, so a denial comes from the agent that stands in for the server. */
+const unanswered = /^(API_UNREACHABLE|API_NO_SERVER|CONTROL_UNAVAILABLE|REGISTRY_PERMISSION_DENIED)$/;
+
 /** Returns undefined if the directory has no member. @throws CLI_PERMISSION, ETCD_MEMBER_STATE */
 export async function localMember(dataDir: string): Promise<InspectedMember | undefined> {
   const directory = memberDirectory(dataDir);
@@ -34,9 +37,7 @@ export async function memberAfter(
   failure: unknown,
   flags: MemberFlags,
 ): Promise<InspectedMember | undefined> {
-  const isUnanswered =
-    isFabricError(failure) && /^(API_UNREACHABLE|API_NO_SERVER|CONTROL_UNAVAILABLE)$/.test(failure.code);
-  if (!isUnanswered || !isLocal(flags)) return undefined;
+  if (!isFabricError(failure) || !unanswered.test(failure.code) || !isLocal(flags)) return undefined;
   const member = await localMember(flags.dataDir).catch(() => undefined);
   if (member) exitSoon();
   return member;
@@ -51,7 +52,6 @@ export async function explained(failure: unknown, flags: MemberFlags): Promise<u
     !["no-quorum", "replaced", "removed", "data-lost"].includes(problem.cause)
   )
     return failure;
-  return new FabricError(failure.code, `reach the server of this host: ${problem.message}`, {
-    cause: failure,
-  });
+  const code = failure.code === "REGISTRY_PERMISSION_DENIED" ? "API_NO_SERVER" : failure.code;
+  return new FabricError(code, `reach the server of this host: ${problem.message}`, { cause: failure });
 }

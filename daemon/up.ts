@@ -7,6 +7,7 @@ import type { AgentOptions, ServerOptions } from "./process/options.ts";
 import { startOrUnwind } from "./process/teardown.ts";
 import { type RunningServer, runServer } from "./server/server.ts";
 import type { ServerPart } from "./server/server-part.ts";
+import { StandInAgent } from "./stand-in-agent.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
   Pick<
@@ -29,23 +30,50 @@ export interface RunningUp extends RunningAgent, Pick<RunningServer, "moveStore"
   readonly containerPools: readonly Cidr[];
 }
 
-/** `onRolledBack` is that of `startServer`; only a store that has moved can cause it. @throws errors of `startServer` and `startAgent` */
-export function startUp(
+/**
+ * Resolves when both run, or when the agent runs while the server waits for a replicated store. `onRolledBack` is that of
+ * `startServer`; only a store that has moved can cause it. @throws errors of `startServer` and `startAgent`
+ */
+export async function startUp(
   serverParts: readonly ServerPart[],
   agentParts: readonly AgentPart[],
   options: UpOptions,
   onRolledBack?: () => void,
 ): Promise<RunningUp> {
-  return startOrUnwind(async (teardown) => {
-    const server = await runServer(serverParts, options, teardown, onRolledBack);
-    // The server's rows include the configuration.
-    const { configuration: _, ...ofAgent } = options;
-    const agent = await runAgent(
-      agentParts,
-      { ...ofAgent, servers: [server.localAddress] },
-      teardown,
-      server,
-    );
-    return { ...agent, containerPools: server.containerPools, moveStore: server.moveStore };
-  });
+  const standIn = new StandInAgent(agentParts, options);
+  let both: RunningUp | undefined;
+  const startBoth = () =>
+    startOrUnwind(async (teardown) => {
+      const onStoreMissing = (why: () => string) => standIn.begin(why);
+      const server = await runServer(serverParts, options, teardown, { onRolledBack, onStoreMissing });
+      await standIn.makeWay();
+      // The server's rows include the configuration.
+      const { configuration: _, ...ofAgent } = options;
+      const agent = await runAgent(
+        agentParts,
+        { ...ofAgent, servers: [server.localAddress] },
+        teardown,
+        server,
+      );
+      both = { ...agent, containerPools: server.containerPools, moveStore: server.moveStore };
+      return both;
+    });
+  const first = startBoth();
+  const agent = await Promise.race([
+    first.catch((error: unknown) => standIn.instead(error)),
+    standIn.started,
+  ]);
+  if (both) return both;
+  const later = standIn.untilStarted(first, startBoth);
+  return {
+    ...agent,
+    containerPools: [],
+    moveStore: async (target) => (await later)?.moveStore(target),
+    async stop() {
+      await standIn.close();
+      // An attempt that still waits for the store would delay the stop, and ends by itself.
+      if (both) await both.stop();
+      else void later.then((late) => late?.stop());
+    },
+  };
 }

@@ -61,6 +61,7 @@ function changed(command: SetupCommand, state: State, changes: readonly Change[]
     const effects: Record<Change["kind"], Partial<State>> = {
       secret: { hasAdminToken: true },
       settings: { settings: desiredOf(command, now, advertise), hasNewerSettings: now.status !== undefined },
+      store: { hasStore: true },
       certificate: { certified },
       enable: { units: { ...now.units, [target]: running }, ...(target.endsWith(".service") && process) },
       restart: process,

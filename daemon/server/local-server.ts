@@ -6,6 +6,7 @@ import type { CertificateIssuer } from "../../control/index.ts";
 import type { Registry } from "../../registry/index.ts";
 import type { StoreLocation } from "../../store/index.ts";
 import type { HostPort } from "../process/host-port.ts";
+import type { Replication } from "./replication/replication.ts";
 import type { ServerIdentity } from "./server-identity.ts";
 
 export interface LocalServer {
@@ -18,8 +19,7 @@ export interface LocalServer {
   announce(identity: ServerIdentity): Promise<void>;
   /** `ServerStore.moveTo`, for callers that are not parts. */
   moveStore(target: StoreLocation): Promise<void>;
-  /** True if this server has a member of the etcd that Heddle runs. */
-  runsEtcd(): boolean;
+  readonly replication: Pick<Replication, "member" | "withMember">;
   status(): Promise<readonly ComponentStatus[]>;
   readonly metrics: Meter;
   /** The backends that parts add to the routes about this process. An agent has its own. */

@@ -6,10 +6,15 @@ import type { EmptyBlocksRequest } from "../../ipam/index.ts";
 import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
 
-export interface ServerContext extends ProcessContext {
-  readonly options: ServerOptions;
+export interface ServerEvents {
   /** Called when the store was restored to an earlier state. This server then stops working. */
-  readonly onRolledBack: (() => void) | undefined;
+  readonly onRolledBack?: (() => void) | undefined;
+  /** Called when the start waits for a replicated store, or fails to open it. `why` returns the current reason. */
+  readonly onStoreMissing?: (why: () => string) => void;
+}
+
+export interface ServerContext extends ProcessContext, ServerEvents {
+  readonly options: ServerOptions;
 }
 
 export interface ServerHooks {

@@ -17,17 +17,17 @@ import { presencePart } from "./parts/duties.ts";
 import { poolsPart, storePart } from "./parts/state.ts";
 import { replicationPart } from "./replication/part.ts";
 import { selfOf, serverIdentity } from "./server-identity.ts";
-import type { ServerPart } from "./server-part.ts";
+import type { ServerEvents, ServerPart } from "./server-part.ts";
 
-/** Starts everything except the HTTP listeners, which `up` shares with its agent. For `onRolledBack` see `startServer`. */
+/** Starts everything except the HTTP listeners, which `up` shares with its agent. */
 export async function runServer(
   list: readonly ServerPart[],
   options: ServerOptions,
   teardown: Teardown,
-  onRolledBack?: () => void,
+  events: ServerEvents = {},
 ): Promise<LocalServer> {
   const { log, grpc } = options;
-  const parts = await Parts.run(list, { options, onRolledBack, clock: systemClock, log, teardown });
+  const parts = await Parts.run(list, { ...events, options, clock: systemClock, log, teardown });
   const storage = parts.get(storePart);
   teardown.add("move of the store", () => storage.stopSharing());
   const api = parts.get(apiPart);
@@ -41,7 +41,7 @@ export async function runServer(
     localAddress: parts.get(controlPart).localAddress,
     containerPools: parts.get(poolsPart).containerPools,
     moveStore: (target) => storage.moveTo(target),
-    runsEtcd: () => parts.get(replicationPart).member !== undefined,
+    replication: parts.get(replicationPart),
     announce: parts.get(presencePart),
     status: () => parts.status(),
     metrics: () => parts.metrics(),
@@ -66,7 +66,7 @@ export function startServer(
   onRolledBack?: () => void,
 ): Promise<RunningServer> {
   return startOrUnwind(async (teardown) => {
-    const server = await runServer(list, options, teardown, onRolledBack);
+    const server = await runServer(list, options, teardown, { onRolledBack });
     const identity = serverIdentity(options);
     await server.announce(identity);
     const self = selfOf(options, identity);

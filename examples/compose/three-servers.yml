@@ -17,7 +17,17 @@ x-server: &server
   # A further server ends as long as the token is missing.
   restart: on-failure
   entrypoint: ["sh", "/opt/heddle/examples/compose/node"]
-  command: ["up", "--grpc", "0.0.0.0:8502", "--no-docker", "--server", "172.31.85.11:8502", "--join-token", "@/tokens/server"]
+  command:
+    [
+      "up",
+      "--grpc",
+      "0.0.0.0:8502",
+      "--no-docker",
+      "--server",
+      "172.31.85.11:8502",
+      "--join-token",
+      "@/tokens/server",
+    ]
 
 services:
   server1:

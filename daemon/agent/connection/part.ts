@@ -157,11 +157,7 @@ export const rightsPart = agentPart({
     const { client, failover, trust } = connection;
     const { aclToken = new LiveSetting("") } = options;
     const tokens = new AgentTokens(node.name, aclToken);
-    if (server) {
-      const own = rightsBeside(server.api.acl, server.registry, tokens.forDns);
-      return { value: { aclToken, tokens, own, ofRequest: rightsOfServer(server.api.acl, tokens) } };
-    }
-    const own = await NodeRights.open({
+    const ofServers = await NodeRights.open({
       ask: forwardTo(client),
       askAcrossFailover: failover.around(forwardTo(client)),
       askWithoutSession: forwardDuringRecovery(client, trust),
@@ -171,10 +167,19 @@ export const rightsPart = agentPart({
       ownToken: tokens.forDns,
       log: (error) => log.warn({ error }, "watch the permissions of the agent's token"),
     });
-    teardown.add("rights", () => own.close());
+    teardown.add("rights", () => ofServers.close());
+    const follow = () => void ofServers.follow();
+    if (server) {
+      const own = rightsBeside(server.api.acl, server.registry, tokens.forDns);
+      return {
+        value: { aclToken, tokens, own, ofRequest: rightsOfServer(server.api.acl, tokens) },
+        // A replicated store may be missing at the next start, and DNS then needs the rights from the journal.
+        start: () => teardown.add("wait for a member", server.replication.withMember(follow)),
+      };
+    }
     return {
-      value: { aclToken, tokens, own, ofRequest: tokens.around((secret) => own.of(secret)) },
-      start: () => void own.follow(),
+      value: { aclToken, tokens, own: ofServers, ofRequest: tokens.around((secret) => ofServers.of(secret)) },
+      start: follow,
     };
   },
 });

@@ -79,7 +79,7 @@ export const hostWatchPart = agentPart({
     const arriving = (): Partial<HostUses> => Object.assign({}, ...shares.map((share) => share()));
     const uses = () => ({
       ...arriving(),
-      ...(server?.runsEtcd() && { runsEtcd: true }),
+      ...(server?.replication.member && { runsEtcd: true }),
       ...(probes && { probes: probes.findings }),
       ...agentUses({
         options,

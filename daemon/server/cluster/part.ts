@@ -17,7 +17,7 @@ export const clusterPart = serverPart({
   name: "cluster",
   needs: { replication: replicationPart, storage: storePart, watch: serverWatchPart },
   open({ clock, teardown, parts, onRolledBack }, { replication, storage, watch }) {
-    const delist = () => Promise.all(parts.hooks.map((hooks) => hooks.delist?.()));
+    const delist = () => Promise.all(parts.hooks.map(async (hooks) => hooks.delist?.()));
     const onForgotten = () => {
       for (const hooks of parts.hooks) hooks.serverForgotten?.();
     };
@@ -33,8 +33,7 @@ export const clusterPart = serverPart({
     return {
       backends: { cluster },
       serve() {
-        if (replication.member) tend(replication.member);
-        else teardown.add("wait for a member", replication.onMember(tend));
+        teardown.add("wait for a member", replication.withMember(tend));
         teardown.add("cluster", () => runner?.close());
       },
       status: () => (replication.member ? rowsOf(replication.member) : []),

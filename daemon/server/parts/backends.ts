@@ -33,7 +33,7 @@ export const issuerPart = serverPart({
       writer,
       nowMs: () => clock.wallMs(),
       isGathering: () => isGathering(store),
-      assertMayGrow: () => Promise.all(parts.hooks.map((hooks) => hooks.assertMayGrow?.())),
+      assertMayGrow: () => Promise.all(parts.hooks.map(async (hooks) => hooks.assertMayGrow?.())),
       backup: () => fullBackup(store, registry),
     });
     return { value: { issuer, trust } };

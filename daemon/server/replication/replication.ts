@@ -3,7 +3,8 @@
  * `etcd/` before that. The member opens before the store, and its etcd keeps running when the server stops.
  */
 import { existsSync } from "node:fs";
-import { FabricError, isFabricError } from "../../../base/errors/index.ts";
+import { every } from "../../../base/clock/index.ts";
+import { FabricError, isFabricError, messageOf } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { EtcdMember, MemberOptions } from "../../../etcd/index.ts";
 import type { StoreLocation } from "../../../store/index.ts";
@@ -12,8 +13,9 @@ import type { ServerContext } from "../server-part.ts";
 import { joinRecordPath, memberDirectory, readJoinRecord } from "./join-record.ts";
 import { memberOf } from "./member-place.ts";
 
-/** Short, because systemd starts Docker only after the first attempt of `heddle up`. */
 const quorumWaitMs = 12_000;
+/** Longer than an election, so that `heddle up` is ready only with its server if the other servers run. */
+const patienceMs = 2000;
 const retryMs = 100;
 
 export class Replication {
@@ -48,8 +50,9 @@ export class Replication {
     return acl ?? (this.#member && readJoinRecord(dataDir).acl);
   }
 
-  /** Calls the listener when this server gets a member while it runs. Returns a function that unsubscribes. */
-  onMember(listener: (member: EtcdMember) => void): () => void {
+  /** Calls the listener with this server's member, now or when it gets one. Returns a function that unsubscribes. */
+  withMember(listener: (member: EtcdMember) => void): () => void {
+    if (this.#member) listener(this.#member);
     return this.#listeners.add(listener);
   }
 
@@ -63,21 +66,29 @@ export class Replication {
 
   /** Repeats the opening of the store for a while, because the other servers may be starting too. @throws its errors */
   async withQuorum<T>(open: () => Promise<T>): Promise<T> {
-    const { clock } = this.#context;
+    const member = this.#member;
+    if (!member) return open();
+    const { clock, onStoreMissing } = this.#context;
+    const why = () => member.problems()[0]?.message ?? "etcd has no quorum; start the other servers";
+    const watch = every(patienceMs, clock, () => {
+      if (!member.lastView?.hasQuorum) onStoreMissing?.(why);
+    });
     const endMs = clock.monotonicMs() + quorumWaitMs;
-    for (;;) {
-      try {
-        return await open();
-      } catch (error) {
-        const cause = isFabricError(error, "STORE_MOVED") ? error.cause : undefined;
-        if (!this.#member || !isFabricError(cause, "STORE_UNAVAILABLE")) throw error;
-        if (clock.monotonicMs() < endMs) {
-          await clock.sleep(retryMs);
-          continue;
+    try {
+      for (; ; await clock.sleep(retryMs)) {
+        try {
+          return await open();
+        } catch (error) {
+          const cause = isFabricError(error, "STORE_MOVED") ? error.cause : undefined;
+          const isUnavailable = isFabricError(cause, "STORE_UNAVAILABLE");
+          if (isUnavailable && clock.monotonicMs() < endMs) continue;
+          onStoreMissing?.(isUnavailable || member.isRemoved ? why : () => messageOf(error));
+          if (!isUnavailable && !member.isRemoved) throw error;
+          throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why()}`, { cause: error });
         }
-        const why = this.#member.problems()[0]?.message ?? "etcd has no quorum; start the other servers";
-        throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why}`, { cause });
       }
+    } finally {
+      watch.cancel();
     }
   }
 

@@ -1,0 +1,88 @@
+/**
+ * The agent of `heddle up` while its server cannot open a replicated store. It works like any agent without a server: it
+ * answers DNS from its cache and keeps the kernel's rules. The usual agent replaces it as soon as the server has started.
+ */
+import { join } from "node:path";
+import { pause, systemClock } from "../base/clock/index.ts";
+import { messageOf } from "../base/errors/index.ts";
+import { type RunningAgent, startAgent } from "./agent/agent.ts";
+import { type AgentPart, agentPart } from "./agent/agent-part.ts";
+import { type AgentOptions, controlSocket } from "./process/options.ts";
+
+const retryMs = 1000;
+
+export class StandInAgent {
+  readonly #parts: readonly AgentPart[];
+  readonly #options: AgentOptions;
+  readonly #ending = new AbortController();
+  readonly #first = Promise.withResolvers<RunningAgent>();
+  #running: Promise<RunningAgent> | undefined;
+  #why = () => "";
+
+  constructor(parts: readonly AgentPart[], options: Omit<AgentOptions, "servers">) {
+    const status = () => [{ name: "store", state: "failed" as const, summary: this.#why() }];
+    this.#parts = [...parts, agentPart({ name: "store", open: () => ({ status }) })];
+    // The certificate for HTTPS comes from the server.
+    const { https: _, ...withoutHttps } = options;
+    this.#options = { ...withoutHttps, servers: [`unix:${join(options.runDir, controlSocket)}`] };
+  }
+
+  /** Settles with the first start, and never if the server does not need a stand-in. */
+  get started(): Promise<RunningAgent> {
+    return this.#first.promise;
+  }
+
+  /** Starts the agent unless it runs. `why` returns the current reason, for the status. */
+  begin(why: () => string): void {
+    this.#why = why;
+    if (this.#running || this.#ending.signal.aborted) return;
+    const { log } = this.#options;
+    log.warn({ reason: why() }, "the server cannot start yet; the agent starts without it");
+    this.#running = startAgent(this.#parts, this.#options);
+    this.#first.resolve(this.#running);
+    this.#running.catch((error: unknown) => {
+      log.error({ error }, "start the agent without its server");
+      this.#running = undefined;
+    });
+  }
+
+  /** Returns the agent that runs in place of a server that has failed to start. @throws that failure if there is none */
+  instead(failure: unknown): Promise<RunningAgent> {
+    return this.#running ?? Promise.reject(failure);
+  }
+
+  /** Frees the ports and the journal for the usual agent. @throws the reason of the abort, after `close` */
+  async makeWay(): Promise<void> {
+    await this.#stop();
+    this.#ending.signal.throwIfAborted();
+  }
+
+  /** Repeats the start of the whole process until it succeeds. Returns undefined after `close`. */
+  async untilStarted<T>(first: Promise<T>, start: () => Promise<T>): Promise<T | undefined> {
+    const { signal } = this.#ending;
+    let logged: string | undefined;
+    for (let attempt = first; ; attempt = start()) {
+      try {
+        return await attempt;
+      } catch (error) {
+        if (signal.aborted) return undefined;
+        if (logged !== messageOf(error)) this.#options.log.error({ error }, "start the server; retrying");
+        logged = messageOf(error);
+        this.begin(() => messageOf(error));
+      }
+      await pause(systemClock, retryMs, signal);
+      if (signal.aborted) return undefined;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#ending.abort();
+    await this.#stop();
+  }
+
+  async #stop(): Promise<void> {
+    const agent = await this.#running?.catch(() => undefined);
+    this.#running = undefined;
+    await agent?.stop();
+  }
+}

@@ -1,0 +1,55 @@
+/** `heddle up` restarts on a machine whose etcd has no quorum. */
+import { afterAll, expect, onTestFailed, test } from "vitest";
+import { GrownFabric } from "../lab/grown-fabric.ts";
+import { Lab } from "../lab/lab.ts";
+
+const lab = new Lab();
+const voter = lab.addHost("voter", 1);
+const learner = lab.addHost("learner", 1);
+const fabric = new GrownFabric("up");
+const polling = { timeout: 30_000 };
+
+afterAll(async () => {
+  await fabric.dispose();
+  await lab.dispose();
+});
+
+test("the agent answers DNS without its server, and the server follows when the quorum is back", async () => {
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  await fabric.grow([voter, learner], "--acl", "deny");
+  const anonymous = { TemplatedPolicies: [{ TemplateName: "builtin/dns" }] };
+  await fabric.api(voter).json("PUT", "/v1/acl/token/00000000-0000-0000-0000-000000000002", anonymous);
+  const service = JSON.stringify({ Name: "web", Address: "192.0.2.7" });
+  await fabric.api(voter).send("PUT", "/v1/agent/service/register", service);
+  const resolve = () =>
+    learner.tryRun(["dig", "+short", "@127.0.0.1", "-p", "8600", "web.service.consul"]).stdout;
+  await expect.poll(resolve, polling).toBe("192.0.2.7\n");
+  await fabric.process(learner).stop();
+
+  await fabric.kill(voter);
+  const https = ["--https", "127.0.0.1:8501"];
+  await fabric.start(learner, ...https);
+  expect(resolve()).toBe("192.0.2.7\n");
+  const ofLearner = ["--data-dir", learner.dataDir];
+  for (const command of [["status"], ["status", "--fabric"], ["server", "ls"]]) {
+    const { stdout, stderr } = await learner.runAsync(learner.heddle(...command, ...ofLearner));
+    expect(stdout + stderr).toContain("start voter or repair the network");
+  }
+  // Without the right, and without a server that could check a token, nothing is open.
+  expect(
+    learner.run(["curl", "-s", "-X", "PUT", "-d", service, "127.0.0.1:8500/v1/agent/service/register"]),
+  ).toContain("Permission denied");
+
+  await fabric.start(voter, "--acl", "deny");
+  await expect.poll(async () => (await fabric.api(learner).status()).mode, polling).toBe("up");
+  expect(await fabric.api(learner).kvPut("back", "1")).toBe(true);
+  expect(learner.run(["curl", "-sk", "https://127.0.0.1:8501/v1/status/leader"])).toContain(voter.address);
+  expect(resolve()).toBe("192.0.2.7\n");
+
+  // A stop does not wait for the store.
+  await fabric.process(learner).stop();
+  await fabric.kill(voter);
+  const waiting = await fabric.start(learner);
+  await waiting.stop();
+  expect(await waiting.ended).toBe(0);
+}, 90_000);

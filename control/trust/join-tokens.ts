@@ -111,6 +111,12 @@ export class JoinTokens {
     return usesLeft < 1 || this.#clock.wallMs() >= expiresAtMs;
   }
 
+  /** Also removes the used tokens of servers, with which these could repeat their request. */
+  async revokeAll(): Promise<void> {
+    const prefixes = [tokensPrefix, serverTokensPrefix];
+    await this.#store.txn({ success: prefixes.map((prefix) => ({ op: "deletePrefix", prefix })) });
+  }
+
   async #items(): Promise<readonly StoreItem[]> {
     const ranges = await Promise.all(
       [tokensPrefix, serverTokensPrefix].map((each) => this.#store.range(each)),

@@ -117,3 +117,11 @@ test("a name on the list of relays joins only with a token for that name", async
   expect((await agent("edge", token)).refusal).toBeUndefined();
   await expect(backend.allowRelays(["edge,web1"])).rejects.toThrow("separate several nodes with spaces");
 });
+
+test("a reset of the authority revokes all earlier tokens", async () => {
+  const { backend, issuer } = await start();
+  await backend.createToken({});
+  await backend.createToken({ role: "server" });
+  const { id: ofReset } = await backend.resetAuthority();
+  expect(await issuer.tokens.list()).toMatchObject([{ id: ofReset }]);
+});

@@ -110,6 +110,8 @@ export function trustBackend(options: TrustBackendOptions): TrustBackend {
       const whom = (await isGathering())
         ? { readmits: true, uses: trustLimits.tokenUsesMax }
         : { uses: Math.max(1, nodes) };
+      // A thief of the authority may have a token too, and only honest clients compare its fingerprint.
+      await issuer.tokens.revokeAll();
       await issuer.authorities.reset();
       const { text, record } = await issuer.createToken({ ...whom, ttlMs: resetTokenMs });
       return { ...infoOf(record), token: text };

@@ -1,21 +1,23 @@
-/** Data that earlier releases wrote opens without loss; see `test/fixtures/format-1.ts` and `format-2.ts`. */
+/** Data that earlier releases wrote opens without loss; see `test/fixtures/format-*.ts`. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
+import { stopEtcd } from "../../etcd/index.ts";
 import { ipamKeys } from "../../ipam/index.ts";
 import { networkPoliciesPrefix } from "../../registry/index.ts";
 import { openStore } from "../../store/index.ts";
 import { dns, http, OneNode } from "../conformance/one-node.ts";
 import { copyFormat1, format1 } from "../fixtures/format-1.ts";
 import { copyFormat2, format2 } from "../fixtures/format-2.ts";
+import { copyFormat3, format3 } from "../fixtures/format-3.ts";
 import { run } from "../lab/command.ts";
 import { Container } from "../lab/container.ts";
 import { heddleCommand } from "../lab/heddle.ts";
 
-type Format = typeof format1 | typeof format2;
+type Format = typeof format1 | typeof format2 | typeof format3;
 
 let api: ApiClient;
 
@@ -34,6 +36,7 @@ function openNode(format: Format, fill: (directory: string) => void): void {
   });
   afterAll(async () => {
     await node?.dispose();
+    await stopEtcd(join(directory, "etcd"), systemClock);
     await container.dispose();
     rmSync(directory, { recursive: true, force: true });
   });
@@ -63,6 +66,16 @@ describe("a data directory of format 2", () => {
     await api.send("DELETE", "/v1/kv/shop/colour");
     await api.send("PUT", "/v1/snapshot", readFileSync(format2.userSnapshot));
     expect(String(await api.kvGet("shop/colour"))).toBe("green");
+  });
+});
+
+describe("a data directory of format 3", () => {
+  openNode(format3, copyFormat3);
+  hasCommonContent(format3);
+
+  test("still has the indexes from before and after the move to etcd", async () => {
+    expect(await get("/v1/kv/shop/colour")).toMatchObject([{ ModifyIndex: 9 }]);
+    expect(await get("/v1/kv/after-the-move")).toMatchObject([{ ModifyIndex: 39 }]);
   });
 });
 

@@ -63,7 +63,7 @@ export function clusterProblems(
   if (!view.hasQuorum) add("no-quorum", noQuorum(view, ownId));
   problems.push(...view.members.flatMap((member) => memberProblem(member, view)));
   // Two servers are no problem on the way from one to three.
-  if (view.hasQuorum && view.members.length === 2 && (wasRedundant || voters.length === 2))
+  if (view.hasQuorum && view.members.length === 2 && wasRedundant)
     add(
       "two-servers",
       `only two servers are left, and the loss of one can stop all writes; run ${token}, and join a third server with that token`,

@@ -75,11 +75,10 @@ export class ServerWatch {
   store(): WatchedStore {
     const { engine, isReplicated, registry, members: watch } = this.#options;
     const members = watch?.members ?? [];
-    const state = registry.contact().following
-      ? members.some(isLost) || isPair(members)
-        ? "degraded"
-        : "ok"
-      : "lost";
+    // The etcd of the servers has two voters only during a change.
+    const isDegraded = members.some(isLost) || (!isReplicated && isPair(members));
+    const whileFollowing = isDegraded ? "degraded" : "ok";
+    const state = registry.contact().following ? whileFollowing : "lost";
     return { engine, state, members, ...(isReplicated && { isReplicated }) };
   }
 

@@ -108,8 +108,9 @@ export function joinStep(
   const other = clashes.find((member) => !isEarlierAttempt(member));
   if (other) {
     const label = labelOf(other);
+    const ifLost = isUp(other) ? "" : `, or ${forget(label)}`;
     return refuse(
-      `${label} at ${other.address} is a member already; choose another name and address, or ${forget(label)}`,
+      `${label} at ${other.address} is a member already; choose another name and address${ifLost}`,
     );
   }
   if (clashes[0]) return { kind: "remove", member: clashes[0] };

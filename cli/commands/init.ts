@@ -58,7 +58,8 @@ export async function init(options: InitOptions): Promise<void> {
   const serverTokenPath = join(machine.runDir, "join-server.token");
   let serverToken = isRunning ? await keptToken(client, serverTokenPath) : undefined;
   const noEtcd = await (await import("../../etcd/index.ts")).findEtcd().then(() => undefined, messageOf);
-  const needsServerToken = noEtcd === undefined && !serverToken;
+  // A command that is repeated every day must not keep a token with full control alive.
+  const needsServerToken = noEtcd === undefined && !machine.hasStore;
   // The request fails while a changed key `acl` waits for the restart.
   const hasDnsRights = isRunning && (await anonymous(client).then(mayReadNames, () => false));
   const isDrawn =
@@ -99,13 +100,6 @@ export async function init(options: InitOptions): Promise<void> {
         const { usesLeft, expiresAtMs } = token;
         const word = printJoinWord(token.token, server);
         const joinServer = serverToken && printJoinWord(serverToken.token, server);
-        const further = serverToken
-          ? `To survive the loss of a machine, the fabric needs three servers. To add a server, install the package and etcd there and run as root:
-
-  heddle join ${joinServer}
-
-This line gives full control of the fabric. It admits ${count(serverToken.usesLeft, "server")} until ${new Date(serverToken.expiresAtMs).toISOString()}; \`heddle token rm ${serverToken.id}\` revokes it.`
-          : `Further servers need etcd on this machine (${noEtcd?.replace(/^find etcd: /, "")}). Then \`heddle token create --role server\` prints their line.`;
         return {
           fields: { server: printHostPort(server), join: word, usesLeft, expiresAtMs, joinServer },
           text: `Node ${node} runs the server of the fabric. To add a node, install the package there and run as root:
@@ -114,7 +108,7 @@ This line gives full control of the fabric. It admits ${count(serverToken.usesLe
 
 Keep this line secret. It admits ${count(usesLeft, "node")} until ${new Date(expiresAtMs).toISOString()}; \`heddle token create\` makes another.
 
-${further}`,
+${furtherServers(server, serverToken, noEtcd)}`,
         };
       },
     },
@@ -123,6 +117,23 @@ ${further}`,
 }
 
 /** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
+/** `noEtcd` is the reason why this machine cannot run etcd. */
+function furtherServers(
+  server: HostPort,
+  token: NewJoinToken | undefined,
+  noEtcd: string | undefined,
+): string {
+  const create = "`heddle token create --role server` prints the line for a further server.";
+  if (noEtcd !== undefined)
+    return `Further servers need etcd on this machine (${noEtcd.replace(/^find etcd: /, "")}). Then ${create}`;
+  if (!token) return create;
+  return `To survive the loss of a machine, the fabric needs three servers. To add a server, install the package and etcd there and run as root:
+
+  heddle join ${printJoinWord(token.token, server)}
+
+This line gives full control of the fabric. It admits ${count(token.usesLeft, "server")} until ${new Date(token.expiresAtMs).toISOString()}; \`heddle token rm ${token.id}\` revokes it.`;
+}
+
 function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Settings {
   const { settings, hasStore, status } = machine;
   const node = nodeName(machine, options.node);

@@ -72,6 +72,7 @@ const foreignKeys = {
 
 const startOver =
   "keep it, or start over: `apt purge heddle` deletes Heddle's data on this machine, then install the package again";
+const leaveFirst = "; on one of several servers, run `heddle server leave` first";
 
 /** @throws CLI_SETUP_REFUSED unless the machine is new, or was set up by the same command */
 export function assertSuits(command: SetupCommand, machine: Machine): void {
@@ -82,7 +83,10 @@ export function assertSuits(command: SetupCommand, machine: Machine): void {
   const wasNode = command === "server" && certified !== undefined && !isNew && settings.owner !== "init";
   const ownUnits: readonly string[] = [ownUnit, ...(wasNode ? [unitOfCommand.join] : [])];
   if (settings.owner !== undefined && settings.owner !== command && !wasNode)
-    throw refused(command, `this machine was set up by ${labelOf(settings.owner)}; ${startOver}`);
+    throw refused(
+      command,
+      `this machine was set up by ${labelOf(settings.owner)}; ${startOver}${hasStore ? leaveFirst : ""}`,
+    );
   // `heddle join` gets the certificate before it writes the settings.
   if (isNew && (hasStore || hasJournal || (certified && command !== "join")))
     throw refused(

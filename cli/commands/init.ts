@@ -116,7 +116,6 @@ ${furtherServers(server, serverToken, noEtcd)}`,
   );
 }
 
-/** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
 /** `noEtcd` is the reason why this machine cannot run etcd. */
 function furtherServers(
   server: HostPort,
@@ -134,6 +133,7 @@ function furtherServers(
 This line gives full control of the fabric. It admits ${count(token.usesLeft, "server")} until ${new Date(token.expiresAtMs).toISOString()}; \`heddle token rm ${token.id}\` revokes it.`;
 }
 
+/** A repeated command keeps what the operator has edited since, and changes only what an option asks for. */
 function desiredSettings(machine: Machine, options: InitOptions, address: Ip): Settings {
   const { settings, hasStore, status } = machine;
   const node = nodeName(machine, options.node);

@@ -1,5 +1,6 @@
 /** The backend of the API's routes for the address plan and the nodes. Runs on servers. */
 import { type FabricBackend, nodeOf } from "../../api/index.ts";
+import { isFabricError } from "../../base/errors/index.ts";
 import type { CertificateIssuer } from "../../control/index.ts";
 import { changeNetwork, defineNetwork, type PoolAuthority } from "../../ipam/index.ts";
 import { fabricNodeName, type RegistryReads, type RegistryWrites } from "../../registry/index.ts";
@@ -49,7 +50,12 @@ export function fabricBackend(
     nodes: async () => registry.nodes().map((node) => nodeOf(node, registry.isLive(node.name))),
     async forgetNode(nameOrId, options) {
       const name = fabricNodeName(registry, nameOrId);
-      if (!(await pools.forgetNode(name, options))) return;
+      const isGone = await pools.forgetNode(name, options).catch((error: unknown) => {
+        // A recovery or an expired lease removes a node from the address plan, but not from the catalog.
+        if (isFabricError(error, "IPAM_NODE_NOT_FOUND") && registry.node(name)?.fabric) return true;
+        throw error;
+      });
+      if (!isGone) return;
       await writer.removeNode(name);
       await issuer.forget(name);
     },

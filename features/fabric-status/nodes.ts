@@ -47,6 +47,23 @@ export function examineNodes(nodes: readonly NodeFacts[], isCurrent: boolean): F
   };
 }
 
+/** The servers admit no node during a recovery of the address plan, so they cannot tell a running node from a lost one. */
+export function examineWaitingNodes(nodes: readonly NodeFacts[]): Findings<"nodes"> {
+  const reason = "they cannot join before the recovery is finished";
+  return {
+    nodes: nodes.map(({ name, address, version }) => ({ name, address, version, state: "unobserved" })),
+    problems: [
+      {
+        kind: "store",
+        subject: "recovery",
+        summary: "a recovery of the address plan is in progress, so nodes cannot join or get new addresses",
+        fix: "run `heddle recover status` on a server's host for the next step",
+      },
+    ],
+    unobserved: nodes.length > 0 ? [{ subject: count(nodes.length, "node"), reason }] : [],
+  };
+}
+
 /** Returns a test for the losses of packets and names that follow from a full table or a taken address on their node. */
 export function isExplained(nodes: readonly NodeFacts[]): (problem: FabricProblem) => boolean {
   const causes = nodes.filter(({ name: node, status }) =>

@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseCidr } from "../../base/addr/index.ts";
 import { fabricStatusLimits, reportLimits } from "../../daemon/process/limits.ts";
+import { Recovery } from "../../ipam/index.ts";
 import { nodeMaintenanceCheck, Rights } from "../../registry/index.ts";
 import { failingPaths, observedFabric } from "../../test/fixtures/observed-fabric.ts";
 
@@ -33,6 +34,20 @@ test("a node of an earlier release is marked as not observed, and is no problem"
     nodes: [{ state: "ok" }, { name: "old", version: "0.3.0", state: "unobserved" }],
     unobserved: [{ nodes: ["old"], reason: expect.stringContaining("upgrade") }],
   });
+});
+
+test("a recovery is the only problem from its first moment, and no node counts as well or as down", async () => {
+  const fabric = await start("h1", "h2");
+  await fabric.stop("h2");
+  const recovery = new Recovery(fabric.store, fabric.clock);
+  await recovery.begin();
+  expect(await fabric.read()).toMatchObject({
+    state: "degraded",
+    problems: [{ subject: "recovery", fix: expect.stringContaining("`heddle recover status`") }],
+    nodes: [{ state: "unobserved" }, { state: "unobserved" }],
+  });
+  await recovery.cancel();
+  expect(await fabric.problems()).toMatchObject([{ kind: "node", subject: "h2" }]);
 });
 
 test("an address that a node has never reached is noted apart from one that it has lost", async () => {

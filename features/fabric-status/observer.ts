@@ -46,7 +46,7 @@ import { type CheckFacts, examineChecks } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
 import { examineLinks } from "./links.ts";
 import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
-import { examineNodes, isExplained, type NodeFacts } from "./nodes.ts";
+import { examineNodes, examineWaitingNodes, isExplained, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
 import { examineServers } from "./servers.ts";
@@ -62,10 +62,13 @@ export interface FabricObserverOptions {
   readonly backups: { read(): Promise<readonly BackupRecord[]> };
   /** Returns the row `releases`. */
   readonly releases: () => Promise<readonly ComponentStatus[]>;
+  /** Returns true while the servers collect the address plan. */
+  readonly isRecovering: () => Promise<boolean>;
   readonly clock: Clock;
 }
 
 interface StoredFacts {
+  readonly isRecovering: boolean;
   readonly pools: readonly PoolFacts[];
   readonly authorities: readonly CertificateFacts[];
   readonly releases: readonly ComponentStatus[];
@@ -81,7 +84,7 @@ interface Observation {
 export class FabricObserver {
   readonly #options: FabricObserverOptions;
   #cached: { readonly observation: Promise<Observation>; untilMs: number } | undefined;
-  #stored: StoredFacts = { pools: [], authorities: [], releases: [], backups: [] };
+  #stored: StoredFacts = { isRecovering: false, pools: [], authorities: [], releases: [], backups: [] };
   #reading: Promise<boolean> | undefined;
 
   constructor(options: FabricObserverOptions) {
@@ -118,6 +121,7 @@ export class FabricObserver {
     const isRead = registry.contact().following && (await this.#refreshStored());
     const { following, lastContactMs } = registry.contact();
     const nowMs = clock.wallMs();
+    const { isRecovering } = this.#stored;
     const nodes = withoutConsequences(withResumedPaths(this.#nodes()));
     const links = federation.linked().map((link) => link.status());
     const clocks = this.#shares(nodes, clockRow, nodeClockShape).map(({ node, value }) => ({
@@ -140,11 +144,13 @@ export class FabricObserver {
     const linkStates = links.map(({ name, state }) => `${name} ${state}`).join(", ");
     const servers = watch.roster.list().map((server) => ({
       ...server,
-      rows: server.rows?.filter(
-        ({ name, summary }) =>
-          name !== "links" ||
-          (ofLinks.problems.length === 0 && (!server.isSelf || summary.startsWith(shortened(linkStates)))),
-      ),
+      rows: server.rows
+        ?.filter(({ name }) => name !== "recovery" || !isRecovering)
+        .filter(
+          ({ name, summary }) =>
+            name !== "links" ||
+            (ofLinks.problems.length === 0 && (!server.isSelf || summary.startsWith(shortened(linkStates)))),
+        ),
     }));
     const ofServers = examineServers({
       servers,
@@ -156,7 +162,7 @@ export class FabricObserver {
       this.#unreachableServers(nodes, standbyShare, standbyShape),
       this.#unreachableServers(nodes, unreachedShare, unreachedShape),
     );
-    const ofNodes = examineNodes(nodes, following);
+    const ofNodes = isRecovering ? examineWaitingNodes(nodes) : examineNodes(nodes, following);
     const ofPaths = examinePaths(nodes);
     const ofPools = examinePools(this.#stored.pools, nodes);
     const ofBgp = examineBgp(nodes);
@@ -208,7 +214,8 @@ export class FabricObserver {
       if (!fabric) return [];
       const release = releaseOfNode(fabric);
       const share = reports.share(name, statusShare, nodeStatusShape);
-      const status = share?.isCurrent ? share.value : undefined;
+      // During a recovery no node has a session, although the store may still have its lease and its report.
+      const status = share?.isCurrent && !this.#stored.isRecovering ? share.value : undefined;
       const isLive = registry.isLive(name);
       return {
         name,
@@ -265,6 +272,8 @@ export class FabricObserver {
 
   async #readStored(): Promise<void> {
     const { fabric, authorities, releases: readReleases, backups: log } = this.#options;
+    const isRecovering = await this.#options.isRecovering();
+    this.#stored = { ...this.#stored, isRecovering };
     const [pools, releases, backups] = await Promise.all([
       fabric.poolUse(undefined),
       readReleases(),

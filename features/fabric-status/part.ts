@@ -8,7 +8,9 @@ import {
   serverPart,
   serverReleaseComponents,
   serverWatchPart,
+  storePart,
 } from "../../daemon/server/index.ts";
+import { isGathering } from "../../ipam/index.ts";
 import { allRights } from "../../registry/index.ts";
 import { fabricStatusBackend } from "./backend.ts";
 import { fabricMetrics } from "./meter.ts";
@@ -16,6 +18,7 @@ import { fabricMetrics } from "./meter.ts";
 export const fabricStatusPart = serverPart({
   name: "fabric status",
   needs: {
+    storage: storePart,
     plan: poolsPart,
     federation: federationPart,
     reports: nodeReportsPart,
@@ -23,7 +26,7 @@ export const fabricStatusPart = serverPart({
     api: backendsPart,
     backups: backupsPart,
   },
-  open({ clock }, { plan: { pools }, federation, reports, watch, api, backups }) {
+  open({ clock }, { storage, plan: { pools }, federation, reports, watch, api, backups }) {
     const { registry, writer, fabric, bgp, authorities } = api;
     const fabricStatus = fabricStatusBackend({
       registry,
@@ -34,6 +37,7 @@ export const fabricStatusPart = serverPart({
       federation,
       backups,
       releases: () => serverReleaseComponents({ registry, writer, pools, bgp, federation, clock }),
+      isRecovering: () => isGathering(storage.store),
       clock,
     });
     return {

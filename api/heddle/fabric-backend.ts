@@ -129,6 +129,8 @@ export interface RecoveryReport {
     readonly statics: readonly string[];
   }[];
   readonly missing: readonly string[];
+  /** Time that running nodes may still need to report; absent once it has passed. */
+  readonly waitMs?: number;
   readonly conflicts: readonly {
     readonly about: string;
     readonly nodes: readonly string[];

@@ -23,6 +23,10 @@ const recovery = z
       )
       .describe("Nodes that reported their addresses."),
     missing: z.array(z.string()).describe("Nodes that other nodes know, but that have not reported."),
+    waitMs: z
+      .int()
+      .exactOptional()
+      .describe("Time that running nodes may still need to report. It is absent once that time has passed."),
     conflicts: z.array(z.strictObject({ about: z.string(), nodes: z.array(z.string()), why: z.string() })),
     networks: z.array(z.string()),
   })

@@ -46,12 +46,15 @@ export async function status(options: RemoteOptions): Promise<void> {
 export async function finish(options: GoneOptions): Promise<void> {
   const report = await connectServer(options).finishRecovery(options.gone ?? []);
   const taken = report.nodes.filter(({ hasLeft, node }) => !hasLeft && !options.gone?.includes(node));
-  print(
-    options,
-    report,
-    () =>
-      `recovery finished: ${count(taken.length, "node keeps its addresses and rejoins", "nodes keep their addresses and rejoin")} within seconds`,
+  const kept = count(
+    taken.length,
+    "node keeps its addresses and rejoins",
+    "nodes keep their addresses and rejoin",
   );
+  const next = options.gone?.length
+    ? "\nRun `heddle node forget NAME` for each node that will not return."
+    : "";
+  print(options, report, () => `recovery finished: ${kept} within seconds${next}`);
 }
 
 export async function cancel(options: GoneOptions): Promise<void> {
@@ -59,12 +62,8 @@ export async function cancel(options: GoneOptions): Promise<void> {
   print(options, { phase: "done" }, () => "recovery cancelled: nodes join again, with new addresses");
 }
 
-const withoutReports = `no node has reported yet; agents that reach a server report within 10 s
-If the store was lost, restore its backup first: \`heddle snapshot restore FILE\`.
-If \`heddle status\` on the nodes names an unknown authority, and no backup has it, run \`heddle ca reset --force\`.
-If the fabric has no nodes, run \`heddle recover cancel\`.`;
-
-function reportText({ phase, nodes, missing, conflicts, networks }: RecoveryReport): string {
+export function reportText(report: RecoveryReport): string {
+  const { phase, nodes, missing, conflicts, networks } = report;
   if (phase !== "gathering") return "no recovery in progress";
   const rows = nodes.map(({ node, atMs, hasLeft, blocks, statics }) => [
     node,
@@ -73,17 +72,35 @@ function reportText({ phase, nodes, missing, conflicts, networks }: RecoveryRepo
       ? "left the fabric"
       : `${count(blocks.length, "block")}, ${count(statics.length, "static address")}`,
   ]);
-  const ready = nodes.length > 0 && missing.length === 0 && conflicts.length === 0;
   return [
-    nodes.length > 0 ? table(["NODE", "REPORTED AT", "HOLDS"], rows) : withoutReports,
+    nodes.length > 0 ? table(["NODE", "REPORTED AT", "HOLDS"], rows) : "no node has reported yet",
     `networks: ${networks.join(", ") || "none"}`,
     ...(missing.length > 0 ? [`missing: ${missing.join(", ")}`] : []),
     ...conflicts.map(({ why }) => `conflict: ${why}`),
-    nodes.length > 0 && missing.length > 0
-      ? `wait for the missing nodes; if none of their containers runs, run \`heddle recover finish --gone ${missing.join(" ")}\``
-      : "",
-    ready ? "all known nodes have reported; run `heddle recover finish`" : "",
-  ]
-    .filter((line) => line !== "")
-    .join("\n");
+    ...nextSteps(report),
+  ].join("\n");
+}
+
+const unknownAuthority =
+  "If `heddle status` on the nodes names an unknown authority, and no backup has it, run `heddle ca reset --force`.";
+
+function nextSteps({ nodes, missing, conflicts, waitMs }: RecoveryReport): readonly string[] {
+  // A store that knows no node may be an empty one in the place of the lost one.
+  if (nodes.length + missing.length === 0)
+    return [
+      "Agents that reach a server report within 10 s.",
+      "If the store was lost, restore its backup first: `heddle snapshot restore FILE`.",
+      unknownAuthority,
+      "If the fabric has no nodes, run `heddle recover cancel`.",
+    ];
+  if (missing.length === 0)
+    return conflicts.length === 0 ? ["all known nodes have reported; run `heddle recover finish`"] : [];
+  if (waitMs !== undefined)
+    return [
+      `running nodes may still be reconnecting; wait ${Math.ceil(waitMs / 1000)} s, and run this command again`,
+    ];
+  return [
+    ...(nodes.length === 0 ? [unknownAuthority] : []),
+    `wait for the missing nodes; if none of their containers runs, run \`heddle recover finish --gone ${missing.join(" ")}\``,
+  ];
 }

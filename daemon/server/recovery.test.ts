@@ -3,7 +3,7 @@ import { FabricError } from "../../base/errors/index.ts";
 import { Recovery } from "../../ipam/index.ts";
 import { MemoryStore, type Store } from "../../store/index.ts";
 import { ManualClock } from "../../test/fakes/manual-clock.ts";
-import { watchRecovery } from "./recovery.ts";
+import { recoveryBackend, watchRecovery } from "./recovery.ts";
 
 test("watchRecovery() notices the start and the end of a recovery although its first read fails", async () => {
   const clock = new ManualClock();
@@ -23,4 +23,21 @@ test("watchRecovery() notices the start and the end of a recovery although its f
   expect(await afterOneFailure(() => recovery.begin())).toBe("degraded");
   expect(endSessions).toHaveBeenCalled();
   expect(await afterOneFailure(() => recovery.cancel())).toBeUndefined();
+});
+
+test("recoveryBackend() gives the nodes 30 s from the start of the server or of the recovery, whichever is later", async () => {
+  const clock = new ManualClock();
+  const recovery = new Recovery(new MemoryStore({ clock }), clock);
+  await recovery.begin();
+  await clock.advance(600_000);
+  const backend = recoveryBackend(recovery, { upsertNode: vi.fn() }, clock);
+  const waitAfter = async (ms: number) => {
+    await clock.advance(ms);
+    return (await backend.status()).waitMs;
+  };
+  expect(await waitAfter(8000)).toBe(22_000);
+  expect(await waitAfter(22_000)).toBeUndefined();
+  await recovery.cancel();
+  await recovery.begin();
+  expect(await waitAfter(1000)).toBe(29_000);
 });

@@ -12,6 +12,8 @@ import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../..
 import { follow, type Store } from "../../store/index.ts";
 
 const retryMs = 1000;
+/** Time in which a running agent reports: its longest delay between two attempts, and the timeouts of one attempt. */
+const reportWithinMs = 30_000;
 
 export interface RecoveryWatch {
   /** Returns undefined while no recovery is in progress. */
@@ -54,7 +56,14 @@ export async function watchRecovery(
 export function recoveryBackend(
   recovery: Recovery,
   writer: Pick<RegistryWrites, "upsertNode">,
+  clock: Clock,
 ): RecoveryBackend {
+  // A recovery may have begun long before a server could accept reports.
+  const startedAtMs = clock.wallMs();
+  const waitAfter = (sinceMs: number) => {
+    const leftMs = Math.max(sinceMs, startedAtMs) + reportWithinMs - clock.wallMs();
+    return leftMs > 0 && { waitMs: Math.ceil(Math.min(leftMs, reportWithinMs)) };
+  };
   const enroll = async (nodes: readonly ReportedInventory[]) => {
     for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
   };
@@ -72,7 +81,10 @@ export function recoveryBackend(
     networks: (status.rebuilt?.plan.networks ?? []).map(({ name }) => name),
   });
   return {
-    status: async () => shown(await recovery.status()),
+    async status() {
+      const status = await recovery.status();
+      return { ...shown(status), ...(status.sinceMs !== undefined && waitAfter(status.sinceMs)) };
+    },
     finish: async (gone) => shown(await recovery.finish(gone, enroll)),
     cancel: (gone) => recovery.cancel(gone),
   };

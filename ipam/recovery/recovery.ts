@@ -34,6 +34,8 @@ export interface ReportedInventory extends NodeInventory {
 
 export interface RecoveryStatus {
   readonly phase: "none" | RecoveryMark["phase"];
+  /** Unix time at which the recovery in progress began. */
+  readonly sinceMs?: number;
   readonly reported: readonly ReportedInventory[];
   readonly rebuilt: Rebuilt | undefined;
 }
@@ -84,10 +86,12 @@ export class Recovery {
   }
 
   async status(gone: readonly string[] = []): Promise<RecoveryStatus> {
-    const phase = (await this.#mark()).mark?.phase ?? "none";
-    if (phase !== "gathering") return { phase, reported: [], rebuilt: undefined };
+    const { mark } = await this.#mark();
+    if (mark?.phase !== "gathering")
+      return { phase: mark?.phase ?? "none", reported: [], rebuilt: undefined };
+    const { phase, sinceMs } = mark;
     const reported = await readRecords<ReportedInventory>(this.#store, ipamKeys.restated);
-    return { phase, reported, rebuilt: rebuild(await this.#storedPlan(), reported, new Set(gone)) };
+    return { phase, sinceMs, reported, rebuilt: rebuild(await this.#storedPlan(), reported, new Set(gone)) };
   }
 
   /**

@@ -42,7 +42,9 @@ const outage: Day = async (days, a, b, _, random) => {
   days.lab.cable(a, false);
   await expectOneDown(days, a, b);
   await expect.poll(() => days.list(a), polling).toMatchObject({ hasQuorum: false });
-  expect((await days.attempt(b, `heddle recover quorum --force --gone ${a.name}`)).stderr).toContain("has a quorum");
+  expect((await days.attempt(b, `heddle recover quorum --force --gone ${a.name}`)).stderr).toContain(
+    "has a quorum",
+  );
   days.lab.cable(a, true);
 };
 
@@ -83,7 +85,8 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   days.written.length = safe;
   const outcome = await days.run(survivor, recover);
   // A server that waits for its store gives up after a while, and no service manager starts it again here.
-  if (state !== "waiting") expect(outcome).toContain(state === "ended" ? "recovery prepared" : "quorum recovered");
+  if (state !== "waiting")
+    expect(outcome).toContain(state === "ended" ? "recovery prepared" : "quorum recovered");
   if (!fabric.process(survivor).running) await fabric.start(survivor);
   const reported = async () => (await fabric.api(survivor).recovery()).nodes.map(({ node }) => node);
   await expect.poll(reported, polling).toEqual(["n1", "n2", survivor.name]);
@@ -93,7 +96,9 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   await Promise.all([b, c].map((host) => fabric.start(host)));
   const isRefused = (name: string) => new RegExp(`── ${name}\\n[^─]*STORE_REPLACED`).test(days.logs());
   await waitFor("both nodes to refuse them", () => (isRefused("n1") && isRefused("n2")) || undefined);
-  await days.run(survivor, commandIn(await days.run(survivor, "heddle recover status"), "heddle recover finish"));
+  const finish = async () =>
+    commandIn(await days.run(survivor, "heddle recover status"), "heddle recover finish");
+  await days.run(survivor, await waitFor("the advice to finish", finish, polling.timeout));
   await days.progress(8);
 
   for (const host of [b, c]) host.run(["ip", "route", "del", "prohibit", survivor.address]);

@@ -23,7 +23,8 @@ export interface DepartureOptions {
   readonly trust: AgentTrust | undefined;
   readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "republish">;
   readonly names: Pick<ContainerNames, "leases">;
-  readonly hasServer: boolean;
+  /** Returns how to end the server of this process, unless there is none or it has left the fabric. */
+  readonly serverAdvice: () => string | undefined;
   readonly log: Log;
 }
 
@@ -68,12 +69,13 @@ export class Departure {
   }
 
   #check(force: boolean) {
-    const { client, dataplane, names, hasServer } = this.#options;
+    const { client, dataplane, names, serverAdvice } = this.#options;
     const node = client.node.name;
     const { connected, storeSilentMs, welcome } = client.state;
     const refused = (why: string) => new FabricError("DAEMON_LEAVE_REFUSED", `leave the fabric: ${why}`);
     const instead = `run \`heddle down --purge\` here, then \`heddle node forget --force ${node}\` on another host`;
-    if (hasServer) throw refused("this process is also a server; stop it with `heddle down`");
+    const advice = serverAdvice();
+    if (advice) throw refused(`this process is also a server; ${advice}`);
     if (!connected || !welcome || storeSilentMs !== undefined)
       throw refused(`no server with a working store is connected; try again later, or ${instead}`);
     if (!welcome.capabilities.includes("node-leave"))

@@ -10,6 +10,11 @@ export const leavePart = agentPart({
   needs: { connection: connectionPart, dataplane: dataplanePart, names: containerNamesPart },
   open({ server, log }, { connection: { client, trust, servers }, dataplane, names }) {
     let departure: Departure | undefined;
+    const serverAdvice = () => {
+      const member = server?.replication.member;
+      if (!server || member?.isRemoved) return undefined;
+      return member ? "run `heddle server leave` first" : "stop it with `heddle down`";
+    };
     const leave = async (request: { readonly force: boolean }) => {
       const { Departure } = await import("./departure.ts");
       departure ??= new Departure({
@@ -19,7 +24,7 @@ export const leavePart = agentPart({
         dataplane,
         names,
         log,
-        hasServer: server !== undefined,
+        serverAdvice,
       });
       return departure.leave(request);
     };

@@ -6,7 +6,7 @@ import type { AgentPart } from "./agent/agent-part.ts";
 import type { AgentOptions, ServerOptions } from "./process/options.ts";
 import { startOrUnwind } from "./process/teardown.ts";
 import { type RunningServer, runServer } from "./server/server.ts";
-import type { ServerPart } from "./server/server-part.ts";
+import type { ServerEvents, ServerPart } from "./server/server-part.ts";
 import { StandInAgent } from "./stand-in-agent.ts";
 
 export type UpOptions = Omit<AgentOptions, "servers"> &
@@ -38,7 +38,7 @@ export async function startUp(
   serverParts: readonly ServerPart[],
   agentParts: readonly AgentPart[],
   options: UpOptions,
-  onRolledBack?: () => void,
+  onRolledBack?: ServerEvents["onRolledBack"],
 ): Promise<RunningUp> {
   const standIn = new StandInAgent(agentParts, options);
   let both: RunningUp | undefined;

@@ -42,7 +42,7 @@ export function recordProblem(
   if (phase === "removed")
     return own(
       "removed",
-      `${name} is no longer a member of etcd; stop this server, or ${again("another one")}`,
+      `${name} is no longer a member of etcd; ${again("a server")}; to keep the machine only as a node, take a token from \`heddle token create --node ${name}\` instead`,
     );
   if (!isDataLost) return undefined;
   return own(

@@ -13,7 +13,7 @@ import {
   isServerToken,
   parseToken,
 } from "../../control/index.ts";
-import { hostAddress } from "../../daemon/index.ts";
+import { hostAddress, loadMemberPurge } from "../../daemon/index.ts";
 import { carryOut, hostName, nodeName, type SetupOptions } from "../setup/carry-out.ts";
 import { type JoinWord, parseJoinWord } from "../setup/join-word.ts";
 import { assertPortsFree, observeMachine } from "../setup/machine.ts";
@@ -28,6 +28,9 @@ import {
 } from "../setup/plan.ts";
 import { listenersOf, poolsIn, portsOf } from "../setup/resources.ts";
 import { table } from "../table.ts";
+
+const backupsStay =
+  "The backups in /var/lib/heddle-backup stay, and contain the fabric's secrets. Move or delete them.";
 
 export async function join(
   text: string,
@@ -66,8 +69,12 @@ export async function join(
       notes: [
         `Other nodes reach this one at ${address}; \`--advertise\` chooses another address.`,
         "The node routes the address ranges of the fabric, which `heddle network ls` lists on the server.",
+        ...(machine.isFormerServer ? [backupsStay] : []),
       ],
-      apply: { certificate: () => enroll(machine, node, word, !isOtherFabric) },
+      apply: {
+        certificate: () => enroll(machine, node, word, !isOtherFabric),
+        store: async () => (await loadMemberPurge()).dropRemovedMember(machine.dataDir),
+      },
       async conclude(ready) {
         const ranges = poolsIn(ready);
         const rows = ranges.map(({ value, purpose }) => [value, purpose]);

@@ -21,6 +21,8 @@ export interface Running {
   readonly notJoined?: string | undefined;
   /** Address ranges of the containers. */
   readonly containerPools?: readonly Cidr[];
+  /** Resolves with an error if the process cannot go on. */
+  readonly failure?: Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -72,8 +74,9 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
       );
     }
     notifyReady();
-    await stopRequested;
+    const failure = await Promise.race([stopRequested, running.failure ?? stopRequested]);
     await running.stop();
+    if (failure) throw failure;
   } finally {
     clearInterval(alive);
     process.off("SIGHUP", onHangup);

@@ -1,17 +1,15 @@
-/** `heddle server ls | leave | forget`. */
+/** `heddle server ls | forget`. */
 import type { ServerList } from "../../api/index.ts";
 import { count } from "../../base/text/index.ts";
-import { replicatedList, runningProcesses } from "../../daemon/index.ts";
+import { replicatedList } from "../../daemon/index.ts";
 import { connect, connectServer, isLocal } from "../connection.ts";
 import { type MemberFlags, memberAfter } from "../local-member.ts";
 import type { RemoteOptions } from "../options.ts";
 import { print } from "../print.ts";
-import { disableUnit, show, stopUnit, unitOf } from "../service-manager.ts";
 import { table } from "../table.ts";
 
 /** A change of the members may wait for another one, and for etcd's pause after it. */
-const changeTimeoutMs = 90_000;
-const backupTimer = "heddle-backup.timer";
+export const changeTimeoutMs = 90_000;
 
 export async function list(flags: MemberFlags): Promise<void> {
   // An agent without a quorum may have no server, so the server of this host comes first.
@@ -53,29 +51,6 @@ function verdictOf({ store, hasQuorum, lossesSurvived, problems }: ServerList): 
       ? ""
       : " Three servers survive it; see `heddle token create --role server`.";
   return `The loss of one server can stop all writes.${external}${grow}`;
-}
-
-export async function leave(options: RemoteOptions): Promise<void> {
-  const slow = { ...options, timeoutMs: changeTimeoutMs };
-  await connectServer(slow).send("POST", "/v1/heddle/server/leave");
-  const running = options.http === undefined ? runningProcesses(options.runDir) : [];
-  const server = running.find(({ role }) => role === "server");
-  const steps = ["this server has left the fabric and etcd"];
-  if (server) {
-    const unit = unitOf(server.pid);
-    const hasTimer = unit !== undefined && show(backupTimer, "--property=UnitFileState").endsWith("=enabled");
-    for (const each of [...(unit ? [unit] : []), ...(hasTimer ? [backupTimer] : [])]) {
-      disableUnit(each);
-      stopUnit(each);
-      steps.push(`systemctl disable --now ${each}`);
-    }
-    if (!unit) await (await import("./down.ts")).stop(server);
-    steps.push(`stopped heddle server (process ${server.pid})`);
-  }
-  const rest = server
-    ? "An agent on this host continues with the other servers."
-    : "The process keeps running for the containers of this host. To retire the machine, run `heddle node leave`.";
-  print(options, { left: true, isStopped: server !== undefined, steps }, () => [...steps, rest].join("\n"));
 }
 
 export async function forget(server: string, options: RemoteOptions): Promise<void> {

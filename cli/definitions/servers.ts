@@ -23,10 +23,10 @@ export function defineServers(program: Command): void {
     define(
       server,
       "leave",
-      "remove the server of this host from the fabric and from etcd, and stop it; run it as root",
+      "remove the server of this host from the servers and from etcd; a machine of heddle init or join continues as a node",
       "heddle server leave",
     ),
-  ).action(async (options) => (await commands()).leave(options));
+  ).action(async (options) => (await import("../commands/server-leave.ts")).leave(options));
   remote(
     define(
       server,

@@ -76,7 +76,8 @@ function planText({ changes, uses, notes }: Setup): string {
 
 async function make({ kind, target }: Change, { desired, machine, apply }: Setup): Promise<void> {
   if (kind === "settings") writePrivate(target, desired.text);
-  else if (kind === "restart" || kind === "start" || kind === "disable") systemctl([kind], target);
+  else if (kind === "restart" || kind === "start") systemctl([kind], target);
+  else if (kind === "disable") systemctl(["disable", "--now"], target);
   else if (kind !== "enable") await apply[kind]?.();
   else {
     try {

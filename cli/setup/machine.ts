@@ -10,6 +10,8 @@ import {
   apiSockets,
   type HostPort,
   journalPath,
+  loadMemberPurge,
+  memberDirectory,
   printHostPort,
   readJoinRecord,
   runningProcesses,
@@ -38,6 +40,8 @@ export async function observeMachine(command: SetupCommand): Promise<Machine> {
     hasNewerSettings: hasFile && status !== undefined && statSync(configPath).mtimeMs > status.startedAtMs,
     hasStore: existsSync(join(dataDir, "store.sqlite")),
     isInvited: readJoinRecord(dataDir).pending !== undefined,
+    isFormerServer:
+      existsSync(memberDirectory(dataDir)) && (await loadMemberPurge()).isMemberRemoved(dataDir),
     hasJournal: existsSync(journalPath(dataDir)),
     certified: await certifiedIdentity(join(dataDir, "identity")),
     hasAdminToken: existsSync(adminTokenPath),

@@ -161,3 +161,13 @@ test("init gives the anonymous token no rights if the agent has a token of its o
     kinds(plan("init", { ...fresh, settings: settingsOf("acl-token-file: /dns.token\n") })),
   ).not.toContain("acl");
 });
+
+test("join makes a node of a removed server, and deletes its member last", () => {
+  const former = { ...setUpBy("init"), isFormerServer: true };
+  const changes = plan("join", former);
+  expect(kinds(changes)).toEqual(["certificate", "settings", "enable", "disable", "disable", "store"]);
+  const desired = desiredOf("join", former);
+  expect([desired.owner, desired.value("acl")]).toEqual(["join", undefined]);
+  for (let done = 1; done < changes.length; done++)
+    expect(kinds(plan("join", changed("join", former, changes.slice(0, done)))).at(-1)).toBe("store");
+});

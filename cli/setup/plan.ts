@@ -34,6 +34,8 @@ export interface Machine {
   readonly hasStore: boolean;
   /** True if the servers have admitted this machine, and it has not joined their etcd yet. */
   readonly isInvited?: boolean;
+  /** True if the servers have removed its member of etcd, whose files are still there. */
+  readonly isFormerServer?: boolean;
   readonly hasJournal: boolean;
   /** The content of the node's certificate. */
   readonly certified: { readonly name: string; readonly fabric: string } | undefined;
@@ -81,8 +83,9 @@ export function assertSuits(command: SetupCommand, machine: Machine): void {
   const isNew = settings.owner === undefined;
   // A node can become a server, and its agent runs until then.
   const wasNode = command === "server" && certified !== undefined && !isNew && settings.owner !== "init";
-  const ownUnits: readonly string[] = [ownUnit, ...(wasNode ? [unitOfCommand.join] : [])];
-  if (settings.owner !== undefined && settings.owner !== command && !wasNode)
+  const changesRole = wasNode || (command === "join" && !isNew && machine.isFormerServer === true);
+  const ownUnits: readonly string[] = changesRole ? Object.values(unitOfCommand) : [ownUnit];
+  if (settings.owner !== undefined && settings.owner !== command && !changesRole)
     throw refused(
       command,
       `this machine was set up by ${labelOf(settings.owner)}; ${startOver}${hasStore ? leaveFirst : ""}`,
@@ -208,13 +211,23 @@ export function planJoin(
   node: string,
   isOtherFabric = false,
 ): readonly Change[] {
-  if (isConnected(machine.status) && !isOtherFabric) return startWith("join", machine, desired);
+  const { status, isFormerServer } = machine;
+  if (isConnected(status) && !isOtherFabric && !isFormerServer) return startWith("join", machine, desired);
   const verb =
     machine.certified && !isOtherFabric ? "renew the certificate, if the token is new," : "get a certificate";
   return [
     { kind: "certificate", target: `${machine.dataDir}/identity`, summary: `${verb} for node ${node}` },
     // An agent reads its certificate only at its start.
     ...startWith("join", { ...machine, hasNewerSettings: true }, desired),
+    ...(isFormerServer ? endOfServer(machine) : []),
+  ];
+}
+
+function endOfServer({ units, dataDir }: Machine): readonly Change[] {
+  const enabled = [unitOfCommand.server, backupTimer].filter((unit) => units[unit]?.isEnabled);
+  return [
+    ...enabled.map((target): Change => ({ kind: "disable", target, summary: "disable it" })),
+    { kind: "store", target: `${dataDir}/etcd`, summary: "delete this machine's copy of the store" },
   ];
 }
 

@@ -58,13 +58,21 @@ export class Settings {
     if (this.owner === undefined) {
       const before = this.text === "" ? "" : `${this.text.replace(/\n?$/, "\n")}\n`;
       settings = new Settings(this.path, `${before}${beginLine(command)}\n${endLine(command)}\n`);
-    } else if (this.owner === "join" && command === "server") {
-      const text = this.text.replace(beginLine("join"), beginLine(command));
-      settings = new Settings(this.path, text.replace(endLine("join"), endLine(command)));
-    }
+    } else if ((this.owner === "join") !== (command === "join"))
+      settings = this.#handOver(this.owner, command);
     for (const [key, value] of Object.entries(values))
       if (value !== undefined && value !== settings.value(key)) settings = settings.#set(command, key, value);
     return settings;
+  }
+
+  /** Returns the settings of a node that becomes a server, or the reverse. */
+  #handOver(owner: SetupCommand, command: SetupCommand): Settings {
+    const { begin, end } = this.#block();
+    const isOutdated = (line: string, at: number) =>
+      command === "join" && at > begin && at < end && /^(?:grpc|acl|acl-initial-token-file): *\S/.test(line);
+    const kept = this.text.split("\n").filter((line, at) => !isOutdated(line, at));
+    const text = kept.join("\n").replace(beginLine(owner), beginLine(command));
+    return new Settings(this.path, text.replace(endLine(owner), endLine(command)));
   }
 
   #set(command: SetupCommand, key: string, value: string): Settings {

@@ -7,8 +7,8 @@ import type { ServerOptions } from "../process/options.ts";
 import type { Needs, Part, PartDefinition, ProcessContext } from "../process/part.ts";
 
 export interface ServerEvents {
-  /** Called when the store was restored to an earlier state. This server then stops working. */
-  readonly onRolledBack?: (() => void) | undefined;
+  /** Called when the store was restored to an earlier state, or for another reason. This server then stops working. */
+  readonly onRolledBack?: ((reason?: string) => void) | undefined;
   /** Called when the start waits for a replicated store, or fails to open it. `why` returns the current reason. */
   readonly onStoreMissing?: (why: () => string) => void;
 }

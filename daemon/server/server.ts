@@ -63,7 +63,7 @@ export interface RunningServer {
 export function startServer(
   list: readonly ServerPart[],
   options: ServerOptions,
-  onRolledBack?: () => void,
+  onRolledBack?: ServerEvents["onRolledBack"],
 ): Promise<RunningServer> {
   return startOrUnwind(async (teardown) => {
     const server = await runServer(list, options, teardown, { onRolledBack });

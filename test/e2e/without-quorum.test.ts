@@ -1,4 +1,4 @@
-/** `heddle up` restarts on a machine whose etcd has no quorum. */
+/** `heddle up` on a machine whose server cannot have the store. The tests are steps, in order. */
 import { afterAll, expect, onTestFailed, test } from "vitest";
 import { GrownFabric } from "../lab/grown-fabric.ts";
 import { Lab } from "../lab/lab.ts";
@@ -52,4 +52,19 @@ test("the agent answers DNS without its server, and the server follows when the 
   const waiting = await fabric.start(learner);
   await waiting.stop();
   expect(await waiting.ended).toBe(0);
+}, 90_000);
+
+test("a server that was forgotten while it was off stops serving when it returns", async () => {
+  onTestFailed(() => void process.stderr.write(fabric.logs()));
+  await fabric.kill(learner);
+  await fabric.start(voter, "--acl", "deny");
+  const forget = () => fabric.api(voter).exchange("DELETE", "/v1/heddle/servers/learner");
+  await expect.poll(forget, polling).toMatchObject({ status: 204 });
+
+  await fabric.start(learner);
+  const store = async () =>
+    (await fabric.api(learner).status()).components.find(({ name }) => name === "store");
+  const removed = { state: "failed", summary: expect.stringContaining("is no longer a member of etcd") };
+  await expect.poll(store, polling).toMatchObject(removed);
+  await expect(fabric.api(learner).kvPut("removed", "1")).rejects.toThrow("no server is connected");
 }, 90_000);

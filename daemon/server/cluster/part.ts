@@ -26,7 +26,14 @@ export const clusterPart = serverPart({
     const tend = (member: EtcdMember) => {
       // The open store has the previous authority, and cannot reach the new cluster.
       member.onForced(() => onRolledBack?.());
-      const pass = () => cluster.follow(member);
+      let isRetired = false;
+      const pass = async () => {
+        await cluster.follow(member);
+        if (isRetired || !member.isRemoved || cluster.isLeaving) return;
+        // Its certificate would still open the other members.
+        isRetired = true;
+        onRolledBack?.("this server is no longer a member of etcd, and stops");
+      };
       runner = new Runner({ action: "forget removed servers", clock, intervalMs: followEveryMs, pass });
       runner.request();
     };

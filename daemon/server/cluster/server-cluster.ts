@@ -23,9 +23,15 @@ export interface ClusterParts {
 export class ServerCluster implements ClusterBackend {
   readonly #parts: ClusterParts;
   #delisting: Promise<unknown> | undefined;
+  #leaving = 0;
 
   constructor(parts: ClusterParts) {
     this.#parts = parts;
+  }
+
+  /** True while a client waits for `leave`. */
+  get isLeaving(): boolean {
+    return this.#leaving > 0;
   }
 
   async list(): Promise<ServerList> {
@@ -76,8 +82,13 @@ export class ServerCluster implements ClusterBackend {
         : "this is the only server, and has the only copy of the store; to stop it, run `heddle down`";
       throw new FabricError("ETCD_CHANGE_REFUSED", `leave the servers: ${why}`);
     }
-    await member.leave();
-    await this.follow(member);
+    this.#leaving += 1;
+    try {
+      await member.leave();
+      await this.follow(member);
+    } finally {
+      this.#leaving -= 1;
+    }
   }
 
   /** Brings the roster in line with the members. @throws errors of the store */

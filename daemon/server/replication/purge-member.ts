@@ -1,11 +1,13 @@
-/** `heddle down --purge` for a server's member of etcd. No server of this data directory may run meanwhile. */
+/** Deletes a server's member of etcd. No server of this data directory may run meanwhile. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { systemClock } from "../../../base/clock/index.ts";
-import { isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
-import { memberDirectory, writeJoinRecord } from "./join-record.ts";
+import { etcdPhase, isOnlyVoter, purgeEtcd, stopEtcd } from "../../../etcd/index.ts";
+import { joinRecordPath, memberDirectory, writeJoinRecord } from "./join-record.ts";
 
 /**
- * Ends etcd and deletes the member, and returns these steps. The only voter keeps its data, because that is the fabric's
- * store. The marker of the store stays too, so that the next start does not found another fabric.
+ * `heddle down --purge`: ends etcd and deletes the member, and returns these steps. The only voter keeps its data, because
+ * that is the fabric's store. The marker of the store stays too, so that the next start does not found another fabric.
  */
 export async function purgeMember(
   dataDir: string,
@@ -29,4 +31,15 @@ export async function purgeMember(
     `rm -r ${directory}`,
     "# if `heddle server ls` on another server still lists this one, run `heddle server forget NAME` there",
   ];
+}
+
+/** True if the cluster has removed the member of this data directory. @throws ETCD_MEMBER_STATE */
+export function isMemberRemoved(dataDir: string): boolean {
+  return etcdPhase(memberDirectory(dataDir)) === "removed";
+}
+
+/** Makes the data directory of a removed server that of a node. The member goes last, because it shows that a step remains. */
+export async function dropRemovedMember(dataDir: string): Promise<void> {
+  for (const path of [join(dataDir, "store.sqlite"), joinRecordPath(dataDir)]) rmSync(path, { force: true });
+  await purgeEtcd(memberDirectory(dataDir), systemClock);
 }

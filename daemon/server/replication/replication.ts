@@ -70,20 +70,27 @@ export class Replication {
     if (!member) return open();
     const { clock, onStoreMissing } = this.#context;
     const why = () => member.problems()[0]?.message ?? "etcd has no quorum; start the other servers";
+    const refuseIfRemoved = () => {
+      if (!member.isRemoved) return;
+      onStoreMissing?.(why);
+      throw new FabricError("ETCD_MEMBER_STATE", `start the server: ${why()}`);
+    };
     const watch = every(patienceMs, clock, () => {
       if (!member.lastView?.hasQuorum) onStoreMissing?.(why);
     });
     const endMs = clock.monotonicMs() + quorumWaitMs;
     try {
       for (; ; await clock.sleep(retryMs)) {
+        refuseIfRemoved();
         try {
           return await open();
         } catch (error) {
+          refuseIfRemoved();
           const cause = isFabricError(error, "STORE_MOVED") ? error.cause : undefined;
           const isUnavailable = isFabricError(cause, "STORE_UNAVAILABLE");
           if (isUnavailable && clock.monotonicMs() < endMs) continue;
-          onStoreMissing?.(isUnavailable || member.isRemoved ? why : () => messageOf(error));
-          if (!isUnavailable && !member.isRemoved) throw error;
+          onStoreMissing?.(isUnavailable ? why : () => messageOf(error));
+          if (!isUnavailable) throw error;
           throw new FabricError("STORE_UNAVAILABLE", `open the store: ${why()}`, { cause: error });
         }
       }

@@ -3,8 +3,10 @@
  * is the right to do so, because no token can be checked without a quorum.
  */
 import { createInterface } from "node:readline/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { FabricError } from "../../base/errors/index.ts";
 import { runningProcesses } from "../../daemon/index.ts";
+import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
 import { localMember } from "../local-member.ts";
 import { print } from "../print.ts";
@@ -16,6 +18,10 @@ interface QuorumFlags {
   readonly gone?: readonly string[];
   readonly json?: boolean;
 }
+
+/** Time for the server to restart on the new cluster. */
+const restartMaxMs = 60_000;
+const pollMs = 200;
 
 export async function recoverQuorum(flags: QuorumFlags): Promise<void> {
   try {
@@ -43,13 +49,33 @@ async function recover(flags: QuorumFlags): Promise<void> {
   const gone = flags.gone ?? (lost.length > 0 && process.stdin.isTTY ? await ask(lost) : []);
   const isServerRunning = () => runningProcesses(flags.runDir).some(({ role }) => role !== "agent");
   const state = await member.force(gone, isServerRunning);
+  const isAnswering = state === "forced" && (await whenAnswering(flags.runDir, isServerRunning));
+  const silence =
+    state === "forced" && !isAnswering ? "The server does not answer yet; see `heddle status`.\n" : "";
   const first =
     state === "forced"
       ? "quorum recovered: this server is now the only member of etcd"
       : "recovery prepared: the server does not run, and recovers the quorum when you start it";
   const next = `Nodes get no new addresses until you finish the recovery; \`heddle recover status\` shows the next step.
 Then add servers again with \`heddle token create --role server\`.`;
-  print(flags, { state, gone }, () => `${first}\n${next}`);
+  print(flags, { state, gone, isAnswering }, () => `${first}\n${silence}${next}`);
+}
+
+/**
+ * Returns false if the server ends, or does not answer in time. The request reads the store, so neither the server before
+ * its restart nor the agent that stands in for it can answer.
+ */
+export async function whenAnswering(runDir: string, isServerRunning: () => boolean): Promise<boolean> {
+  const options = { runDir, timeoutMs: 3000 };
+  const endMs = performance.now() + restartMaxMs;
+  for (; performance.now() < endMs && isServerRunning(); await sleep(pollMs))
+    if (
+      await connectServer(options)
+        .recovery()
+        .catch(() => undefined)
+    )
+      return true;
+  return false;
 }
 
 async function ask(lost: readonly string[]): Promise<readonly string[]> {

@@ -13,6 +13,7 @@ import {
   type RunningProcess,
   runningProcesses,
   runsEtcd,
+  splitAdvice,
 } from "../../daemon/index.ts";
 import { connect } from "../connection.ts";
 import { print } from "../print.ts";
@@ -42,7 +43,7 @@ const fabricGap: Gap = {
 };
 
 export interface Findings extends Examination {
-  /** Rows of the status that are not ok and name no fix. */
+  /** Rows of the status that are starting or degraded, and name no fix. */
   readonly degraded: readonly Row[];
 }
 
@@ -83,16 +84,24 @@ export async function examine({ runDir, dataDir, fix = false }: DoctorOptions): 
   const distinct = [...new Map(rows.map((row) => [row.name, row])).values()];
   // A running process observes causes that no single look at the host shows.
   const observed = distinct.flatMap((row) =>
-    findingsOf(row).map(({ summary, fix: cure }) => ({ check: row.name, summary, cure, fixable: false })),
+    problemsOf(row).map(({ summary, fix: cure }) => ({ check: row.name, summary, cure, fixable: false })),
   );
   const degraded = distinct
-    .filter((row) => findingsOf(row).length === 0)
+    .filter((row) => problemsOf(row).length === 0)
     .map(({ name, state, summary }) => ({ name, state, summary }));
   const silent = [agent, server].flatMap(({ silence }) =>
     silence ? [{ check: "process", ...silence, fixable: false }] : [],
   );
   const obstacles = [...silent, ...examined.obstacles, ...observed];
   return { ...examined, obstacles, unknown: [...examined.unknown, ...gaps], degraded };
+}
+
+/** A failed row is always a problem, as it is for the exit status of `heddle status`. */
+function problemsOf(row: ComponentStatus): ReturnType<typeof findingsOf> {
+  const findings = findingsOf(row);
+  if (findings.length > 0 || row.state !== "failed") return findings;
+  const { summary, fix = "see `heddle status` and the log" } = splitAdvice(row.summary);
+  return [{ summary: `${row.name} has failed: ${summary}`, fix }];
 }
 
 async function askAgent(runDir: string, running: RunningProcess): Promise<Reported> {

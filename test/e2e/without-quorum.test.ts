@@ -35,6 +35,11 @@ test("the agent answers DNS without its server, and the server follows when the 
     const { stdout, stderr } = await learner.runAsync(learner.heddle(...command, ...ofLearner));
     expect(stdout + stderr).toContain("start voter or repair the network");
   }
+  const doctor = await learner.runAsync(learner.heddle("doctor", ...ofLearner));
+  expect(doctor).toMatchObject({
+    status: 1,
+    stdout: expect.stringMatching(/^store has failed: .*\n +fix +start voter/m),
+  });
   // Without the right, and without a server that could check a token, nothing is open.
   expect(
     learner.run(["curl", "-s", "-X", "PUT", "-d", service, "127.0.0.1:8500/v1/agent/service/register"]),

@@ -150,6 +150,23 @@ longDescribe("members of etcd that join, leave and fail", () => {
       expect(await keysOf(store)).toEqual(["a"]);
     });
 
+    test("an interrupted third join becomes a problem, which its advice ends", async () => {
+      await using lab = new EtcdMembers(10, {
+        limits: { joinWarningMs: 2000, twoVotersMs: 500, lockSeconds: 2 },
+      });
+      await lab.found(1);
+      await lab.join(2, 1);
+      const { directory, name, address } = lab.options(3);
+      const joiner = join(import.meta.dirname, "../test/crash/etcd-joiner.ts");
+      const args = [joiner, directory, name, address, JSON.stringify(await lab.invite(3, 1)), "added"];
+      await once(spawn(process.execPath, args, { stdio: "inherit" }), "exit");
+      const message = expect.stringContaining(`\`heddle server forget ${address}\``);
+      await until(() => expect(lab.server(1).problems()).toMatchObject([{ cause: "join-stalled", message }]));
+      await lab.server(1).forget(address);
+      await lab.settled(1, "s1 (s2)");
+      await until(() => expect(lab.server(1).problems()).toEqual([]));
+    });
+
     test("a survivor forces a new cluster through kills, old members stay off, and it grows again", async () => {
       await using lab = new EtcdMembers(7);
       await lab.three();

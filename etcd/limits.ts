@@ -20,6 +20,8 @@ export const memberLimits = {
   lockSeconds: 15,
   /** Time for which two voters wait for a third member, before the younger one becomes a learner. */
   twoVotersMs: 10_000,
+  /** Time after which the unfinished join of a third server is a problem. */
+  joinWarningMs: 20_000,
   /** Time after which a learner that does not catch up is removed. */
   stalledMs: 120_000,
   /** Time for a join, including the wait for other joins. */

@@ -13,6 +13,7 @@ export interface EtcdProblem {
     | "member-down"
     | "member-foreign"
     | "two-servers"
+    | "join-stalled"
     | "database-full"
     | "database-corrupt"
     | "restart-needed"
@@ -84,6 +85,16 @@ export function clusterProblems(
       `etcd ${installed} is installed, but the only voter runs ${own.version}; restart the machine when writes may pause`,
     );
   return problems;
+}
+
+/** A third server promotes the second before it joins. Until it is a voter too, the quorum needs both others. */
+export function stalledJoin({ hasQuorum, members }: ClusterView): EtcdProblem[] {
+  const voters = votersOf(members).map(labelOf);
+  const learner = members.find(({ isLearner }) => isLearner);
+  if (!hasQuorum || voters.length !== 2 || !learner) return [];
+  const member = labelOf(learner);
+  const message = `the join of ${member} has stalled, so the loss of ${voters.join(" or ")} stops all writes; repeat the join there, or run \`heddle server forget ${member}\``;
+  return [{ cause: "join-stalled", member, message }];
 }
 
 /** Returns the other members that do not respond. */

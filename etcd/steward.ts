@@ -13,6 +13,8 @@ type Decide = (view: ClusterView) => Step;
 export class Steward {
   /** The version that a restart would run. */
   installed: string | undefined;
+  /** True if a learner has waited for its promotion for longer than a healthy join takes. */
+  isLearnerLate = false;
   readonly #local: LocalMember;
   readonly #onStep: (step: string) => void;
   readonly #since = new Map<string, { readonly key: string; readonly atMs: number }>();
@@ -54,6 +56,7 @@ export class Steward {
     // One member also remains for a moment when the younger of two voters becomes a learner.
     if (this.#hasLasted("alone", view.members.length === 1 ? id : undefined, limits.changeMs))
       local.save({ wasRedundant: false });
+    this.isLearnerLate = this.#hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
     const self = { ...local.record, address, installed: this.installed };
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));
   }

@@ -108,9 +108,14 @@ function systemctl(words: readonly string[], unit: string): void {
   const log =
     spawnSync("journalctl", ["--unit", unit, since, "--output=cat"], { encoding: "utf8" }).stdout ?? "";
   const logged = [...log.matchAll(/^heddle: (.*?)(?: \[\w+\])?$/gm)].at(-1)?.[1];
-  const why =
-    logged ?? `${error?.message ?? stderr.trim().split("\n").at(-1)}; see \`journalctl -u ${unit}\``;
+  const why = logged ?? `${error?.message ?? causeIn(stderr)}; see \`journalctl -u ${unit}\``;
   throw new FabricError("CLI_SETUP_FAILED", `start ${unit}: ${why}; then run this command again`);
+}
+
+/** Returns the cause in an error of systemctl, which follows its notes on links and precedes its pointer to the log. */
+export function causeIn(stderr: string): string {
+  const cause = stderr.split("\n").findLast((line) => line.trim() !== "" && !line.startsWith("See "));
+  return cause?.trim().replace(/\.$/, "") ?? "systemctl has failed";
 }
 
 /** @throws CLI_SETUP_FAILED if the agent reaches no server */

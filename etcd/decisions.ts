@@ -116,8 +116,8 @@ export function joinStep(
   if (clashes[0]) return { kind: "remove", member: clashes[0] };
   if (view.members.length >= limits.membersMax)
     return refuse(`the cluster has the maximum of ${limits.membersMax} members; let one leave first`);
-  const down = votersDown(view.members);
-  if (down !== "") return wait(`no answer from ${down}; start that server, or ${forget("NAME")}`);
+  const down = votersOf(view.members).find((member) => !isUp(member));
+  if (down) return wait(`no answer from ${labelOf(down)}; start that server, or ${forget(labelOf(down))}`);
   const learner = learnerOf(view);
   if (!learner) return { kind: "add" };
   if (overdue.learner) return { kind: "remove", member: learner };
@@ -143,6 +143,9 @@ export function removalStep(view: ClusterView, isTarget: (member: MemberView) =>
 
 function noQuorum({ members }: ClusterView): Step {
   const silent = votersDown(members.filter(({ state }) => state !== "leaderless"));
+  // Without any answer, nothing is known about the quorum.
+  if (silent !== "" && members.every(({ state }) => state === "silent"))
+    return wait(`no member of etcd answers; check the firewall of ${silent}, and that Heddle runs there`);
   return wait(`etcd has no quorum; start ${silent || "the other servers"}, or check the firewall`);
 }
 

@@ -12,6 +12,7 @@ import {
   type ProcessLog,
   parseHostPort,
   type Role,
+  runsEtcd,
   type ServerOptions,
   standardError,
 } from "../../daemon/index.ts";
@@ -99,7 +100,8 @@ export async function up(
       ...(flags.grpc !== undefined && { gRPC: flags.grpc }),
       store,
     },
-    hint: firstSteps(flags),
+    // A further server may have got `acl: deny` with its join, and that policy refuses the examples.
+    hint: flags.acl === "deny" || joining.join || runsEtcd(flags.dataDir) ? "" : firstSteps(flags),
   });
 }
 

@@ -54,13 +54,21 @@ function verdictOf({ store, hasQuorum, lossesSurvived, problems }: ServerList): 
 }
 
 export async function forget(server: string, options: RemoteOptions): Promise<void> {
-  await connect({ ...options, timeoutMs: changeTimeoutMs }).send(
-    "DELETE",
-    `/v1/heddle/servers/${encodeURIComponent(server)}`,
-  );
-  print(
-    options,
-    { forgotten: server },
-    () => `server ${server} is no longer expected; remove it from --server of the agents`,
-  );
+  const client = connect({ ...options, timeoutMs: changeTimeoutMs });
+  await client.send("DELETE", `/v1/heddle/servers/${encodeURIComponent(server)}`);
+  // A server of an earlier release has no list.
+  const rest = await client.json<ServerList>("GET", "/v1/heddle/servers").catch(() => undefined);
+  print(options, { forgotten: server }, () => forgottenText(server, rest));
+}
+
+export function forgottenText(server: string, rest: ServerList | undefined): string {
+  if (rest?.store !== "replicated")
+    return `server ${server} is no longer expected; remove it from --server of the agents`;
+  return [
+    `removed ${server} from the servers and from etcd; the nodes learn that by themselves`,
+    "If the machine was also a node, remove that with `heddle node forget NAME`.",
+    ...(rest.lossesSurvived === 0
+      ? ["To add a server in its place, run `heddle token create --role server`."]
+      : []),
+  ].join("\n");
 }

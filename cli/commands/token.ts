@@ -60,6 +60,10 @@ async function tokenAdvice(
           `To start ${own} --server ${address} --join-token ${secret}`,
         ]
       : [`In that datacenter, run:\n  heddle link add NAME --server ${address} --token ${secret}`];
+  if (secret !== token)
+    lines.push(
+      "Replace TOKEN with the line on standard output. These commands omit it, to keep it out of logs.",
+    );
   if (!server) lines.push("The server must listen for other hosts, for example with `grpc: 0.0.0.0:8502`.");
   return { server, advice: lines.join("\n") };
 }

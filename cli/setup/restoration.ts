@@ -22,6 +22,8 @@ export interface Backup {
 
 const commentStart = "# `heddle init --restore` took the store from ";
 const defaultDatacenter = "dc1";
+/** The operator must tell the running nodes from the lost ones. */
+const namedMax = 20;
 
 function commentOf({ at, revision }: Backup): string {
   return `${commentStart}the backup of ${JSON.stringify(at)}, revision ${revision}.`;
@@ -79,7 +81,7 @@ export function planRestore(
 
 export function notesOf({ at, nodes, hasAcls }: Backup, node: string): readonly string[] {
   return [
-    `The backup is of ${at}, and knows ${count(nodes.length, "node")}${nodes.length > 0 ? `: ${someOf(nodes)}` : ""}.`,
+    `The backup is of ${at}, and knows ${count(nodes.length, "node")}${nodes.length > 0 ? `: ${someOf(nodes, namedMax)}` : ""}.`,
     "All earlier servers of this fabric must stay off, or two servers would give out the same addresses.",
     ...(nodes.includes(node)
       ? [`This machine replaces node ${node}. If that node still runs, choose another name with \`--node\`.`]
@@ -94,7 +96,7 @@ export function remainingSteps(
   { server, word }: { readonly server: string; readonly word: string },
 ): readonly string[] {
   if (phase !== "gathering") return [];
-  const waiting = missing.length > 0 ? ` No report has come yet from ${someOf(missing)}.` : "";
+  const waiting = missing.length > 0 ? ` No report has come yet from ${someOf(missing, namedMax)}.` : "";
   const isEmpty = nodes.length + missing.length === 0;
   return [
     `Nodes that know the address ${server} report their addresses by themselves. On every other node, run as root:\n\n     heddle join ${word}\n`,

@@ -163,7 +163,7 @@ export class Freshness {
     const lastContactMs = Math.ceil(this.#ageMs());
     return new FabricError(
       "STORE_UNAVAILABLE",
-      `confirm the server's data: no contact with the store for ${formatDuration(lastContactMs)}; use another server, or read with ?stale or --stale`,
+      `confirm the server's data: no contact with the store for ${formatDuration(lastContactMs)}; see \`heddle server ls\`, use another server, or read with ?stale or --stale`,
       { details: { lastContactMs } },
     );
   }

@@ -42,6 +42,7 @@ test("a token is created only on a server's socket, and is in no file that other
 test("token create names the server's address, and keeps the secret out of standard error", () => {
   const { stdout, stderr } = h1.tryRun(h1.heddle("token", "create"));
   expect(stderr).toContain(`heddle join TOKEN@${h1.address}:8502\n`);
+  expect(stderr).toContain("Replace TOKEN with the line on standard output");
   expect(stderr).not.toContain(stdout.trim());
   expect(stderr).not.toMatch(/HOST|must listen/);
 });

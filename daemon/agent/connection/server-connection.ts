@@ -87,7 +87,7 @@ export function serverComponent({ state }: ControlClient, refusal?: string): Com
   const lostStore =
     storeSilentMs === undefined
       ? ""
-      : `, which lost its store ${ago(storeSilentMs)}; run \`heddle status\` there`;
+      : `, which lost its store ${ago(storeSilentMs)}; run \`heddle server ls\` on that server`;
   return {
     name: "server",
     state: connected && storeSilentMs === undefined ? "ok" : "degraded",

@@ -152,7 +152,7 @@ longDescribe("members of etcd that join, leave and fail", () => {
 
     test("an interrupted third join becomes a problem, which its advice ends", async () => {
       await using lab = new EtcdMembers(10, {
-        limits: { joinWarningMs: 2000, twoVotersMs: 500, lockSeconds: 2 },
+        limits: { joinWarningMs: 2000 },
       });
       await lab.found(1);
       await lab.join(2, 1);

@@ -1,7 +1,7 @@
 /** The life of members with the real etcd. The tests mostly wait for etcd's 5 s after a change, so they run side by side. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
@@ -143,11 +143,16 @@ longDescribe("members of etcd that join, leave and fail", () => {
 
       // The only voter hands the store over when it leaves.
       await put(await lab.store(1), "a");
-      await lab.join(3, 1);
+      const removable = join(lab.root, "removable");
+      symlinkSync((await findEtcd()).path, removable);
+      await lab.join(3, 1, { programs: [removable] });
       const store = await lab.store(3);
       await lab.server(1).leave();
       await lab.settled(3, "s3");
       expect(await keysOf(store)).toEqual(["a"]);
+
+      rmSync(removable);
+      await lab.settled(3, "s3", ["no-program s3"]);
     });
 
     test("an interrupted third join becomes a problem, which its advice ends", async () => {

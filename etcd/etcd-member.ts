@@ -170,7 +170,7 @@ export class EtcdMember {
     return this.#local.record.phase === "removed";
   }
 
-  /** Returns the problems, by default those of the last pass. Those of this server's member come first. */
+  /** Returns the problems, by default those of the last pass. The most urgent one comes first. */
   problems(lastView = this.lastView): readonly EtcdProblem[] {
     const { record, options, failure, isDataLost } = this.#local;
     const own = (cause: EtcdProblem["cause"], message: string) => [{ cause, member: record.name, message }];
@@ -184,7 +184,14 @@ export class EtcdMember {
     if (failure !== undefined) return [...own("not-running", messageOf(failure)), ...others];
     if (record.phase === "joining")
       return [...own("joining", `this server is joining etcd: ${why}`), ...others];
-    return [...(isFailing ? own("step-failing", why) : []), ...cluster];
+    const { programProblem } = this.#steward;
+    return [
+      ...(isFailing ? own("step-failing", why) : []),
+      ...cluster,
+      ...(programProblem
+        ? own("no-program", `etcd runs, but a restart would fail to ${programProblem}`)
+        : []),
+    ];
   }
 
   /** Checks that the server can join, and changes nothing: the new server adds itself. @throws ETCD_CHANGE_REFUSED */

@@ -16,6 +16,7 @@ export interface EtcdProblem {
     | "join-stalled"
     | "database-full"
     | "database-corrupt"
+    | "no-program"
     | "restart-needed"
     | "step-failing";
   /** The name of the member concerned, or its address if it has never started. */

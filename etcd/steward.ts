@@ -15,6 +15,8 @@ export class Steward {
   installed: string | undefined;
   /** True if a learner has waited for its promotion for longer than a healthy join takes. */
   isLearnerLate = false;
+  /** Why a restart would find no program. */
+  programProblem: string | undefined;
   readonly #local: LocalMember;
   readonly #onStep: (step: string) => void;
   readonly #since = new Map<string, { readonly key: string; readonly atMs: number }>();
@@ -47,7 +49,9 @@ export class Steward {
     }
     if (phase === "joining") return this.#join(view);
     if (phase !== "member" || local.isDataLost) return { kind: "none" };
-    this.installed = (await local.program().catch(() => undefined))?.version;
+    const program = await local.program().catch(messageOf);
+    this.installed = typeof program === "string" ? undefined : program.version;
+    this.programProblem = typeof program === "string" ? program : undefined;
     const { address, limits } = local.options;
     // A removal that has not happened by now has failed, and a later one is not this member's own.
     if (this.#hasLasted("rejoins", rejoins && view.hasQuorum ? id : undefined, limits.changeMs))

@@ -23,7 +23,7 @@ export interface DepartureOptions {
   readonly trust: AgentTrust | undefined;
   readonly dataplane: Pick<Dataplane, "ipam" | "endpoints" | "republish">;
   readonly names: Pick<ContainerNames, "leases">;
-  /** Returns how to end the server of this process, unless there is none or it has left the fabric. */
+  /** Returns how to end the server of this process, if it has one. */
   readonly serverAdvice: () => string | undefined;
   readonly log: Log;
 }

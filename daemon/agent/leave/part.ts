@@ -11,9 +11,8 @@ export const leavePart = agentPart({
   open({ server, log }, { connection: { client, trust, servers }, dataplane, names }) {
     let departure: Departure | undefined;
     const serverAdvice = () => {
-      const member = server?.replication.member;
-      if (!server || member?.isRemoved) return undefined;
-      return member ? "run `heddle server leave` first" : "stop it with `heddle down`";
+      if (!server) return undefined;
+      return server.replication.member ? "run `heddle server leave` first" : "stop it with `heddle down`";
     };
     const leave = async (request: { readonly force: boolean }) => {
       const { Departure } = await import("./departure.ts");

@@ -1,12 +1,16 @@
-/** `heddle kubernetes prepare-store | begin-removal | finish-removal`: the steps that the pods of the chart run. */
+/** `heddle kubernetes prepare-store | supervise | begin-removal | finish-removal`: the steps that the pods of the chart run. */
+import { join } from "node:path";
 import { systemClock as clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { count } from "../../base/text/index.ts";
+import { apiSockets } from "../../daemon/index.ts";
 import { KubernetesClient } from "../../kubernetes/index.ts";
+import { connectServer } from "../connection.ts";
 import { exitSoon } from "../exit.ts";
 import type { Installation } from "../kubernetes/installation.ts";
 import { beginRemoval, finishRemoval } from "../kubernetes/removal.ts";
-import { prepareStore } from "../kubernetes/store-record.ts";
+import { preparedText, prepareStore } from "../kubernetes/store-record.ts";
+import { superviseServer } from "../kubernetes/supervisor.ts";
 import { duration, type StoreFlags, storeAccess } from "../options.ts";
 import { print } from "../print.ts";
 
@@ -24,13 +28,20 @@ export async function prepare(flags: NodeFlags & StoreFlags): Promise<void> {
   const prepared = await inCluster(flags, (installation) =>
     prepareStore({ ...installation, node, store, access: storeAccess(flags), clock }),
   ).finally(exitSoon);
-  const texts = {
-    first: "is now the store of this cluster",
-    same: "is the store of this cluster",
-    replaced:
-      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/reference/kubernetes.md",
-  };
-  print(flags, prepared, () => `the store at ${prepared.place} ${texts[prepared.state]}`);
+  print(flags, prepared, () => preparedText(prepared));
+}
+
+export async function supervise(
+  command: readonly [string, ...string[]],
+  flags: NodeFlags & { readonly service: string; readonly dataDir: string; readonly runDir: string },
+): Promise<void> {
+  const { node, service, dataDir, runDir } = flags;
+  const ending = new AbortController();
+  for (const name of ["SIGTERM", "SIGINT"]) process.on(name, () => ending.abort());
+  const server = connectServer({ runDir, http: `unix:${join(runDir, apiSockets.server)}` });
+  const say = (message: string) => print(flags, { message }, () => message);
+  const own = { node, dataDir, command, service, server, clock, signal: ending.signal, say };
+  await inCluster(flags, (installation) => superviseServer({ ...installation, ...own })).finally(exitSoon);
 }
 
 export async function begin(flags: NodeFlags & WaitFlags): Promise<void> {

@@ -1,6 +1,6 @@
 /** `heddle kubernetes`. */
 import type { Command } from "commander";
-import { dataDirOption, define, stored } from "./options.ts";
+import { dataDirOption, define, runDirOption, stored } from "./options.ts";
 
 const nodeOption = ["--node <name>", "name of this node in Kubernetes"] as const;
 const timeoutOption = ["--timeout <time>", "maximum time to wait"] as const;
@@ -28,6 +28,17 @@ export function defineKubernetes(program: Command): void {
     .addOption(dataDirOption())
     .requiredOption(...nodeOption)
     .action(async (options) => (await commands()).prepare(options));
+  step(
+    "supervise",
+    "run one of several servers in a pod: start it, restart it, and invite the servers that are missing",
+    "--node cp1 --service 10.96.0.20:8502 -- heddle server --grpc 192.0.2.10:8502",
+  )
+    .argument("<command...>", "the server's command line")
+    .addOption(runDirOption("directory of the server's socket"))
+    .addOption(dataDirOption())
+    .requiredOption(...nodeOption)
+    .requiredOption("--service <host:port>", "address of the Service of the servers")
+    .action(async (command, options) => (await commands()).supervise(command, options));
   step("begin-removal", "wait until Heddle is uninstalled and has stopped on a node", "--node worker1")
     .requiredOption(...nodeOption)
     .option(...timeoutOption, "1m")

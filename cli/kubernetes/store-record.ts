@@ -7,11 +7,12 @@
  *
  * Always holds: the recovery is stored before the Lease names the new store, so every step can be repeated after a crash.
  */
+import { existsSync } from "node:fs";
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import { gatheringMark, Recovery } from "../../ipam/index.ts";
 import type { KubernetesObject } from "../../kubernetes/index.ts";
-import { type EngineAccess, isShared, openStore } from "../../store/index.ts";
+import { type EngineAccess, isShared, openStore, readMarker } from "../../store/index.ts";
 import { type Installation, ifFound, leasesPath, podsPath, storeName } from "./installation.ts";
 
 export interface StoreOptions extends Installation {
@@ -20,6 +21,8 @@ export interface StoreOptions extends Installation {
   readonly store: string;
   readonly access: EngineAccess;
   readonly clock: Clock;
+  /** True if the pod cannot move to another node, and has no PersistentVolume. */
+  readonly isPinned?: boolean;
 }
 
 export interface PreparedStore {
@@ -29,7 +32,7 @@ export interface PreparedStore {
   readonly state: "first" | "same" | "replaced";
 }
 
-interface Lease extends KubernetesObject {
+export interface Lease extends KubernetesObject {
   readonly spec: { readonly holderIdentity?: string };
 }
 
@@ -38,18 +41,52 @@ interface Volume {
 }
 
 const idAnnotation = "heddle.io/store-id";
+/** Present once further servers were invited. From then on, the node of the Lease has at most a copy of the store. */
+const grownAnnotation = "heddle.io/grown";
 /** The node affinity of a volume can match labels only. */
 const hostLabel = "kubernetes.io/hostname";
+const leasePath = (installation: Installation) => `${leasesPath(installation)}/${storeName}`;
 const volumePath = `/api/v1/persistentvolumes/${storeName}`;
 
-/** @throws CLI_CONFLICT if the store is on another node, and errors of the store and of the API server */
+export function readLease(installation: Installation): Promise<Lease | undefined> {
+  return ifFound(installation.client.request("GET", leasePath(installation)));
+}
+
+export function hasGrown(lease: Lease | undefined): boolean {
+  return lease?.metadata.annotations?.[grownAnnotation] !== undefined;
+}
+
+/** Precedes the first invitation. It also replaces a Lease that somebody has deleted. @throws errors of the API server */
+export async function markGrown(options: Installation & Pick<StoreOptions, "node">): Promise<void> {
+  const { client, node } = options;
+  const metadata = { name: storeName, annotations: { [grownAnnotation]: "true" } };
+  if (!(await ifFound(client.request("PATCH", leasePath(options), { metadata }))))
+    await client.request("POST", leasesPath(options), { metadata, spec: { holderIdentity: node } });
+}
+
+export function preparedText({ place, state }: PreparedStore): string {
+  const texts = {
+    first: "is now the store of this cluster",
+    same: "is the store of this cluster",
+    replaced:
+      "is not the one that this cluster had; no node joins until `heddle recover finish`, see docs/reference/kubernetes.md",
+  };
+  return `the store at ${place} ${texts[state]}`;
+}
+
+/** @throws CLI_CONFLICT if the store is on another node or on several, and errors of the store and of the API server */
 export async function prepareStore(options: StoreOptions): Promise<PreparedStore> {
-  const { client, node, store: spec, access, clock } = options;
-  const leasePath = `${leasesPath(options)}/${storeName}`;
-  const lease = await ifFound<Lease>(client.request("GET", leasePath));
+  const { client, node, store: spec, access, clock, isPinned = false } = options;
+  const lease = await readLease(options);
   const previous = lease?.spec.holderIdentity;
   const isEmbedded = !isShared(spec);
-  if (isEmbedded) await pinVolume(options, previous?.includes(":") ? undefined : previous);
+  if (isEmbedded && !isPinned) await pinVolume(options, previous?.includes(":") ? undefined : previous);
+  const file = spec.replace(/^sqlite:/, "");
+  if (isEmbedded && hasGrown(lease) && (!existsSync(file) || readMarker(file)))
+    throw new FabricError(
+      "CLI_CONFLICT",
+      "prepare the store: this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes-servers.md",
+    );
 
   const place = isEmbedded ? node : `${spec.split(":", 1)[0]}:${access.prefix}`;
   const hasMoved = previous !== undefined && previous !== place;
@@ -61,12 +98,11 @@ export async function prepareStore(options: StoreOptions): Promise<PreparedStore
     const isEmpty = (await store.range("", { limit: 1, keysOnly: true })).items.length === 0;
     const isLost = lease !== undefined && isEmpty && lease.metadata.annotations?.[idAnnotation] !== store.id;
     if (hasMoved || isLost) await new Recovery(store, clock).begin();
-    const record = {
-      metadata: { name: storeName, annotations: { [idAnnotation]: store.id } },
-      spec: { holderIdentity: place },
-    };
+    const isGivenUp = hasGrown(lease) && !isPinned;
+    const annotations = { [idAnnotation]: store.id, ...(isGivenUp && { [grownAnnotation]: null }) };
+    const record = { metadata: { name: storeName, annotations }, spec: { holderIdentity: place } };
     await (lease
-      ? client.request("PATCH", leasePath, record)
+      ? client.request("PATCH", leasePath(options), record)
       : client.request("POST", leasesPath(options), record));
     return { place, state: hasMoved || isLost ? "replaced" : lease ? "same" : "first" };
   } catch (error) {

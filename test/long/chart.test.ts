@@ -2,14 +2,18 @@
  * The Helm chart with the real Helm, and the commands of its pods against a real API server, with the permissions that the
  * manifests grant. The API server has no controllers, so the test plays the kubelet and writes the status of DaemonSets.
  */
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { systemClock } from "../../base/clock/index.ts";
 import { ConfigFile } from "../../cli/config/config-file.ts";
+import { readInvitations } from "../../cli/kubernetes/invitations.ts";
+import { planStart } from "../../cli/kubernetes/server-start.ts";
+import { markGrown } from "../../cli/kubernetes/store-record.ts";
 import { createProgram } from "../../cli/program.ts";
 import { isGathering } from "../../ipam/index.ts";
+import { KubernetesClient } from "../../kubernetes/index.ts";
 import { openStore } from "../../store/index.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 import { heddleCommand } from "../lab/heddle.ts";
@@ -51,6 +55,15 @@ describe("the chart", () => {
     ["etcd.tlsSecret=etcd", "no effect without etcd.endpoints"],
     ["join.servers={s1:8502},etcd.endpoints={https://e1:2379}", "the cluster runs no server"],
     ["join.servers={s1:8502},loadBalancer.ranges={192.0.2.0/28}", "give the ranges to the fabric's servers"],
+    ["server.nodes={a}", "for one server, leave it empty"],
+    ["server.nodes={a,b}", "2 nodes, which survive no more losses than 1"],
+    ["server.nodes={a,b,c,d}", "4 nodes, which survive no more losses than 3"],
+    ["server.nodes={a,b,c,d,e,f,g,h,i}", "at most 7 members"],
+    ["server.nodes={a,b,a}", "/server/nodes"],
+    ["server.nodes={a,b,c},etcd.endpoints={https://e1:2379}", "etcd.endpoints names another one"],
+    ["server.nodes={a,b,c},join.servers={s1:8502}", "server.nodes has no effect with join.servers"],
+    ["server.nodes={a,b,c},config.insecure=true", "only over TLS"],
+    ["server.nodes={a,b,c},server.httpPort=8504", "needs port 8504"],
     ["server.httpPort=8500", "give each its own"],
     ["config.store=memory", "config.store is set by the chart"],
     ["config.datacentre=dc2", "config.datacentre is no key"],
@@ -73,6 +86,14 @@ describe("the chart", () => {
       ],
       workloads: ["DaemonSet heddle-agent", "DaemonSet heddle-server"],
       argument: "--server=[$(HEDDLE_SERVER_SERVICE_HOST)]:8502",
+    },
+    {
+      name: "for five servers",
+      values: [
+        "server.nodes={a,b,c,d,e.example.org},server.secret=acl,server.env[0].name=TZ,server.env[0].value=UTC",
+      ],
+      workloads: ["DaemonSet heddle-agent", "DaemonSet heddle-server"],
+      argument: "--service=$(HEDDLE_SERVER_SERVICE_HOST):8502",
     },
     {
       name: "for an existing fabric",
@@ -192,6 +213,74 @@ describe("the embedded store", () => {
     rmSync(diskOf("cp3"), { recursive: true });
     expect(prepare("cp3").stdout).toContain("no node joins until `heddle recover finish`");
     expect(await isRecovering("cp3")).toBe(true);
+  });
+});
+
+describe("the start of one of three servers", () => {
+  const diskOf = (node: string) => join(api.directory, "three", node);
+  const leasePath = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/heddle-store`;
+  let client: KubernetesClient;
+  const optionsOf = (node: string) => ({
+    client,
+    namespace,
+    node,
+    dataDir: diskOf(node),
+    clock: systemClock,
+  });
+  const start = (node: string) => planStart(optionsOf(node));
+
+  beforeAll(async () => {
+    const path = join(api.directory, "three.yaml");
+    writeFileSync(path, run([...template("server.nodes={cp4,cp2,cp3}"), "--no-hooks"]));
+    const parts = ["invitations", "server"].map((each) => `app.kubernetes.io/component=${each}`);
+    for (const part of parts) api.kubectl("apply", "-f", path, "-l", part);
+    const kubeconfig = api.kubeconfigOf(namespace, "heddle-server");
+    client = await KubernetesClient.open({ name: "kubernetes", kubeconfig, clock: systemClock });
+    await waitFor("the permission to read the invitations", () => readInvitations({ client, namespace }));
+    return () => client.close();
+  }, 120_000);
+
+  test("is refused if the store is on an unlisted node, or in another etcd", async () => {
+    api.request("PATCH", leasePath, { spec: { holderIdentity: "cp1" } });
+    await expect(start("cp4")).rejects.toThrow("the store is on node cp1; add that node");
+    api.request("PATCH", leasePath, { spec: { holderIdentity: "etcd:heddle/" } });
+    await expect(start("cp4")).rejects.toThrow("set etcd.endpoints again");
+  });
+
+  test("founds a new fabric on the first node only", async () => {
+    api.request("DELETE", leasePath);
+    await expect(start("cp2")).rejects.toThrow("waits for a token");
+    expect(await start("cp4")).toEqual({ prepared: { place: "cp4", state: "first" } });
+    await expect(start("cp2")).rejects.toThrow("waits for a token");
+  });
+
+  test("is refused on a node with another store, until that is moved away", async () => {
+    cpSync(diskOf("cp4"), diskOf("cp2"), { recursive: true });
+    await markGrown(optionsOf("cp4"));
+    api.request("PATCH", `/api/v1/namespaces/${namespace}/secrets/heddle-invitations`, {
+      stringData: { cp2: "secret" },
+    });
+    await expect(start("cp2")).rejects.toThrow("move /var/lib/heddle-server away");
+    rmSync(diskOf("cp2"), { recursive: true });
+    expect(await start("cp2")).toEqual({ token: "secret" });
+  });
+
+  test("needs no API server on a member", async () => {
+    mkdirSync(join(diskOf("cp3"), "etcd"), { recursive: true });
+    const away = { request: () => Promise.reject(new Error("no route to host")) };
+    expect(await planStart({ ...optionsOf("cp3"), client: away })).toEqual({ token: undefined });
+  });
+
+  test("founds no second fabric when the first node has lost its disk, also not as the only server", async () => {
+    expect(await start("cp4")).toMatchObject({ prepared: { state: "same" } });
+    rmSync(diskOf("cp4"), { recursive: true });
+    await expect(start("cp4")).rejects.toThrow("run `heddle server forget`");
+
+    await apply(manifestPath, "heddle-server", "patch", "pv/heddle-store");
+    const alone = () => step("heddle-server", "prepare-store", "--node", "cp3", "--data-dir", diskOf("cp4"));
+    expect(alone().stderr).toContain("this cluster has several servers");
+    api.kubectl("-n", namespace, "annotate", "lease", "heddle-store", "heddle.io/grown-");
+    expect(alone().stdout).toContain("no node joins until `heddle recover finish`");
   });
 });
 

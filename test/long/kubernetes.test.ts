@@ -2,7 +2,7 @@
  * The life of one Kubernetes cluster with Heddle as its pod network, from the manifest to its removal. Each test builds on
  * the ones before it. Heddle has only the permissions that the manifest gives it.
  *
- *     client ── router ─┬─ node1 (control plane, Heddle's server), node2
+ *     client ── router ─┬─ node1 (control plane, Heddle's server), node2, and later node3
  *                       └─ a Docker host on another segment
  */
 import { readFileSync } from "node:fs";
@@ -17,6 +17,7 @@ import { dnsAddress } from "../lab/kubernetes/coredns.ts";
 import { eventually, settleMaxMs } from "../lab/kubernetes/eventually.ts";
 import type { KubernetesNode } from "../lab/kubernetes/node.ts";
 import { isReady, Pod, type PodObject } from "../lab/kubernetes/pod.ts";
+import { Release } from "../lab/kubernetes/release.ts";
 import { Lab } from "../lab/lab.ts";
 import { OutsideNames, outsideGreeting, outsideServer } from "../lab/outside-names.ts";
 import { PingStream } from "../lab/ping-stream.ts";
@@ -27,9 +28,16 @@ const examples = join(projectRoot, "examples/kubernetes");
 const corefile = "consul:53 heddle:53 {\n    errors\n    forward . 169.254.1.1\n}\n";
 /** The first is in the nodes' subnet, so ARP announces it. BGP announces the second. */
 const publicAddresses = { arp: "10.77.1.200", bgp: "198.51.100.100" };
+const upgradedValues = [
+  "image.tag=next",
+  `pods.pools={${podRanges}}`,
+  `loadBalancer.ranges={${Object.values(publicAddresses).map((address) => `${address}/32`)}}`,
+  `config.forward={cluster.local=${dnsAddress}}`,
+].map((each) => `--set=${each}`);
 
 let lab: Lab;
 let cluster: Cluster;
+let release: Release;
 let node1: KubernetesNode;
 let node2: KubernetesNode;
 let outsider: Host;
@@ -48,6 +56,7 @@ let statesBefore: string[][];
 beforeAll(async () => {
   lab = new Lab();
   cluster = await Cluster.start(lab, { corefile });
+  release = new Release(cluster);
   node1 = cluster.node("node1");
   node2 = cluster.node("node2");
   outsider = lab.addOutsider("client", "203.0.113.0/24");
@@ -124,12 +133,14 @@ function heddlePods(): PodObject[] {
 }
 
 function heddle(...args: readonly string[]): string {
-  return cluster.api.kubectl("-n", "kube-system", "exec", "heddle-server-0", "--", "heddle", ...args);
+  return release.heddle("node1", ...args);
 }
 
 /** `heddle status --fabric` fails unless all is well. */
-async function fabricIsWell(): Promise<void> {
-  await eventually("Heddle's pods to be ready", () => expect(heddlePods().filter(isReady)).toHaveLength(3));
+async function fabricIsWell(podCount = 3): Promise<void> {
+  await eventually("Heddle's pods to be ready", () =>
+    expect(heddlePods().filter(isReady)).toHaveLength(podCount),
+  );
   await eventually("a healthy fabric", () => heddle("status", "--fabric"));
 }
 
@@ -244,20 +255,8 @@ describe("the manifest on an empty cluster", () => {
 
 describe("an upgrade to another image, with an IPv6 pool and ranges for LoadBalancers", () => {
   test("replaces the server and each agent, and loses no packet and no request", async () => {
-    const ranges = Object.values(publicAddresses).map((address) => `${address}/32`);
-    const values = [
-      "image.tag=next",
-      `pods.pools={${podRanges}}`,
-      `loadBalancer.ranges={${ranges}}`,
-      `config.forward={cluster.local=${dnsAddress}}`,
-    ];
     const chart = ["heddle", join(examples, "chart"), "--namespace=kube-system", "--no-hooks"];
-    const manifest = run([
-      programs("helm").helm,
-      "template",
-      ...chart,
-      ...values.map((each) => `--set=${each}`),
-    ]);
+    const manifest = run([programs("helm").helm, "template", ...chart, ...upgradedValues]);
 
     const pings = new PingStream("client to web-1", client, webs[1].address);
     const report = ["--output", "/dev/null", "--write-out", "%{stderr}%{http_code} %{errormsg}\\n"];
@@ -388,7 +387,7 @@ describe("policies and names", () => {
     expect(outside.asked).not.toContain("other.example.org");
   });
 
-  test("the fabric is healthy with all of them", fabricIsWell);
+  test("the fabric is healthy with all of them", () => fabricIsWell());
 });
 
 describe("failures of nodes", () => {
@@ -455,21 +454,66 @@ describe("failures of nodes", () => {
       await isShutOut(client, whoUrl(db.address));
     },
   );
+});
 
-  test("a node that is set up again under its old name joins without a person", async () => {
+describe("three servers", () => {
+  const invitations = () => release.kubectl("get", "secret/heddle-invitations", "-o=jsonpath={.data}");
+
+  test("one value grows the release, which keeps its data, loses no packet and leaves no token", async () => {
+    heddle("kv", "put", "before", "kept");
+    statesBefore.push(stateOf(await cluster.addNode()));
+    release.upgrade("--take-ownership", ...upgradedValues);
+    expect(() => release.upgrade("--set=server.nodes={node2,node3,node4}")).toThrow("store is on node node1");
+
+    const pings = new PingStream("client to web-1", client, webs[1].address);
+    await pings.flows();
+    release.upgrade("--set=server.nodes={node1,node2,node3}");
+    await release.survivesALoss("node3");
+    await pings.flows();
+    await pings.stop();
+
+    expect(pings.lost).toBe(0);
+    expect(release.heddle("node3", "kv", "get", "before").trim()).toBe("kept");
+    await expect.poll(invitations).toBe("");
+    expect(release.heddle("node3", "token", "ls")).not.toContain("any server");
+    expect(() => release.upgrade("--set=server.nodes=null")).toThrow("this cluster has several servers");
+  });
+
+  test("a deleted pod returns as the same member", async () => {
+    const id = release.memberId("node1");
+    release.kubectl("delete", "pod", release.serverPod("node1"));
+    await release.survivesALoss("node1");
+    expect(release.memberId("node1")).toBe(id);
+  });
+
+  test("writes and new pods work without one of the nodes", async () => {
     await cluster.cutPower(node2);
+    await eventually("a write", () => release.heddle("node1", "kv", "put", "during", "kept"));
+    // The first pod of a node needs a block of addresses from the servers.
+    const late = addPod("late", "node3", { app: "late" });
+    await late.ready();
+    expect(await reach(client, whoUrl(late.address))).toMatchObject([{ pod: "late" }]);
+  });
+
+  test("a node that is set up again under its old name joins without a person, and its server once it is forgotten", async () => {
     node2.wipe();
     await cluster.boot(node2);
     await allPodsTalk();
-    await fabricIsWell();
+    await eventually("the advice", () =>
+      expect(release.kubectl("logs", release.serverPod("node2"))).toContain("run `heddle server forget`"),
+    );
+    heddle("server", "forget", "node2");
+    await release.survivesALoss("node2");
+    expect(release.heddle("node2", "kv", "get", "during").trim()).toBe("kept");
+    await fabricIsWell(6);
   });
 });
 
 describe("the removal", () => {
   test("leaves no link, route, rule or file of Heddle on the nodes", async () => {
     const removal = join(examples, "removal/heddle-removal.yaml");
+    release.uninstall("--no-hooks");
     const steps = [
-      ["delete", "-f", join(examples, "heddle.yaml")],
       ["apply", "-f", removal],
       ["-n", "kube-system", "wait", "job/heddle-removal", "--for=condition=complete", "--timeout=4m"],
       ["delete", "-f", removal],

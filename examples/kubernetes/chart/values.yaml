@@ -26,7 +26,7 @@ loadBalancer:
 join:
   servers: []
 
-# With endpoints, every selected node runs a server. Without, one server keeps its store on the disk of one node.
+# With endpoints, every selected node runs a server. Without them and server.nodes, one server keeps its store on its node.
 etcd:
   endpoints: []
   prefix: heddle/
@@ -37,6 +37,9 @@ etcd:
 config: {}
 
 server:
+  # Three, five or seven nodes by name. Each runs a server and a member of an etcd that Heddle looks after.
+  nodes: []
+  # Without `nodes`, the nodes that may run a server.
   nodeSelector:
     node-role.kubernetes.io/control-plane: ""
   # Ports on the node. HTTP listens on loopback only.

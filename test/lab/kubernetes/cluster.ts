@@ -27,7 +27,8 @@ export const podRanges = ["10.244.0.0/16", "fd00:10:244::/56"] as const;
 export class Cluster {
   readonly lab: Lab;
   readonly api: ApiServer;
-  readonly nodes: readonly KubernetesNode[];
+  readonly #nodes: KubernetesNode[];
+  readonly #spec: Omit<NodeSpec, "host">;
   readonly #images: string[] = [];
   #controllers: readonly Background[] = [];
 
@@ -48,9 +49,21 @@ export class Cluster {
     const api = new ApiServer({ host: first, hasControllers: true });
     this.lab = lab;
     this.api = api;
-    this.nodes = [first, ...others].map(
-      (host) => new KubernetesNode({ host, api, podRanges, dnsAddress, proxyMode, images: this.#images }),
-    );
+    this.#spec = { api, podRanges, dnsAddress, proxyMode, images: this.#images };
+    this.#nodes = [first, ...others].map((host) => new KubernetesNode({ ...this.#spec, host }));
+  }
+
+  get nodes(): readonly KubernetesNode[] {
+    return this.#nodes;
+  }
+
+  /** Sets up a further node. It registers itself a moment later. */
+  async addNode(): Promise<KubernetesNode> {
+    const host = this.lab.addHost(`node${this.#nodes.length + 1}`, 1);
+    const node = new KubernetesNode({ ...this.#spec, host });
+    this.#nodes.push(node);
+    await node.boot();
+    return node;
   }
 
   node(name: string): KubernetesNode {

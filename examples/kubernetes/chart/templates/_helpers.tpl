@@ -35,6 +35,23 @@ imagePullSecrets:
   valueFrom: { fieldRef: { fieldPath: status.hostIP } }
 {{- end }}
 
+{{- define "heddle.serverEnv" -}}
+{{ include "heddle.nodeEnv" . }}
+{{- with .Values.server.env }}{{ toYaml . | nindent 0 }}{{ end }}
+{{- end }}
+
+{{- define "heddle.serverMounts" -}}
+- { name: config, mountPath: /etc/heddle, readOnly: true }
+- { name: data, mountPath: /var/lib/heddle }
+- { name: run, mountPath: /run/heddle }
+{{- if .Values.etcd.tlsSecret }}
+- { name: etcd, mountPath: /etc/heddle-etcd, readOnly: true }
+{{- end }}
+{{- if .Values.server.secret }}
+- { name: secret, mountPath: /etc/heddle-secret, readOnly: true }
+{{- end }}
+{{- end }}
+
 {{/* Takes the root, a variable with an address, and a port. A cluster's primary family is that of its first pool. */}}
 {{- define "heddle.address" -}}
 {{- $isIpv6 := contains ":" (first (first .).Values.pods.pools | default "") -}}
@@ -74,14 +91,14 @@ securityContext:
   capabilities: { drop: [ALL], add: [{{ join ", " . }}] }
 {{- end }}
 
-{{/* Takes the HTTP port. */}}
+{{/* Takes the HTTP port, and the number of probes that may fail at the start. */}}
 {{- define "heddle.probes" -}}
 # A process serves the web page once it has started, without a token, a server or a store.
 startupProbe:
-  httpGet: &page { host: 127.0.0.1, port: {{ . }}, path: /ui/ }
+  httpGet: &page { host: 127.0.0.1, port: {{ first . }}, path: /ui/ }
   periodSeconds: 2
   timeoutSeconds: 5
-  failureThreshold: 150
+  failureThreshold: {{ last . }}
 livenessProbe:
   httpGet: *page
   timeoutSeconds: 10

@@ -54,7 +54,7 @@ spec:
           securityContext: { privileged: true }
           resources:
             {{- toYaml .Values.agent.resources | nindent 12 }}
-          {{- include "heddle.probes" .Values.agent.httpPort | nindent 10 }}
+          {{- include "heddle.probes" (list .Values.agent.httpPort 150) | nindent 10 }}
           volumeMounts:
             - { name: config, mountPath: /etc/heddle, readOnly: true }
             - { name: join-token, mountPath: /var/run/secrets/heddle, readOnly: true }

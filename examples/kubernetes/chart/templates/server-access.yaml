@@ -18,7 +18,7 @@ rules:
   - { apiGroups: [""], resources: [services, namespaces], verbs: [list, watch] }
   - { apiGroups: [""], resources: [services/status], verbs: [patch] }
   - { apiGroups: [""], resources: [events], verbs: [create] }
-  {{- if not (or .Values.join.servers .Values.etcd.endpoints) }}
+  {{- if not (or .Values.join.servers .Values.etcd.endpoints .Values.server.nodes) }}
   # Tie the volume of the store to its node.
   - { apiGroups: [""], resources: [persistentvolumes], resourceNames: [heddle-store], verbs: [get, patch] }
   {{- end }}
@@ -40,7 +40,10 @@ rules:
   # Record which store the cluster uses. RBAC cannot restrict `create` to a name.
   - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create] }
   - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [heddle-store], verbs: [get, patch] }
-  {{- if not .Values.etcd.endpoints }}
+  {{- if .Values.server.nodes }}
+  # Invite further servers, and be invited.
+  - { apiGroups: [""], resources: [secrets], resourceNames: [heddle-invitations], verbs: [get, patch] }
+  {{- else if not .Values.etcd.endpoints }}
   # Leave a node that does not have the store.
   - { apiGroups: [""], resources: [pods], resourceNames: [heddle-server-0], verbs: [delete] }
   {{- end }}

@@ -1,5 +1,6 @@
 {{- if not .Values.join.servers }}
-{{- $isEmbedded := not .Values.etcd.endpoints }}
+{{- $nodes := .Values.server.nodes }}
+{{- $isEmbedded := not (or .Values.etcd.endpoints $nodes) }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -64,11 +65,21 @@ spec:
       tolerations: [{ operator: Exists }]
       serviceAccountName: heddle-server
       priorityClassName: system-cluster-critical
+      {{- if $nodes }}
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              {{- range $nodes }}
+              - matchFields: [{ key: metadata.name, operator: In, values: [{{ quote . }}] }]
+              {{- end }}
+      {{- else }}
       nodeSelector:
         {{- toYaml .Values.server.nodeSelector | nindent 8 }}
-      terminationGracePeriodSeconds: 10
+      {{- end }}
+      terminationGracePeriodSeconds: {{ if $nodes }}20{{ else }}10{{ end }}
       initContainers:
-        {{- if $isEmbedded }}
+        {{- if not .Values.etcd.endpoints }}
         # The kubelet creates the directory for root.
         - name: own-directory
           {{- include "heddle.image" . | nindent 10 }}
@@ -77,6 +88,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/heddle }
         {{- end }}
+        {{- if not $nodes }}
         # An empty store must not assign the addresses of running pods again.
         - name: prepare-store
           {{- include "heddle.image" . | nindent 10 }}
@@ -87,34 +99,40 @@ spec:
             - --node=$(NODE_NAME)
             {{- include "heddle.store" . | nindent 12 }}
           env: &env
-            {{- include "heddle.nodeEnv" . | nindent 12 }}
-            {{- with .Values.server.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- include "heddle.serverEnv" . | nindent 12 }}
           {{- include "heddle.unprivileged" . | nindent 10 }}
           volumeMounts: &mounts
-            - { name: config, mountPath: /etc/heddle, readOnly: true }
-            - { name: data, mountPath: /var/lib/heddle }
-            - { name: run, mountPath: /run/heddle }
-            {{- if .Values.etcd.tlsSecret }}
-            - { name: etcd, mountPath: /etc/heddle-etcd, readOnly: true }
-            {{- end }}
-            {{- if .Values.server.secret }}
-            - { name: secret, mountPath: /etc/heddle-secret, readOnly: true }
-            {{- end }}
+            {{- include "heddle.serverMounts" . | nindent 12 }}
+        {{- end }}
       containers:
         - name: server
           {{- include "heddle.image" . | nindent 10 }}
           args:
+            {{- if $nodes }}
+            - kubernetes
+            - supervise
+            - --namespace={{ .Release.Namespace }}
+            - --node=$(NODE_NAME)
+            - --service={{ include "heddle.address" (list . "HEDDLE_SERVER_SERVICE_HOST" .Values.server.port) }}
+            - --
+            - heddle
+            {{- end }}
             - server
             - --grpc={{ include "heddle.address" (list . "NODE_IP" .Values.server.port) }}
             - --http=127.0.0.1:{{ .Values.server.httpPort }}
             {{- include "heddle.store" . | nindent 12 }}
-          env: *env
+          env: {{- if $nodes }}{{ include "heddle.serverEnv" . | nindent 12 }}{{ else }} *env{{ end }}
           ports:
             - { name: control, containerPort: {{ .Values.server.port }} }
+            {{- if $nodes }}
+            - { name: etcd, containerPort: 8504 }
+            - { name: etcd-peers, containerPort: 8505 }
+            {{- end }}
           {{- include "heddle.unprivileged" . | nindent 10 }}
           resources:
             {{- toYaml .Values.server.resources | nindent 12 }}
-          {{- include "heddle.probes" .Values.server.httpPort | nindent 10 }}
+          {{- /* A server that waits for a quorum must keep its etcd running, however long that takes. */}}
+          {{- include "heddle.probes" (list .Values.server.httpPort (ternary 150 1000000 (empty $nodes))) | nindent 10 }}
           {{- if not $isEmbedded }}
           # A server that has lost etcd gets no agents.
           readinessProbe:
@@ -122,11 +140,13 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           {{- end }}
-          volumeMounts: *mounts
+          volumeMounts: {{- if $nodes }}{{ include "heddle.serverMounts" . | nindent 12 }}{{ else }} *mounts{{ end }}
       volumes:
         - { name: config, configMap: { name: heddle-config } }
         {{- if $isEmbedded }}
         - { name: data, persistentVolumeClaim: { claimName: heddle-store } }
+        {{- else if $nodes }}
+        - { name: data, hostPath: { path: /var/lib/heddle-server, type: DirectoryOrCreate } }
         {{- else }}
         - { name: data, emptyDir: {} }
         {{- end }}

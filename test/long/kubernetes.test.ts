@@ -476,7 +476,7 @@ describe("three servers", () => {
     expect(release.heddle("node3", "kv", "get", "before").trim()).toBe("kept");
     await expect.poll(invitations).toBe("");
     expect(release.heddle("node3", "token", "ls")).not.toContain("any server");
-    expect(() => release.upgrade("--set=server.nodes=null")).toThrow("this cluster has several servers");
+    expect(() => release.upgrade("--set-json=server.nodes=[]")).toThrow("this cluster has several servers");
   });
 
   test("a deleted pod returns as the same member", async () => {

@@ -57,10 +57,11 @@ export async function updateInvitations(
 
   const valid = new Set((await server.tokens()).map(({ id }) => id));
   const data: Record<string, string | null> = {};
+  const needless: string[] = [];
   for (const [node, token] of tokens) {
     const { id } = parseServerToken(token);
     if (valid.has(id) && missing.includes(node)) continue;
-    if (valid.has(id)) await server.removeToken(id);
+    if (valid.has(id)) needless.push(id);
     data[node] = null;
   }
   const created: string[] = [];
@@ -77,8 +78,10 @@ export async function updateInvitations(
       });
   } catch (error) {
     for (const id of created) await server.removeToken(id);
-    if (!isFabricError(error, "KUBERNETES_CONFLICT")) throw error;
+    if (isFabricError(error, "KUBERNETES_CONFLICT")) return;
+    throw error;
   }
+  for (const id of needless) await server.removeToken(id);
 }
 
 /** Compares addresses, because a member has the host's name, which need not be that of the node. */

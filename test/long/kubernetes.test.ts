@@ -462,7 +462,7 @@ describe("three servers", () => {
   test("one value grows the release, which keeps its data, loses no packet and leaves no token", async () => {
     heddle("kv", "put", "before", "kept");
     statesBefore.push(stateOf(await cluster.addNode()));
-    release.upgrade("--take-ownership", ...upgradedValues);
+    release.upgrade("--take-ownership", "--server-side=false", ...upgradedValues);
     expect(() => release.upgrade("--set=server.nodes={node2,node3,node4}")).toThrow("store is on node node1");
 
     const pings = new PingStream("client to web-1", client, webs[1].address);
@@ -473,9 +473,10 @@ describe("three servers", () => {
     await pings.stop();
 
     expect(pings.lost).toBe(0);
-    expect(release.heddle("node3", "kv", "get", "before").trim()).toBe("kept");
+    expect(await release.key("node3", "before")).toBe("kept");
+    expect(release.kubectl("get", "service/heddle-server", "-o=jsonpath={.spec}")).not.toContain("NotReady");
     await expect.poll(invitations).toBe("");
-    expect(release.heddle("node3", "token", "ls")).not.toContain("any server");
+    await expect.poll(() => release.heddle("node3", "token", "ls")).not.toContain("any server");
     expect(() => release.upgrade("--set-json=server.nodes=[]")).toThrow("this cluster has several servers");
   });
 
@@ -502,9 +503,9 @@ describe("three servers", () => {
     await eventually("the advice", () =>
       expect(release.kubectl("logs", release.serverPod("node2"))).toContain("run `heddle server forget`"),
     );
-    heddle("server", "forget", "node2");
+    await eventually("the old server to be forgotten", () => heddle("server", "forget", "node2"));
     await release.survivesALoss("node2");
-    expect(release.heddle("node2", "kv", "get", "during").trim()).toBe("kept");
+    expect(await release.key("node2", "during")).toBe("kept");
     await fabricIsWell(6);
   });
 });

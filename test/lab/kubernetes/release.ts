@@ -48,6 +48,11 @@ export class Release {
     return this.kubectl("exec", this.serverPod(node), "--", "heddle", ...args);
   }
 
+  /** Repeats the read, because a busy machine can make etcd elect another leader. */
+  async key(node: string, key: string): Promise<string> {
+    return (await eventually(`the key ${key}`, () => this.heddle(node, "kv", "get", key))).trim();
+  }
+
   /** Returns the id of the node's member of etcd. */
   memberId(node: string): string {
     const record = run([...this.#cluster.node(node).enter, "cat", "/var/lib/heddle-server/etcd/member.json"]);

@@ -37,7 +37,7 @@ export async function readInvitations(installation: Installation): Promise<Invit
     secretPath(installation),
   )) as Secret;
   const tokens = Object.entries(data).map(([node, text]) => [node, atob(text)] as const);
-  const nodes = metadata.annotations?.["heddle.io/nodes"]?.split(",") ?? [];
+  const nodes = metadata.annotations?.["heddle.io/server-nodes"]?.split(",") ?? [];
   return { nodes, tokens: new Map(tokens), resourceVersion: metadata.resourceVersion };
 }
 

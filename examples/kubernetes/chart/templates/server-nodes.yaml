@@ -41,7 +41,7 @@ kind: Secret
 metadata:
   {{- include "heddle.metadata" (list $ "invitations") | nindent 2 }}
   annotations:
-    heddle.io/nodes: {{ join "," . | quote }}
+    heddle.io/server-nodes: {{ join "," . | quote }}
 {{- else }}
 {{- if $hasGrown }}
 {{- fail "this cluster has several servers; set server.nodes again, or see docs/guides/kubernetes-servers.md for the way back to one" }}

@@ -20,7 +20,9 @@ export const longest = {
     "test/e2e/datacenters.test.ts",
   ],
   long: [
+    "test/long/production.test.ts",
     "test/long/releases.test.ts",
+    "test/long/server-days.test.ts",
     "test/long/sources.test.ts",
     "test/chaos/simulation/simulation.test.ts",
     "test/long/kubernetes.test.ts",
@@ -33,7 +35,6 @@ export const longest = {
     "test/long/docker-restarts-elsewhere.test.ts",
     "test/long/docker-restarts-engine.test.ts",
     "test/long/host-networks.test.ts",
-    "test/long/production.test.ts",
     "test/long/own-etcd.test.ts",
     "test/e2e/clouds.test.ts",
     "test/e2e/docker.test.ts",

@@ -1,14 +1,16 @@
-/** The production guide works as it is written. */
+/** The production guide and its second day work as they are written, the second under continuous traffic. */
 import { expect, test } from "vitest";
 import { waitFor } from "../lab/command.ts";
-import { type Interlude, Reader } from "../manual/reader.ts";
+import { type Interlude, type InterruptedPage, Reader } from "../manual/reader.ts";
+import { ShopTraffic } from "../manual/shop-traffic.ts";
 
 const reader = new Reader();
 const etcdPid = "grep -lsa -e '--data-dir=/var/lib/heddle/etc[d]' /proc/[0-9]*/cmdline || true";
 
 /** Leaves three servers, as it has found them. */
 const packageAndUnits: Interlude = async (machine) => {
-  const [s1, s3] = [machine("s1"), machine("s3")];
+  const s1 = machine("s1");
+  const s3 = machine("s3");
   const whole = () =>
     waitFor("three servers", () => s1.sh("heddle status --fabric").match(/3 of 3 members/) ?? undefined);
   const word = (role: string) =>
@@ -38,6 +40,60 @@ const packageAndUnits: Interlude = async (machine) => {
   await whole();
 };
 
-test("three empty machines become a fabric that survives the loss of one", { timeout: 900_000 }, () =>
-  reader.follow(["guides/production.md", packageAndUnits]),
+/** No other etcd is at hand, so a copy with the next patch number stands in for the program of a newer package. */
+const installNewerEtcd = String.raw`
+old=$(etcd --version | sed -n 's/^etcd Version: //p')
+new=$(echo $old | awk -F. -v OFS=. '{ $3++; print }')
+perl -0777 -pe "s/\Q$old\E/$new/g" /usr/bin/etcd >/usr/bin/etcd.new
+chmod +x /usr/bin/etcd.new
+mv /usr/bin/etcd.new /usr/bin/etcd
+echo $new`;
+
+/** The lookups of 10 s, for the two steps at which the page announces a gap. */
+const lostAnswersMax = 50;
+
+function secondDay(): InterruptedPage {
+  let traffic: ShopTraffic;
+  let newerEtcd: string;
+  const checkAfter = async (what: string, allowed?: Parameters<ShopTraffic["check"]>[0]) => {
+    const seconds = await traffic.check(allowed);
+    process.stdout.write(`Longest time without a write during ${what}: ${seconds.toFixed(1)} s\n`);
+  };
+  return {
+    path: "guides/second-day.md",
+    before: {
+      "Replace a lost server": async (machine) => {
+        traffic = new ShopTraffic(machine("s1"), machine("w1"));
+        await traffic.check();
+      },
+      "Retire a running server": async (machine) => {
+        await checkAfter("the replacement");
+        expect(machine("s2").sh("heddle node leave 2>&1 || true")).toContain("`heddle server leave` first");
+      },
+      "Recover a lost quorum": () => checkAfter("the retirement"),
+      "Restore a deleted key": () => checkAfter("the lost quorum", { mayLoseWrites: true, lostAnswersMax }),
+      "Upgrade Heddle": () => checkAfter("the rotations"),
+      "Upgrade etcd": async (machine) => {
+        await checkAfter("the upgrade of Heddle", { lostAnswersMax });
+        for (const name of ["s1", "s2", "s3"]) newerEtcd = machine(name).sh(installNewerEtcd);
+      },
+      Purge: async (machine) => {
+        const upgraded = () =>
+          machine("s1").sh("heddle server ls").split(`answering ${newerEtcd}`).length - 1;
+        await waitFor("three upgraded members", () => upgraded() === 3, 200_000);
+        await checkAfter("the upgrade of etcd");
+        traffic.stop();
+      },
+    },
+  };
+}
+
+const nothingLeft: Interlude = async (machine) => {
+  const files = "ls -d /etc/heddle /var/lib/heddle* 2>/dev/null || true";
+  for (const name of ["s1", "s2", "s3", "w1"])
+    expect(machine(name).sh(`${etcdPid}; ${files}`), name).toBe("");
+};
+
+test("three empty machines become a fabric that survives its second day", { timeout: 900_000 }, () =>
+  reader.follow(["guides/production.md", packageAndUnits, secondDay(), nothingLeft]),
 );

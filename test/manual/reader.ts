@@ -21,7 +21,7 @@ dpkg-deb --extract /var/cache/apt/archives/busybox_*.deb /srv/busybox
 cp /srv/busybox/bin/busybox /srv/image/bin
 cp --parents $(ldd /srv/image/bin/busybox | grep -o '/[^ ]*') /srv/image
 chroot /srv/image /bin/busybox --install -s /bin
-systemctl start docker
+systemctl enable --now docker
 tar -C /srv/image -c . | docker import - busybox`;
 
 /** Each command has a shell of its own, which continues with the exported variables, folder and umask of the previous one. */
@@ -34,8 +34,17 @@ trap '{ export -p; umask -p; echo "cd $PWD"; } >/run/shell-state' EXIT
 set -eo pipefail
 eval "$0"`;
 
-/** Runs between two pages, for what a page cannot show. `machine` returns a machine by its name. */
+/** Runs between two pages or sections, for what a page cannot show. `machine` returns a machine by its name. */
 export type Interlude = (machine: (name: string) => PackagedHost) => Promise<void>;
+
+/** A page with interludes, each of which runs before the section of its title. */
+export interface InterruptedPage {
+  readonly path: string;
+  readonly before: Readonly<Record<string, Interlude>>;
+}
+
+/** `heddle token create` puts the secret into its advice only on a terminal. */
+const onTerminal = 'ln -sf pts/ptmx /dev/ptmx; script --quiet --return --command "$0" /dev/null';
 
 const commandMaxMs = 200_000;
 
@@ -45,15 +54,10 @@ export class Reader {
    * @throws at the first step that differs from its page
    */
   async follow(
-    paths: string | readonly (string | Interlude)[],
+    paths: string | readonly (string | InterruptedPage | Interlude)[],
     setup: (machine: PackagedHost) => void = () => {},
   ): Promise<void> {
-    const course = [paths].flat().flatMap((path): readonly (Step | Interlude)[] => {
-      if (typeof path === "function") return [path];
-      const ofPage = stepsOf(readFileSync(join(projectRoot, "docs", path), "utf8"));
-      if (ofPage.length === 0) throw new Error(`${path} has no commands`);
-      return ofPage;
-    });
+    const course = [paths].flat().flatMap(courseOf);
     const steps = course.filter((step) => typeof step !== "function");
     const lab = new Lab();
     const machines = new Map<string, PackagedHost>();
@@ -66,7 +70,8 @@ export class Reader {
       await Promise.all([...machines.values()].map((machine) => this.#prepare(machine)));
       allowSsh([...machines.values()]);
       for (const machine of machines.values()) {
-        if (steps.some(({ command }) => /^docker[ -]/.test(command))) machine.sh(startDocker);
+        const own = steps.filter(({ host }) => host === machine.host.name);
+        if (own.some(({ command }) => /^docker[ -]/.test(command))) machine.sh(startDocker);
         setup(machine);
       }
       for (const step of course) {
@@ -101,6 +106,22 @@ export class Reader {
   }
 }
 
+function courseOf(page: string | InterruptedPage | Interlude): readonly (Step | Interlude)[] {
+  if (typeof page === "function") return [page];
+  if (typeof page === "string") return courseOf({ path: page, before: {} });
+  const text = readFileSync(join(projectRoot, "docs", page.path), "utf8");
+  const course: (Step | Interlude)[] = [...stepsOf(text)];
+  if (course.length === 0) throw new Error(`${page.path} has no commands`);
+  const places = Object.entries(page.before).map(([title, interlude]) => {
+    const start = text.indexOf(`# ${title}\n`);
+    if (start === -1) throw new Error(`${page.path} has no section ${title}`);
+    return { index: stepsOf(text.slice(0, start)).length, interlude };
+  });
+  for (const { index, interlude } of places.toSorted((a, b) => b.index - a.index))
+    course.splice(index, 0, interlude);
+  return course;
+}
+
 function allowSsh(machines: readonly PackagedHost[]): void {
   const [first] = machines;
   if (!first || machines.length === 1) return;
@@ -116,12 +137,13 @@ function allowSsh(machines: readonly PackagedHost[]): void {
 
 /** Returns the output. */
 async function perform(machine: PackagedHost, step: Step): Promise<string> {
+  const script = /^heddle token create[^|>]*$/.test(step.command) ? onTerminal : shell;
   const attempt = () => {
-    const { status, stdout } = machine.tryRun(["bash", "-c", shell, step.command], {
+    const { status, stdout } = machine.tryRun(["bash", "-c", script, step.command], {
       timeoutMs: commandMaxMs,
     });
     const isShown = step.output.length === 0 || showsOutput(step.output, stdout);
-    if (isShown && (status !== 0) === step.fails) return { stdout };
+    if (isShown && (status !== 0) === step.fails) return { stdout: stdout.replaceAll("\r", "") };
     const shown = step.output.join("\n");
     throw new Error(`${step.host}: ${step.command}\nstatus ${status}:\n${stdout}the page shows:\n${shown}`);
   };

@@ -1,20 +1,26 @@
 /**
  * A fabric of replicated servers under load, and the checks of its promises. Two nodes write keys and attach containers
- * all the time. Their network has tiny blocks, so that nearly every second container needs a claim in the store.
+ * all the time. Their network has tiny blocks, so that nearly every second container needs a claim in the store. One
+ * container pings another across the two nodes, and one node looks up a service of the other.
  */
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect } from "vitest";
 import { ApiClient, type FabricStatus, type ServerList } from "../../api/index.ts";
 import { CniRuntime } from "./cni-runtime.ts";
-import { type Finished, ready, waitFor } from "./command.ts";
+import { type Background, type Finished, ready, waitFor } from "./command.ts";
 import { GrownFabric } from "./grown-fabric.ts";
 import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
 import { Lab } from "./lab.ts";
+import { PingStream } from "./ping-stream.ts";
 
 const containersMax = 200;
 const settleMs = 90_000;
+/** The promise is 5 s. The machine that runs the test may be busy. */
+const pauseMaxMs = 20_000;
+const web = { Name: "web", Address: "192.0.2.7" };
+const lookupStream = join(import.meta.dirname, "lookup-stream.ts");
 
 export class ServerDays implements AsyncDisposable {
   readonly lab = new Lab();
@@ -25,10 +31,15 @@ export class ServerDays implements AsyncDisposable {
   /** Keys whose writes were acknowledged, in their order. */
   readonly written: string[] = [];
   readonly addresses: string[] = [];
+  /** The time without writes after each loss of one server. */
+  readonly pausesMs: number[] = [];
   readonly #agentLogs: (() => string)[] = [];
+  #excusedLookups = 0;
   #hosts = 0;
   #isOver = false;
   #isHurried = false;
+  #pings: PingStream | undefined;
+  #lookups: Background | undefined;
   #load: Promise<unknown> | undefined;
 
   newHost(): Host {
@@ -43,6 +54,7 @@ export class ServerDays implements AsyncDisposable {
     await this.run(first, "heddle network create tiny --pool 10.60.0.0/16 --block-prefix 30");
     const { token } = await this.fabric.api(first).createToken({ uses: 2 });
     const runtimes = await Promise.all(this.nodes.map((node) => this.#startNode(node, first, token)));
+    await this.#startTraffic(runtimes);
     this.#load = Promise.all([...this.nodes.map((node) => this.#write(node)), this.#attach(runtimes)]);
     return first;
   }
@@ -95,11 +107,33 @@ export class ServerDays implements AsyncDisposable {
     const stored = new Set(await this.fabric.api(this.servers[0] as Host).kvKeys("load/"));
     expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
     expect(this.addresses.filter((each, at) => this.addresses.indexOf(each) !== at)).toEqual([]);
+    await this.#pings?.flows();
+    expect(this.#pings?.lost).toBe(0);
+    await this.#expectAnswers();
+  }
+
+  /** Runs the end of a recovery. The nodes rejoin one by one, so lookups may fail until both of them write again. */
+  async finishRecovery(host: Host, line: string): Promise<void> {
+    await this.#expectAnswers();
+    await this.run(host, line);
+    await this.progress(8);
+    this.#excusedLookups = this.#lookups?.stdout.length ?? 0;
+  }
+
+  /** Takes a server away by `fault`, and resolves when both nodes have made a write that began afterwards. */
+  async lose(fault: () => Promise<void> | void): Promise<void> {
+    const startMs = performance.now();
+    await fault();
+    const write = (node: Host) =>
+      waitFor(`a write of ${node.name}`, () => agentOf(node).kvPut("after-a-loss", "1"), pauseMaxMs);
+    await Promise.all(this.nodes.map(write));
+    this.pausesMs.push(Math.round(performance.now() - startMs));
   }
 
   /** Waits for further writes through both nodes, and for further containers. */
   async progress(containers = 2): Promise<void> {
-    const [keys, addresses] = [this.written.length, this.addresses.length];
+    const keys = this.written.length;
+    const addresses = this.addresses.length;
     const hasWritten = ({ name }: Host) => this.written.slice(keys).some((key) => key.includes(name));
     const isDone = () => this.nodes.every(hasWritten) && this.addresses.length >= addresses + containers;
     this.#isHurried = true;
@@ -118,6 +152,13 @@ export class ServerDays implements AsyncDisposable {
     await this.lab.dispose();
   }
 
+  async #expectAnswers(): Promise<void> {
+    const results = () => this.#lookups?.stdout.slice(this.#excusedLookups) ?? "";
+    const { length } = results();
+    await waitFor("a further lookup", () => results().length > length);
+    expect(results().replaceAll(/\.{2,}|^\.$/g, "")).toBe("");
+  }
+
   async #problems(host: Host): Promise<readonly string[]> {
     const { problems } = await this.fabric.api(host).json<FabricStatus>("GET", "/v1/heddle/status/fabric");
     return problems.map(({ summary, fix }) => `${summary}; ${fix}`);
@@ -125,15 +166,35 @@ export class ServerDays implements AsyncDisposable {
 
   async #startNode(node: Host, server: Host, token: string): Promise<CniRuntime> {
     const options = ["--node", node.name, "--no-docker", "--data-dir", node.dataDir, "--json"];
-    const agent = node.start(node.heddle("agent", "--server", `${server.address}:8502`, "--join-token", token, ...options));
+    const agent = node.start(
+      node.heddle("agent", "--server", `${server.address}:8502`, "--join-token", token, ...options),
+    );
     this.#agentLogs.push(() => `── ${node.name}\n${agent.stderr}`);
     await ready(agent);
-    await this.run(node, `heddle cni install --network tiny --bin-dir ${node.binDir} --conf-dir ${node.confDir}`);
+    await this.run(
+      node,
+      `heddle cni install --network tiny --bin-dir ${node.binDir} --conf-dir ${node.confDir}`,
+    );
     return new CniRuntime({ binDirs: [node.binDir], conf: node.confDir, enter: node.enter });
   }
 
+  async #startTraffic(runtimes: readonly CniRuntime[]): Promise<void> {
+    const [from, to] = this.nodes as [Host, Host];
+    const client = from.addContainer("client");
+    const results = await Promise.all(
+      [client, to.addContainer("target")].map(({ attachment }, at) => runtimes[at]?.add(attachment)),
+    );
+    this.addresses.push(...results.flatMap((result) => result?.ips ?? []).map(({ address }) => address));
+    await agentOf(to).send("PUT", "/v1/agent/service/register", JSON.stringify(web));
+    const lookUp = () => from.run(["dig", "+short", "@127.0.0.1", "-p", "8600", "web.service.consul"]);
+    await waitFor("the service", () => lookUp().includes(web.Address));
+    this.#lookups = from.start([process.execPath, lookupStream, "web.service.consul", web.Address]);
+    this.#pings = new PingStream("the client", client, this.addresses.at(-1)?.split("/")[0] ?? "");
+    await this.#pings.flows();
+  }
+
   async #write(node: Host): Promise<void> {
-    const agent = new ApiClient({ kind: "unix", path: join(node.runDir, "api.sock") });
+    const agent = agentOf(node);
     for (let round = 0; !this.#isOver; round++) {
       const key = `load/${node.name}/${round}`;
       if (await agent.kvPut(key, "1").catch(() => false)) this.written.push(key);
@@ -150,6 +211,10 @@ export class ServerDays implements AsyncDisposable {
       await setTimeout(this.#isHurried ? 100 : 1500);
     }
   }
+}
+
+function agentOf(node: Host): ApiClient {
+  return new ApiClient({ kind: "unix", path: join(node.runDir, "api.sock") });
 }
 
 /** Returns the first command in backticks that begins so. @throws if there is none */

@@ -24,6 +24,16 @@ async function joinByAdvice(days: ServerDays, host: Host, by: Host, advice: stri
   await days.fabric.start(host, "--server", `${by.address}:8502`, "--join-token", token);
 }
 
+/** Waits until `heddle status` prints the text. The command fails for a moment while a removed server stops. */
+function statusWith(days: ServerDays, host: Host, text: string): Promise<string> {
+  const status = async () => {
+    const { stdout, stderr } = await days.attempt(host, "heddle status");
+    expect(stdout + stderr).toContain(text);
+    return stdout + stderr;
+  };
+  return waitFor("the status", status, polling.timeout);
+}
+
 async function expectOneDown(days: ServerDays, down: Host, at: Host): Promise<void> {
   await days.advice(at, `heddle server forget ${down.name}`);
   expect(await days.list(at)).toMatchObject({ hasQuorum: true, lossesSurvived: 0 });
@@ -34,12 +44,12 @@ async function expectOneDown(days: ServerDays, down: Host, at: Host): Promise<vo
 
 const outage: Day = async (days, a, b, _, random) => {
   if (random(2) === 0) {
-    await days.fabric.kill(a);
+    await days.lose(() => days.fabric.kill(a));
     await expectOneDown(days, a, b);
     await days.fabric.start(a);
     return;
   }
-  days.lab.cable(a, false);
+  await days.lose(() => days.lab.cable(a, false));
   await expectOneDown(days, a, b);
   await expect.poll(() => days.list(a), polling).toMatchObject({ hasQuorum: false });
   expect((await days.attempt(b, `heddle recover quorum --force --gone ${a.name}`)).stderr).toContain(
@@ -49,7 +59,11 @@ const outage: Day = async (days, a, b, _, random) => {
 };
 
 const replaced: Day = async (days, a, b, c) => {
-  await days.fabric.kill(a);
+  // The other hosts get no farewell, as in a real loss.
+  await days.lose(() => {
+    days.lab.cable(a, false);
+    return days.fabric.kill(a);
+  });
   await days.run(b, await days.advice(b, `heddle server forget ${a.name}`));
   const fresh = days.newHost();
   await joinByAdvice(days, fresh, c, await days.advice(c, "heddle token create"));
@@ -62,7 +76,7 @@ const left: Day = async (days, a, b, c) => {
   await days.run(a, "heddle server leave");
   const roles = async () => (await days.list(b)).servers.map(({ name }) => name);
   await expect.poll(roles, polling).toEqual([b.name, c.name].toSorted());
-  const advice = commandIn((await days.attempt(a, "heddle status")).stdout, "heddle token create");
+  const advice = commandIn(await statusWith(days, a, "no longer a member"), "heddle token create");
   await days.fabric.process(a).stop();
   await joinByAdvice(days, a, b, advice);
 };
@@ -98,14 +112,13 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   await waitFor("both nodes to refuse them", () => (isRefused("n1") && isRefused("n2")) || undefined);
   const finish = async () =>
     commandIn(await days.run(survivor, "heddle recover status"), "heddle recover finish");
-  await days.run(survivor, await waitFor("the advice to finish", finish, polling.timeout));
-  await days.progress(8);
+  await days.finishRecovery(survivor, await waitFor("the advice to finish", finish, polling.timeout));
 
   for (const host of [b, c]) host.run(["ip", "route", "del", "prohibit", survivor.address]);
   for (const host of [b, c]) {
     await expect.poll(() => fabric.etcdPid(host), polling).toBeUndefined();
     const reason = `${survivor.name} has recovered the quorum without ${host.name}`;
-    expect((await days.attempt(host, "heddle status")).stdout).toContain(reason);
+    await statusWith(days, host, reason);
     await fabric.process(host).killHard();
     const { stderr } = await days.attempt(host, "heddle status");
     expect(stderr).toContain(reason);
@@ -128,8 +141,8 @@ test(`servers grow, fail, leave and recover without a lost write or a duplicate 
   for (const [name, day] of shuffled(Object.entries({ outage, replaced, left, lostQuorum }), random)) {
     const order = shuffled(days.servers, random) as [Host, Host, Host];
     diary.push(`${new Date().toISOString()} ${name}: ${order.map((host) => host.name).join(" ")}`);
-    process.stderr.write(`DBG ${diary.at(-1)}\n`);
     await day(days, ...order, random);
     await days.whole();
   }
+  process.stdout.write(`Writes worked again ${days.pausesMs.join(" and ")} ms after the loss of a server.\n`);
 }, 600_000);

@@ -252,6 +252,8 @@ test("only the routes that describe the responding process, diagnose outages or 
     "heddle/leave",
     "heddle/openapi.json",
     "heddle/purge-plan",
+    "heddle/server/leave",
+    "heddle/servers",
     "heddle/status",
     "heddle/status/fabric",
     "heddle/trace",

@@ -55,10 +55,10 @@ test("a comma before a space separates values, and another one belongs to its va
 });
 
 test("a flag wins over the file, and a key of another role is skipped", () => {
-  const text = "zone: file\nstore: memory\nserver: 192.0.2.1\nhttp: 127.0.0.1:1\n";
+  const text = "zone: file\nstore: memory\nhttp: 127.0.0.1:1\n";
   expect(flags(text, command("up", "--zone", "flag"))).toEqual({ http: "127.0.0.1:1" });
   expect(flags(text, command("server"))).toEqual({ store: "memory", http: "127.0.0.1:1" });
-  expect(flags(text, command("agent"))).toMatchObject({ server: ["192.0.2.1"] });
+  expect(flags(text, command("agent"))).toEqual({ zone: "file", http: "127.0.0.1:1" });
 });
 
 test.each([

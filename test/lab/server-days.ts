@@ -182,7 +182,7 @@ export class ServerDays implements AsyncDisposable {
     const [from, to] = this.nodes as [Host, Host];
     const client = from.addContainer("client");
     const results = await Promise.all(
-      [client, to.addContainer("target")].map(({ attachment }, at) => runtimes[at]?.add(attachment)),
+      [client, to.addContainer("target")].map(async ({ attachment }, at) => runtimes[at]?.add(attachment)),
     );
     this.addresses.push(...results.flatMap((result) => result?.ips ?? []).map(({ address }) => address));
     await agentOf(to).send("PUT", "/v1/agent/service/register", JSON.stringify(web));

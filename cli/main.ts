@@ -4,5 +4,5 @@ import { join } from "node:path";
 import { keepCompiled } from "./compile-cache.ts";
 
 keepCompiled(join(import.meta.dirname, ".."));
-const { runProgram } = await import("./program.ts");
+const { runProgram } = await import("./run-program.ts");
 await runProgram();

@@ -29,7 +29,7 @@ import { type Mappings, writeSourceLines } from "./source-lines.ts";
 
 /** Entry points of processes and threads, and a module that is loaded on demand. Other code expects each as `NAME.cjs`. */
 const entries = {
-  heddle: "cli/program.ts",
+  heddle: "cli/run-program.ts",
   worker: "dns/fast/worker.ts",
   "disk-thread": "store/sqlite/disk-thread.ts",
   "module-thread": "render/evaluate/module-thread.ts",

@@ -25,7 +25,7 @@ import { type Input, isCurrent, readInput } from "./inputs.ts";
 
 const root = mkdtempSync(join(tmpdir(), "heddle-bundle-"));
 const current = join(root, "dist/current");
-const program = join(root, "cli/program.ts");
+const program = join(root, "cli/root-command.ts");
 const bundledAt = new Date(2020, 0);
 /** If one of these fails below, load the module by `await import(…)` where it is used, or move it out of the shared file. */
 const lightCommands = [

@@ -30,7 +30,7 @@ export async function launchProgram(entry: Entry): Promise<void> {
   };
   process.on("beforeExit", unsettled);
   if (isCurrent(root, bundle, { command: process.argv[2] }))
-    await (launchModule(entry) as typeof import("../program.ts")).runProgram();
+    await (launchModule(entry) as typeof import("../run-program.ts")).runProgram();
   else await import(join(root, "cli", "main.ts"));
   process.off("beforeExit", unsettled);
 }

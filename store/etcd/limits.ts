@@ -31,6 +31,3 @@ export const etcdLimits = {
 } as const;
 
 export type EtcdLimits = { readonly [Name in keyof typeof etcdLimits]: number };
-
-/** TCP ports of the etcd that Heddle runs, which all servers must reach on each other. */
-export const etcdPorts = { client: 8504, peer: 8505 } as const;

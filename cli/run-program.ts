@@ -1,0 +1,39 @@
+/** Runs the command line. */
+import { CommanderError } from "commander";
+import { withoutMark } from "../base/files/index.ts";
+import { serverSubcommands } from "./definitions/servers.ts";
+import { exitStatusOf, reportError } from "./exit.ts";
+import { processCommands, processDefinitions, programWith } from "./root-command.ts";
+
+/** Runs the command line of this process and sets its exit status. */
+export async function runProgram(): Promise<void> {
+  cleanVariables();
+  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
+    // The reader may close the pipe early, as `head` does. Every command's output is finite, so there is nothing to stop.
+    if (error.code !== "EPIPE") throw error;
+  });
+  try {
+    const [first = "", second = ""] = process.argv.slice(2);
+    // A process would keep the code of all other commands in memory.
+    const program = processCommands.includes(first)
+      ? programWith(processDefinitions)
+      : (await import("./program.ts")).createProgramFor(first);
+    // For other commands, `--version` may also follow the command.
+    program.enablePositionalOptions(
+      ["watch", "lock"].includes(first) || (first === "server" && serverSubcommands.includes(second)),
+    );
+    await program.parseAsync();
+  } catch (error) {
+    if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
+    else {
+      reportError(error, process.argv.includes("--json"));
+      process.exitCode = exitStatusOf(error);
+    }
+  }
+}
+
+/** Removes the carriage return or byte-order mark that environment files saved on Windows leave on their values. */
+function cleanVariables(): void {
+  for (const [name, value = ""] of Object.entries(process.env))
+    if (/^(?:HEDDLE|CONSUL)_/.test(name)) process.env[name] = withoutMark(value).trim();
+}

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, expect, onTestFailed, test } from "vitest";
 import { ApiClient } from "../../api/index.ts";
+import { etcdMetrics } from "../fixtures/metric-names.ts";
 import { Background, ready, waitFor } from "../lab/command.ts";
 import { EtcdCluster } from "../lab/etcd-cluster.ts";
 import { GrownFabric } from "../lab/grown-fabric.ts";
@@ -144,6 +145,13 @@ test("two further servers join, and clients lose no write, no answer and no lock
   expect(await fabric.api(s3, admin).json("GET", "/v1/kv/lock")).toEqual(lock);
   expect(await refusal(spare, ...second, "--data-dir", join(spare.dataDir, "new"))).toContain("used up");
 }, 90_000);
+
+test("a server with a member has the metrics of etcd", async () => {
+  const read = async () =>
+    String((await fabric.api(s1, admin).exchange("GET", "/v1/agent/metrics?format=prometheus")).body);
+  await expect.poll(read, { timeout: 10_000 }).toMatch(/^heddle_etcd_losses_survived 1$/m);
+  expect((await read()).match(/^heddle_etcd_\w+/gm)?.toSorted()).toEqual(etcdMetrics());
+});
 
 test("a restart needs no token, keeps the ACLs of the fabric, and leaves etcd running", async () => {
   const pid = fabric.etcdPid(s2);

@@ -39,10 +39,12 @@ interface Branch {
 export function planTxn(space: Keyspace, txn: Txn): PlannedTxn {
   const success = planBranch(space, txn.success);
   const failure = planBranch(space, txn.failure ?? []);
+  // etcd answers a transaction without operations from one member alone (`isTxnSerializable`), and that member may lag.
+  const isEmpty = success.requests.length + failure.requests.length === 0;
   return {
     request: create(TxnRequestSchema, {
       compare: (txn.compare ?? []).map((compare) => wireCompare(space.key(compare.key), compare)),
-      success: success.requests,
+      success: isEmpty ? [rangeRequest({ key: space.storeKey })] : success.requests,
       failure: failure.requests,
     }),
     answer: (succeeded, responses, revision) => (succeeded ? success : failure).answer(responses, revision),

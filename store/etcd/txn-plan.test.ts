@@ -1,0 +1,14 @@
+import { expect, test } from "vitest";
+import { Keyspace } from "./keyspace.ts";
+import { planTxn } from "./txn-plan.ts";
+
+test("a transaction that only compares has a linearizable read, which is no result", () => {
+  const { request, answer } = planTxn(new Keyspace("heddle/"), {
+    compare: [{ key: "k", exists: true }],
+    success: [],
+  });
+  expect(request.success).toMatchObject([
+    { request: { case: "requestRange", value: { serializable: false } } },
+  ]);
+  expect(answer(true, [], 1)).toEqual([]);
+});

@@ -24,7 +24,7 @@ import { ambiguous, classify, unavailable } from "./call-failure.ts";
 import { type Call, calls } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
 import { Member } from "./member.ts";
-import { advance, isBehind, noProgress, type Progress } from "./progress.ts";
+import { advance, isBehind, linearizableHeader, noProgress, type Progress } from "./progress.ts";
 import {
   AuthenticateRequestSchema,
   type KeyValue,
@@ -316,8 +316,12 @@ export class Cluster {
       try {
         const metadata = await this.metadata(member, timeoutMs);
         const before = this.#progress;
-        const answer = await member.unary(call, message, metadata, timeoutMs);
-        this.#checkProgress(message as object, answer as object, before, action, !repeatable);
+        const ask = () => member.unary(call, message, metadata, timeoutMs);
+        const headerOf = (reply: Output) => linearizableHeader(message as object, reply as object);
+        let answer = await ask();
+        // A member that was paused can give one outdated answer (etcd#20418). A restored etcd stays behind.
+        if (repeatable && isBehind(headerOf(answer), before)) answer = await ask();
+        this.#checkProgress(headerOf(answer), before, action, !repeatable);
         return answer;
       } catch (error) {
         if (error instanceof FabricError) throw error;
@@ -343,10 +347,12 @@ export class Cluster {
     }
   }
 
-  #checkProgress(message: object, answer: object, before: Progress, action: string, isWrite: boolean): void {
-    // A serializable read may lag.
-    if (!("header" in answer) || ("serializable" in message && message.serializable === true)) return;
-    const header = answer.header as ResponseHeader | undefined;
+  #checkProgress(
+    header: ResponseHeader | undefined,
+    before: Progress,
+    action: string,
+    isWrite: boolean,
+  ): void {
     if (!header) return;
     if (this.#history && isBehind(header, before)) this.#history.rolledBack();
     if (this.#isAbandoned) throw rolledBack(action, isWrite);

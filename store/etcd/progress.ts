@@ -23,7 +23,15 @@ export function advance(known: Progress, { revision, raftTerm }: ResponseHeader)
   };
 }
 
+/** Returns undefined for a reply without a header, and for a serializable read, which may lag. */
+export function linearizableHeader(request: object, reply: object): ResponseHeader | undefined {
+  if (!("header" in reply) || ("serializable" in request && request.serializable === true)) return undefined;
+  return reply.header as ResponseHeader | undefined;
+}
+
 /** `known` is the progress from before the call was sent. */
-export function isBehind({ revision, raftTerm }: ResponseHeader, known: Progress): boolean {
+export function isBehind(header: ResponseHeader | undefined, known: Progress): boolean {
+  if (!header) return false;
+  const { revision, raftTerm } = header;
   return Number(revision) < known.revision || (raftTerm !== 0n && Number(raftTerm) < known.term);
 }

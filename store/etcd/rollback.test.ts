@@ -1,10 +1,11 @@
 /** An etcd that is restored in place from a backup keeps its cluster id, but is another store. */
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { put, text, write } from "../../test/contract/store-subject.ts";
 import { waitFor } from "../../test/lab/command.ts";
 import { EtcdCluster } from "../../test/lab/etcd-cluster.ts";
 import { longDescribe, longTest, shortTest } from "../../test/suite.ts";
 import type { EtcdStore } from "./etcd-store.ts";
+import { Member } from "./member.ts";
 
 let etcd: EtcdCluster;
 const open: EtcdStore[] = [];
@@ -26,6 +27,19 @@ async function values(store: EtcdStore): Promise<Record<string, string | undefin
   const { items } = await store.range("");
   return Object.fromEntries(items.map((item) => [item.key, text(item)]));
 }
+
+shortTest("one outdated answer of a member is read again, and is not taken for a restore", async () => {
+  etcd = await EtcdCluster.start({ size: 1 });
+  const store = await openStore("only");
+  await write(store, put("k", "1"));
+  const unary = vi.spyOn(Member.prototype, "unary");
+  onTestFinished(() => unary.mockRestore());
+  await values(store);
+  const outdated = await unary.mock.results[0]?.value;
+  await write(store, put("k", "2"));
+  unary.mockResolvedValueOnce(outdated);
+  expect(await values(store)).toEqual({ k: "2" });
+});
 
 describe("etcd restored from a backup in place", () => {
   shortTest("closes a store that was open; opened again it is another store and has the marks", async () => {

@@ -187,7 +187,9 @@ longTest("init continues after it was killed, and then has nothing more to chang
   expect(host.run(["dig", "+short", "@127.0.0.1", "-p8600", "debian.node.consul"]).trim()).toBe(host.address);
   for (const path of ["kv/a", "acl/bootstrap"])
     expect(host.run(["curl", "-si", "-XPUT", `http://127.0.0.1:8500/v1/${path}`])).toMatch(/^HTTP\S+ 403/);
-  expect(refusal("token", "create", "--role", "server")).toContain("etcd is not installed; install");
+  expect(refusal("token", "create", "--role", "server")).toMatch(
+    /not installed; .*`apt install etcd-server`/,
+  );
   expect(refusal("join", first.join)).toMatch(/set up by `heddle init`; .*`apt purge heddle`/);
 });
 

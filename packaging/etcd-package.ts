@@ -65,7 +65,8 @@ ${description.replace(/^/gm, " ")}
 /** Returns the file. `compiled` is a directory of `compileEtcd`. */
 export function buildEtcdRpm(compiled: string, architecture: Architecture, options: PackageOptions): string {
   return withPayload(compiled, (payload) => {
-    const spec = `Name: heddle-etcd
+    const spec = `%global _build_id_links none
+Name: heddle-etcd
 Version: ${pinnedEtcd()}
 Release: ${revision}
 Summary: ${summary}

@@ -10,7 +10,7 @@ import { replicationPart } from "../replication/part.ts";
 import { serverPart } from "../server-part.ts";
 import { ServerCluster } from "./server-cluster.ts";
 
-/** The pass reads only memory, unless a server is to be forgotten. */
+/** A short interval is cheap, because a pass calls etcd only when it has to forget a server. */
 const followEveryMs = 500;
 
 export const clusterPart = serverPart({

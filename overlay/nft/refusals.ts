@@ -3,7 +3,8 @@
  * and goes to the chain `refuse`, which calls the chain `record` and then drops. Accepted packets meet none of this.
  *
  * `record` counts every packet by its mark, and passes samples to nflog. A source has a rate of its own. A new source is
- * charged to its link instead, so forged sources neither fill the sets nor use up the samples of another link.
+ * charged to its link instead, so forged sources neither fill the sets nor use up the samples of another link. The
+ * node's own packets come by no link and count as one source: nft cannot load a saved ruleset with an empty link name.
  *
  * The rules of `record` have no verdict and are loaded in a transaction of their own. So a kernel that lacks nft_log or
  * nft_limit still filters. They are text, because nft before 1.0.6 silently skips the JSON form of a limit per element.
@@ -138,12 +139,13 @@ function recordingScript(table: string): readonly string[] {
     `add set ${table} ${refusalCountsSet} { type mark; flags dynamic; }`,
     `add set ${table} record_links { type ifname; ${expiring} }`,
     `${rule} add @${refusalCountsSet} { meta mark counter }`,
+    `${rule} iif 0 ${rate(sourceSamplesPerSecond)} ${log}`,
     ...families.flatMap(([set, type, source]) => {
       const ofSource = `update @${set} { ${source} ${rate(sourceSamplesPerSecond)} }`;
       return [
         `add set ${table} ${set} { type ifname . ${type}; ${expiring} }`,
         `${rule} ${source} @${set} ${ofSource} limit rate ${repeatedSamplesPerSecond}/second burst ${repeatedSamplesPerSecond} packets ${log}`,
-        `${rule} ${source} != @${set} update @record_links { iifname ${rate(linkSourcesPerSecond)} } ${ofSource} ${log}`,
+        `${rule} iif != 0 ${source} != @${set} update @record_links { iifname ${rate(linkSourcesPerSecond)} } ${ofSource} ${log}`,
       ];
     }),
   ];

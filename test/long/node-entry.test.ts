@@ -114,6 +114,7 @@ describe("a ruleset that an administrator saved", () => {
     for (const name of ["open-bridge", "open-auto"]) applyPolicy(name, "web");
     await lab.service((await lab.network("auto")).target[4], port);
     const hasAll = (listed: string) => tables.every((table) => listed.includes(`table ${table} {`));
+    await refuseOwnPacket();
     const saved = await waitFor("all tables", () => {
       const listed = lab.h2.run(["nft", "list", "ruleset"]);
       return hasAll(listed) && listed.includes("open-auto/closed") ? listed : undefined;
@@ -139,6 +140,18 @@ describe("a ruleset that an administrator saved", () => {
     }
   });
 });
+
+/** A packet of the node itself has no input link, and its sample is in the ruleset for some seconds. */
+async function refuseOwnPacket(): Promise<void> {
+  const to = (await lab.network("wireguard")).unclaimed[4];
+  const route = [to, "dev", "side"];
+  lab.h2.run(["ip", "route", "add", ...route]);
+  onTestFinished(() => void lab.h2.run(["ip", "route", "del", ...route]));
+  await waitFor("the refused packet among the flows", () => {
+    lab.h2.tryRun(["ping", "-c1", "-W0.1", to]);
+    return JSON.stringify(lab.cluster.fabric.ask(lab.h2, "flows", "--dropped")).includes(`"${to}"`);
+  });
+}
 
 function applyPolicy(name: string, app: string): void {
   const from = [{ podSelector: { matchLabels: { app } } }, { ipBlock: { cidr: "192.0.2.0/24" } }];

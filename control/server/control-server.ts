@@ -30,6 +30,7 @@ import {
 } from "./listen/secure-listener.ts";
 import { JoinQueue } from "./session/join-queue.ts";
 import { askNode, type QuestionOrder } from "./session/node-questions.ts";
+import { ReportSender } from "./session/report-sender.ts";
 import { keepReturningNodes } from "./session/returning-nodes.ts";
 import { Session, type SessionContext, type SessionStream } from "./session/session.ts";
 import type { ReceivedReport, SessionEvent } from "./session/session-events.ts";
@@ -98,7 +99,7 @@ export class ControlServer {
   readonly #plain: Listener[] = [];
   readonly #secure: SecureListener[] = [];
   readonly #ending = new AbortController();
-  #report: string | undefined;
+  readonly #reports: ReportSender;
 
   constructor(options: ControlServerOptions) {
     const limits = { ...controlServerLimits, ...options.limits };
@@ -106,6 +107,7 @@ export class ControlServer {
     this.#options = options;
     this.#limits = limits;
     this.#table = new SessionTable(registry);
+    this.#reports = new ReportSender(() => this.#table.values(), clock);
     this.#deadlines = new Deadlines(clock);
     this.#admission = new AdmissionControl({
       clock,
@@ -211,9 +213,7 @@ export class ControlServer {
 
   /** Sends the server's report to its agents if it has changed, and to each agent that joins later. */
   report(json: string): void {
-    if (json === this.#report) return;
-    this.#report = json;
-    for (const session of this.#table.values()) session.report(json);
+    this.#reports.update(json);
   }
 
   isConnected(node: string): boolean {
@@ -238,6 +238,7 @@ export class ControlServer {
   async close(): Promise<void> {
     this.#ending.abort();
     this.#admission.close();
+    this.#reports.close();
     for (const session of [...this.#streams]) session.end(stopping());
     this.#hub.close();
     for (const listener of this.#secure) await listener.close();
@@ -280,7 +281,7 @@ export class ControlServer {
       onReport: options.onReport,
       joined: (stream, session) => {
         this.#admission.passed(stream.caller.address);
-        if (this.#report !== undefined) session.report(this.#report);
+        this.#reports.sendTo(session);
       },
       gone: (session) => this.#streams.delete(session),
     };

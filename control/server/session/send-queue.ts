@@ -21,7 +21,7 @@ export class SendQueue {
   readonly #stream: Pick<ServerCall<never, never>, "writeFrame">;
   readonly #windowBytes: number;
   /** By slot: a newer message replaces an unsent one of the same slot. */
-  readonly #messages = new Map<string, ServerMessage["kind"]>();
+  readonly #messages = new Map<string, Uint8Array>();
   readonly #behind = new Map<string, TakeUpdate>();
   #parts: { readonly view: string; readonly left: Uint8Array[] } | undefined;
   #inFlightBytes = 0;
@@ -33,13 +33,18 @@ export class SendQueue {
   }
 
   send(slot: string, kind: ServerMessage["kind"]): void {
-    if (this.#hasRoom()) this.#put(encode(kind));
-    else this.#messages.set(slot, kind);
+    this.sendFrame(slot, frameOf(kind));
+  }
+
+  /** Sends a message that was encoded once for many agents. */
+  sendFrame(slot: string, frame: Uint8Array): void {
+    if (this.#hasRoom()) this.#put(frame);
+    else this.#messages.set(slot, frame);
   }
 
   /** Sends a message behind the updates of all views that are marked now. The slot must be no view's name. */
   sendAfterViews(slot: string, kind: ServerMessage["kind"]): void {
-    this.mark(slot, () => [encode(kind)]);
+    this.mark(slot, () => [frameOf(kind)]);
   }
 
   /** Marks the view as changed; `take` is called once, when the update can be sent. */
@@ -88,9 +93,9 @@ export class SendQueue {
   }
 
   #next(): Uint8Array | undefined {
-    for (const [slot, kind] of this.#messages) {
+    for (const [slot, frame] of this.#messages) {
       this.#messages.delete(slot);
-      return encode(kind);
+      return frame;
     }
     const part = this.#parts?.left.shift();
     if (part) return part;
@@ -111,6 +116,6 @@ export class SendQueue {
   }
 }
 
-function encode(kind: ServerMessage["kind"]): Uint8Array {
+export function frameOf(kind: ServerMessage["kind"]): Uint8Array {
   return encodeFrame(encodeServerMessage({ $typeName: "heddle.control.v1.ServerMessage", kind }));
 }

@@ -22,7 +22,6 @@ import {
   type Registrations,
   RegistrationsAckSchema,
   RenewedSchema,
-  ReportSchema,
   type ServerMessage,
   StoreLostSchema,
   WelcomeSchema,
@@ -166,9 +165,8 @@ export class Session implements Due, MessageReader<AgentMessage> {
     this.#sendQueue.send(`emptyBlocksWanted/${network}`, { case: "emptyBlocksWanted", value });
   }
 
-  report(json: string): void {
-    if (this.#phase.kind !== "open") return;
-    this.#sendQueue.send("report", { case: "report", value: create(ReportSchema, { json }) });
+  report(frame: Uint8Array): void {
+    if (this.#phase.kind === "open") this.#sendQueue.sendFrame("report", frame);
   }
 
   /**

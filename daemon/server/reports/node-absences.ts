@@ -6,7 +6,7 @@
  * time counts from the end of the previous session, so that a restart does not add the node's grace to the new session's.
  */
 import { reportLimits } from "../../process/limits.ts";
-import { Onsets } from "./onsets.ts";
+import { keepOnly, Onsets } from "./onsets.ts";
 
 export interface NodePresence {
   readonly name: string;
@@ -24,7 +24,7 @@ const beforeStart = 0;
 export class NodeAbsences {
   readonly #onsets = new Onsets();
   /** By node: its `liveSince` when it last served, so that no time down is missed between two updates. */
-  #served: ReadonlyMap<string, number> | undefined;
+  #served: Map<string, number> | undefined;
   #startedMs = 0;
   readonly #isAlone: boolean;
 
@@ -34,18 +34,18 @@ export class NodeAbsences {
   }
 
   update(nodes: readonly NodePresence[], nowMs: number): void {
-    const before = this.#served;
-    if (!before) this.#startedMs = nowMs;
-    const served = new Map<string, number>();
+    const isFirst = !this.#served;
+    if (isFirst) this.#startedMs = nowMs;
+    this.#served ??= new Map();
+    const names = nodes.map(({ name }) => name);
+    keepOnly(this.#served, names);
     const absent: string[] = [];
     for (const { name, liveSince, owesReport, hasLeft } of nodes) {
       const serves = liveSince !== undefined && !owesReport;
-      const isFoundDown = !before && !this.#isAlone && liveSince === undefined;
-      const last = serves ? liveSince : isFoundDown ? beforeStart : before?.get(name);
-      if (last !== undefined) served.set(name, last);
+      if (serves) this.#served.set(name, liveSince);
+      else if (isFirst && !this.#isAlone && liveSince === undefined) this.#served.set(name, beforeStart);
       if (!serves || hasLeft) absent.push(name);
     }
-    this.#served = served;
     this.#onsets.update(absent, nowMs);
   }
 

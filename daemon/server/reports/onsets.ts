@@ -1,12 +1,14 @@
 /** Remembers since when each of several conditions has held. */
 
 export class Onsets {
-  #sinceMs: ReadonlyMap<string, number | undefined> | undefined;
+  #sinceMs: Map<string, number | undefined> | undefined;
 
   /** Sets the conditions that hold now. Those of the first call began at an unknown time. */
   update(keys: readonly string[], nowMs: number): void {
-    const before = this.#sinceMs;
-    this.#sinceMs = new Map(keys.map((key) => [key, !before || before.has(key) ? before?.get(key) : nowMs]));
+    const onsetMs = this.#sinceMs && nowMs;
+    this.#sinceMs ??= new Map();
+    keepOnly(this.#sinceMs, keys);
+    for (const key of keys) if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, onsetMs);
   }
 
   has(key: string): boolean {
@@ -18,4 +20,13 @@ export class Onsets {
     const sinceMs = this.#sinceMs?.get(key);
     return sinceMs === undefined ? {} : { sinceMs };
   }
+}
+
+/**
+ * Removes all other keys. A new map at each update would live long enough to reach the old generation, and with ten
+ * thousand nodes would cause a full garbage collection every minute.
+ */
+export function keepOnly(map: Map<string, unknown>, keys: readonly string[]): void {
+  const kept = new Set(keys);
+  for (const key of map.keys()) if (!kept.has(key)) map.delete(key);
 }

@@ -103,7 +103,8 @@ longDescribe("members of etcd that join, leave and fail", () => {
       await expect(lab.server(2).forget("s3")).rejects.toThrow("no quorum; first start or forget s1");
       expect([await lab.server(2).forget("s1"), await lab.server(2).forget("s1")]).toEqual([true, false]);
       await lab.open(1);
-      await until(() => expect([lab.causes(1), lab.pid(1)]).toEqual([["removed s1"], undefined]));
+      // At once, because the server opens the store next, and the other members would serve it.
+      expect([lab.causes(1), lab.pid(1)]).toEqual([["removed s1"], undefined]);
       await Promise.all([lab.join(1, 2), lab.join(4, 2), lab.join(5, 3)]);
       await lab.settled(5, "s1 s2 s3 s4 s5");
       expect((await lab.server(5).members()).lossesSurvived).toBe(2);

@@ -249,13 +249,23 @@ export class EtcdMember {
     this.#listeners.notify(spec);
   }
 
-  /** Precedes the open of the store, which must use neither a replaced cluster nor one that is about to be forced. */
+  /**
+   * Precedes the open of the store, which must not use a cluster that was replaced, is about to be forced, or has removed
+   * this member.
+   */
   async #resume(): Promise<void> {
     const local = this.#local;
     // The passes repeat a failed attempt, and report it.
     await this.#force().catch(waitAfter);
     const { phase, members, isForcing } = local.record;
-    if (isForcing || (phase === "member" && (await local.yieldToSuccessor(members)))) return;
+    if (isForcing) return;
+    if (phase === "member") {
+      const [hasYielded, view] = await Promise.all([local.yieldToSuccessor(members), local.look()]);
+      // gRPC would delay its next attempt to reach the member that starts now.
+      local.disconnect();
+      if (hasYielded) return;
+      if (local.isMissingIn(view)) return local.noteRemoval();
+    }
     await this.#steward.supervise();
   }
 
@@ -312,13 +322,15 @@ export class EtcdMember {
     const local = this.#local;
     const { clock, limits } = local.options;
     const endMs = clock.monotonicMs() + limits.changeMs;
+    const wasMember = !this.isRemoved;
     for (let wasListed = false; ; await clock.sleep(limits.retryMs)) {
       const view = await local.observe();
       wasListed ||= view.members.some(isTarget);
       const step = await this.#steward
         .take(view, (current) => removalStep(current, isTarget))
         .catch(waitAfter);
-      if (step.kind === "none") return wasListed;
+      // A member that has removed itself needs no confirmation by the others, which it may not reach.
+      if (step.kind === "none" || (wasMember && this.isRemoved)) return wasListed;
       if ("why" in step && (step.kind === "refuse" || clock.monotonicMs() > endMs))
         throw refused(action, step.why);
     }

@@ -187,6 +187,12 @@ export class LocalMember {
     return true;
   }
 
+  /** True if the view proves that the cluster has removed this member. */
+  isMissingIn({ hasQuorum, members }: ClusterView): boolean {
+    const { id } = this.#record;
+    return id !== undefined && hasQuorum && !members.some((member) => member.id === id);
+  }
+
   /** Records that the cluster has removed this member. Its data stays until the next join. */
   async noteRemoval(): Promise<void> {
     const { phase, rejoins } = this.#record;

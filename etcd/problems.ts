@@ -111,6 +111,9 @@ function noQuorum(view: ClusterView, ownId: string | undefined): string {
   const lost = lostMembers(view, ownId);
   const situation = "etcd has no quorum, so nothing can be changed";
   if (lost.length === 0) return `${situation}; check that the servers reach each other`;
+  // A server that does not even hear its own member knows nothing about the others, and must not advise a recovery.
+  if (view.members.some(({ id, state }) => id === ownId && state === "silent"))
+    return `${situation}; this server's own member does not answer either, so check its load and its disk, and run \`heddle server ls\` on another server`;
   const left = votersOf(view.members).filter((member) => !lost.includes(member));
   const survivor = left.find(({ id }) => id === ownId) ?? left[0];
   const way = survivor

@@ -43,7 +43,7 @@ export class Steward {
       return { kind: "none" };
     }
     const { id, phase, rejoins } = local.record;
-    if (id !== undefined && view.hasQuorum && !view.members.some((member) => member.id === id)) {
+    if (local.isMissingIn(view)) {
       await local.noteRemoval();
       return { kind: "wait", why: "the cluster has removed this member; join again" };
     }

@@ -45,6 +45,7 @@ export class ServerStore {
       // After a rollback the address plan is outdated: the nodes report their inventory before one of them joins.
       rollback: {
         marks: () => [gatheringMark(clock.wallMs())],
+        onEvidence: (evidence) => log.warn({ evidence }, "etcd has gone back to an earlier state"),
         ...(onRolledBack && { onClosed: onRolledBack }),
       },
     };

@@ -9,6 +9,8 @@ import { FabricError } from "../../base/errors/index.ts";
 export interface RollbackOptions {
   /** Keys that are put in the transaction that gives the store its new id, so that both become visible together. */
   readonly marks: () => readonly { readonly key: string; readonly value: Uint8Array }[];
+  /** Called with the reason why an etcd counts as rolled back, because a recovery follows and operators will ask. */
+  readonly onEvidence?: (evidence: string) => void;
   /** Called when the open store detects the rollback. It fails with STORE_CLOSED from then on: open it again. */
   readonly onClosed?: () => void;
   /**

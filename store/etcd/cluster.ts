@@ -42,7 +42,7 @@ export interface HistoryWatch {
     header: ResponseHeader,
     members: () => Promise<MemberListResponse>,
   ): Promise<void>;
-  rolledBack(): void;
+  rolledBack(evidence: string): void;
 }
 
 export interface ClusterOptions {
@@ -354,7 +354,10 @@ export class Cluster {
     isWrite: boolean,
   ): void {
     if (!header) return;
-    if (this.#history && isBehind(header, before)) this.#history.rolledBack();
+    if (isBehind(header, before))
+      this.#history?.rolledBack(
+        `${action} got revision ${header.revision} in term ${header.raftTerm}, after revision ${before.revision} in term ${before.term}`,
+      );
     if (this.#isAbandoned) throw rolledBack(action, isWrite);
     this.#progress = advance(this.#progress, header);
   }

@@ -49,7 +49,7 @@ import {
 } from "./identity.ts";
 import { LeaseStream } from "./lease-stream.ts";
 import { probeMembers } from "./member-probe.ts";
-import { isForced, mayBeForced, votersIn } from "./membership.ts";
+import { evidenceOfForce, mayBeForced, votersIn } from "./membership.ts";
 import { OwnRevisions } from "./own-revisions.ts";
 import {
   type KeyValue,
@@ -120,13 +120,13 @@ export class EtcdStore implements Store {
     cluster.watchHistory({
       record: async (record, header, members) => {
         const known = record && storeRecordIn(record)?.members;
-        const wasForced = mayBeForced(known) && isForced(known, await votersIn(members()));
-        if (wasForced) this.#endRolledBack();
-        if (wasForced || !this.#isOurs(record))
+        const force = mayBeForced(known) && evidenceOfForce(known, await votersIn(members()));
+        if (force) this.#endRolledBack(force);
+        if (force || !this.#isOurs(record))
           throw rolledBack(`read the record of store "${space.prefix}"`, false);
         if (record) this.#noteTerm(record, header);
       },
-      rolledBack: () => this.#endRolledBack(),
+      rolledBack: (evidence) => this.#endRolledBack(evidence),
     });
   }
 
@@ -328,7 +328,7 @@ export class EtcdStore implements Store {
   #isOurs(record: KeyValue | undefined): boolean {
     const named = record && storeRecordIn(record)?.id;
     if (record && (named === undefined || named === this.id)) return true;
-    this.#endRolledBack();
+    this.#endRolledBack(record ? "another server has given it a new id" : "its record is gone");
     return false;
   }
 
@@ -339,8 +339,9 @@ export class EtcdStore implements Store {
   }
 
   /** etcd holds another store now, which gets its own id. */
-  #endRolledBack(): void {
+  #endRolledBack(evidence: string): void {
     if (this.#isRolledBack || this.#closing) return;
+    this.#parts.rollback.onEvidence?.(evidence);
     this.#isRolledBack = true;
     this.#parts.cluster.abandon();
     this.#hub.interrupt(rolledBack("watch the store", false));

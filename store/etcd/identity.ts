@@ -19,7 +19,7 @@ import { successorId } from "../core/succession.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { isForced, votersIn } from "./membership.ts";
+import { evidenceOfForce, isForced, votersIn } from "./membership.ts";
 import {
   type KeyValue,
   MemberListRequestSchema,
@@ -64,9 +64,11 @@ export async function identify(
     }
     const isMoved = stored?.move !== undefined;
     const members = await votingMembers(cluster);
-    const isOther =
-      stored && (isRolledBack(stored, header, cluster.clusterId) || isForced(stored.members, members));
-    if (kv && stored && !rollback?.isKnown && !isOther) {
+    const evidence =
+      stored &&
+      (evidenceOfRestore(stored, header, cluster.clusterId) ?? evidenceOfForce(stored.members, members));
+    if (evidence) rollback?.onEvidence?.(evidence);
+    else if (kv && stored && !rollback?.isKnown) {
       await noteProgress(cluster, space, kv, header, members);
       return { id: stored.id, revision: Number(header?.revision), created: false, isMoved };
     }
@@ -218,9 +220,14 @@ function votingMembers(cluster: Etcd): Promise<readonly string[] | undefined> {
   return votersIn(cluster.call(calls.memberList, create(MemberListRequestSchema), options));
 }
 
-function isRolledBack(stored: StoreRecord, header: ResponseHeader | undefined, clusterId: string): boolean {
+function evidenceOfRestore(
+  stored: StoreRecord,
+  header: ResponseHeader | undefined,
+  clusterId: string,
+): string | undefined {
+  if (stored.history !== clusterId) return `the cluster ${stored.history} has become ${clusterId}`;
   const term = Number(header?.raftTerm);
-  return stored.history !== clusterId || (term > 0 && term < (stored.term ?? 0));
+  return term > 0 && term < (stored.term ?? 0) ? `the term ${stored.term} has become ${term}` : undefined;
 }
 
 function readRecord(cluster: Etcd, space: Keyspace, action: string) {

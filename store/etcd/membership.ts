@@ -35,6 +35,14 @@ export function mayBeForced(recorded: readonly string[] = []): boolean {
   return recorded.length > 1;
 }
 
+/** Returns the evidence for the log; undefined if the change of the members was an orderly one. */
+export function evidenceOfForce(
+  recorded: readonly string[] | undefined,
+  current: readonly string[] | undefined,
+): string | undefined {
+  return isForced(recorded, current) ? `the voters ${recorded} have become ${current} at once` : undefined;
+}
+
 export function isForced(
   recorded: readonly string[] | undefined,
   current: readonly string[] | undefined,

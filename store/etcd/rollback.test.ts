@@ -10,7 +10,10 @@ import { Member } from "./member.ts";
 let etcd: EtcdCluster;
 const open: EtcdStore[] = [];
 
+const evidence: string[] = [];
+
 afterEach(async () => {
+  evidence.length = 0;
   for (const store of open.splice(0)) await store.close();
   await etcd?.dispose();
 });
@@ -18,7 +21,8 @@ afterEach(async () => {
 /** Opens a store whose mark names the server that gave the store its new id. */
 async function openStore(name: string, onClosed = () => {}, isKnown = false): Promise<EtcdStore> {
   const marks = () => [{ key: "mark", value: Buffer.from(name) }];
-  const store = await etcd.open("heddle/", { rollback: { marks, onClosed, isKnown } });
+  const onEvidence = (text: string) => evidence.push(text);
+  const store = await etcd.open("heddle/", { rollback: { marks, onClosed, isKnown, onEvidence } });
   open.push(store);
   return store;
 }
@@ -79,6 +83,7 @@ describe("etcd restored from a backup in place", () => {
       const after = await openStore("after");
       expect(after.id).not.toBe(before.id);
       expect(await values(after)).toEqual({ k: "backup", mark: "after" });
+      expect(evidence).toEqual([expect.stringMatching(/^the term \d+ has become \d+$/)]);
     },
   );
 
@@ -119,6 +124,7 @@ longDescribe("etcd restarted with --force-new-cluster", () => {
     etcd.startMember(0, "--force-new-cluster");
     await etcd.healthy();
     await waitFor("the open store to notice", () => closed.length === 1);
+    expect(evidence[0]).toMatch(/^the voters \w+,\w+,\w+ have become \w+ at once$/);
     const again = await openStore("again");
     expect(again.id).not.toBe(running.id);
     expect(await values(again)).toEqual({ mark: "running" });

@@ -91,6 +91,9 @@ export class Reader {
           off.add(machine);
         } else outputs.push(await perform(machine, { ...step, command: pasted(step.command, outputs) }));
       }
+    } catch (error) {
+      for (const [name, machine] of machines) if (!off.has(machine)) printJournal(name, machine);
+      throw error;
     } finally {
       for (const machine of machines.values()) await machine.dispose();
       await lab.dispose();
@@ -104,6 +107,11 @@ export class Reader {
     const [, file] = await Promise.all([machine.boot(), debianPackage()]);
     copyFileSync(file, join(machine.root, "root", basename(file)));
   }
+}
+
+function printJournal(name: string, machine: PackagedHost): void {
+  const { stdout } = machine.tryRun(["journalctl", "--unit=heddle*", "--lines=40", "--no-pager"]);
+  process.stderr.write(`The journal of ${name}:\n${stdout}\n`);
 }
 
 function courseOf(page: string | InterruptedPage | Interlude): readonly (Step | Interlude)[] {

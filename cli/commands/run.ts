@@ -8,6 +8,7 @@ import {
   cniSocket,
   type HttpsOptions,
   LiveSetting,
+  memberDirectory,
   openLog,
   type ProcessLog,
   parseHostPort,
@@ -98,7 +99,7 @@ export async function up(
       DNS: flags.dns,
       CNI: join(flags.runDir, cniSocket),
       ...(flags.grpc !== undefined && { gRPC: flags.grpc }),
-      store,
+      store: shownStore(store, flags.dataDir, joining),
     },
     // A further server may have got `acl: deny` with its join, and that policy refuses the examples.
     hint: flags.acl === "deny" || joining.join || runsEtcd(flags.dataDir) ? "" : firstSteps(flags),
@@ -171,8 +172,19 @@ export async function server(
     }),
     start: startServer,
     live: {},
-    where: { HTTP: `http://${flags.http}`, ...httpsPlace(flags), gRPC: flags.grpc, store: storeOf(flags) },
+    where: {
+      HTTP: `http://${flags.http}`,
+      ...httpsPlace(flags),
+      gRPC: flags.grpc,
+      store: shownStore(storeOf(flags), flags.dataDir, joining),
+    },
   });
+}
+
+/** The file of an embedded store only names the etcd to which it has moved. */
+function shownStore(store: string, dataDir: string, { join: token }: { readonly join?: unknown }): string {
+  const hasMoved = store.startsWith("sqlite:") && (token || runsEtcd(dataDir));
+  return hasMoved ? `etcd of the servers, in ${memberDirectory(dataDir)}` : store;
 }
 
 export async function agent(flags: JoiningFlags, reread: Reread<JoiningFlags>): Promise<void> {

@@ -1,5 +1,6 @@
 /** `heddle server leave`. A machine that `heddle init` or `heddle join` has set up then continues as a node. */
 import type { ApiClient, ServerList } from "../../api/index.ts";
+import { FabricError } from "../../base/errors/index.ts";
 import { runningProcesses } from "../../daemon/index.ts";
 import { connectServer } from "../connection.ts";
 import type { RemoteOptions } from "../options.ts";
@@ -21,10 +22,14 @@ export async function leave(options: RemoteOptions): Promise<void> {
   const up = running.find(({ role }) => role === "up");
   const server = running.find(({ role }) => role === "server");
   const unit = server && unitOf(server.pid);
-  const isSetUp =
-    up && unitOf(up.pid) === unitOfCommand.server && (await observeMachine("join")).settings.owner;
+  const machine = up && unitOf(up.pid) === unitOfCommand.server ? await observeMachine("join") : undefined;
+  if (machine?.isFormerServer)
+    throw new FabricError(
+      "ETCD_CHANGE_REFUSED",
+      "leave the servers: this machine has already left them; to keep it as a node, run `heddle token create --node NAME` on a server, and its `heddle join` line here",
+    );
   // Afterwards this host has no server that could create the token.
-  const invitation = isSetUp ? await inviteAsNode(client) : undefined;
+  const invitation = machine?.settings.owner ? await inviteAsNode(client) : undefined;
   await client.send("POST", "/v1/heddle/server/leave").catch(async (error: unknown) => {
     if (invitation) await client.removeToken(invitation.id).catch(() => undefined);
     throw error;

@@ -38,7 +38,7 @@ export function listText(found: ServerList): string {
   return [table(heads, rows), "", verdictOf(found), ...problems.map((each) => `problem: ${each}`)].join("\n");
 }
 
-function verdictOf({ store, hasQuorum, lossesSurvived, problems }: ServerList): string {
+function verdictOf({ store, servers, hasQuorum, lossesSurvived, problems }: ServerList): string {
   const external =
     store === "external"
       ? " The store is your own etcd or Consul; `heddle status --fabric` shows its members."
@@ -47,7 +47,7 @@ function verdictOf({ store, hasQuorum, lossesSurvived, problems }: ServerList): 
   if (lossesSurvived > 0)
     return `The fabric survives the loss of ${count(lossesSurvived, "server")}.${external}`;
   const grow =
-    store === "external" || problems.length > 0
+    store === "external" || problems.length > 0 || servers.length >= 3
       ? ""
       : " Three servers survive it; see `heddle token create --role server`.";
   return `The loss of one server can stop all writes.${external}${grow}`;

@@ -214,7 +214,7 @@ export function planJoin(
   const { status, isFormerServer } = machine;
   if (isConnected(status) && !isOtherFabric && !isFormerServer) return startWith("join", machine, desired);
   const verb =
-    machine.certified && !isOtherFabric ? "renew the certificate, if the token is new," : "get a certificate";
+    machine.certified && !isOtherFabric ? "renew the certificate if necessary" : "get a certificate";
   return [
     { kind: "certificate", target: `${machine.dataDir}/identity`, summary: `${verb} for node ${node}` },
     // An agent reads its certificate only at its start.
@@ -251,7 +251,8 @@ function startWith(command: SetupCommand, machine: Machine, desired: Settings): 
     const lines = new Set(settings.text.split("\n"));
     const added = desired.text.split("\n").filter((line) => /^[a-z]/.test(line) && !lines.has(line));
     const keys = added.map((line) => line.split(":", 1)[0]);
-    changes.push({ kind: "settings", target: desired.path, summary: `set ${keys.join(", ")}` });
+    const summary = keys.length > 0 ? `set ${keys.join(", ")}` : "remove the settings that no longer apply";
+    changes.push({ kind: "settings", target: desired.path, summary });
   }
   if (units[target]?.isActive && (isEdited || hasNewerSettings || machine.status === undefined))
     changes.push({ kind: "restart", target, summary: "restart it; containers stay connected" });

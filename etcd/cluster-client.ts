@@ -57,9 +57,10 @@ export class ClusterClient {
         const status = statuses.find(({ id }) => id === member.id);
         const isForeign = (await probe(member.address)) === "foreign";
         if (!status) return { ...member, isLeader: false, state: isForeign ? "foreign" : "silent" };
-        const { leaderId, version, databaseBytes, usedBytes } = status;
+        const { leaderId, version, databaseBytes, usedBytes, progress } = status;
         const state = leaderId === undefined ? "leaderless" : "answering";
-        return { ...member, isLeader: leaderId === member.id, state, version, databaseBytes, usedBytes };
+        const isLeader = leaderId === member.id;
+        return { ...member, isLeader, state, version, databaseBytes, usedBytes, progress };
       }),
     );
     return {

@@ -1,5 +1,6 @@
 /** The cluster as one server sees it, and the arithmetic of its quorum. */
 import type { Ip } from "../base/addr/index.ts";
+import type { EtcdStatus } from "../store/index.ts";
 import type { KnownMember } from "./member-directory.ts";
 import { compareVersions } from "./program.ts";
 
@@ -14,6 +15,7 @@ export interface MemberView extends KnownMember {
   readonly version?: string;
   readonly databaseBytes?: number;
   readonly usedBytes?: number;
+  readonly progress?: EtcdStatus["progress"];
 }
 
 export interface ClusterView {
@@ -34,6 +36,15 @@ export const labelOf = ({ name, address }: KnownMember) => name || address;
 export function spareVoters(members: readonly MemberView[]): number {
   const voters = votersOf(members);
   return voters.filter(isUp).length - (Math.floor(voters.length / 2) + 1);
+}
+
+/**
+ * True if two members seem to have different data, because an entry of the log raises the revision by one at most. etcd
+ * does not read both numbers at the same moment, so a single view proves nothing.
+ */
+export function seemDiverged(members: readonly MemberView[]): boolean {
+  const all = members.filter(isUp).flatMap(({ progress }) => progress ?? []);
+  return all.some((a) => all.some((b) => a.revision - b.revision > Math.max(0, a.entry - b.entry)));
 }
 
 export function oldestVersion(members: readonly MemberView[]): string | undefined {

@@ -209,6 +209,23 @@ longDescribe("members of etcd that join, leave and fail", () => {
       await expect(lab.force(1, ["s3"])).rejects.toThrow("no voter's data");
     });
 
+    test("members that join a forced cluster get the survivor's data, also what its log has lost", async () => {
+      await using lab = new EtcdMembers(12);
+      await lab.three();
+      await put(await lab.store(3), "a");
+      // etcd writes its database every 100 ms, but notes a commit in its log only with the next entry.
+      await systemClock.sleep(500);
+      await Promise.all([1, 2, 3].map((n) => lab.lose(n)));
+      await lab.force(3, ["s1", "s2"], false);
+      await lab.open(3);
+      await lab.settled(3, "s3");
+      await Promise.all([lab.join(4, 3), lab.join(5, 3)]);
+      await lab.settled(4, "s3 s4 s5");
+      const read = async (n: number) => (await (await lab.store(n)).range("")).items;
+      const kept = await read(3);
+      expect([await read(4), await read(5)]).toEqual([kept, kept]);
+    });
+
     test("members follow a changed address, and a member that has lost its data joins under a new id", async () => {
       await using lab = new EtcdMembers(8);
       await lab.three();

@@ -18,7 +18,7 @@ import { forceIfRequested } from "./forced-cluster.ts";
 import { type MemberLimits, memberLimits } from "./limits.ts";
 import { LocalMember } from "./local-member.ts";
 import { type Invitation, isInvitation, MemberDirectory, type MemberRecord } from "./member-directory.ts";
-import { clusterProblems, type EtcdProblem, recordProblem, stalledJoin } from "./problems.ts";
+import { clusterProblems, differentData, type EtcdProblem, recordProblem, stalledJoin } from "./problems.ts";
 import { type EtcdProgram, findEtcd } from "./program.ts";
 import { Steward } from "./steward.ts";
 
@@ -180,6 +180,7 @@ export class EtcdMember {
     const isFailing = options.clock.monotonicMs() - sinceMs > options.limits.changeMs;
     const cluster = lastView ? clusterProblems(lastView, record, this.#steward.installed) : [];
     if (lastView && this.#steward.isLearnerLate) cluster.push(...stalledJoin(lastView));
+    if (lastView && this.#steward.isDiverged && !cluster.includes(differentData)) cluster.push(differentData);
     const others = cluster.filter(({ member }) => member !== record.name);
     if (failure !== undefined) return [...own("not-running", messageOf(failure)), ...others];
     if (record.phase === "joining")

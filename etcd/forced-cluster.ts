@@ -5,6 +5,7 @@
  * Always holds:
  * - No store can open the new cluster before its record is marked, so the recovery of the address plan comes first.
  * - The new cluster has a new authority, so the previous members cannot talk to it.
+ * - Members that join later copy the survivor's database, and never replay its log from before.
  * - After a kill, the next server repeats the steps from the forced start on.
  */
 import { messageOf } from "../base/errors/index.ts";
@@ -16,6 +17,11 @@ import type { MemberRecord } from "./member-directory.ts";
 import { lostMembers, recordProblem, recoveryCommand } from "./problems.ts";
 
 const action = "recover the quorum";
+/**
+ * The forced start can cut entries from the log that the database already has (etcd#14009). A member that replayed this
+ * log would get other data than the survivor. So etcd takes a snapshot at once, and from its next start sends the database.
+ */
+const forcingFlags = ["--force-new-cluster", "--snapshot-count=1"];
 
 /** Returns the members that the operator must confirm as lost. @throws ETCD_CHANGE_REFUSED */
 export function membersToConfirm(
@@ -61,7 +67,7 @@ export async function forceIfRequested(
 ): Promise<void> {
   if (!local.record.isForcing && !(await accept(local))) return;
   local.options.directory.forceRequest = undefined;
-  await local.restart(["--force-new-cluster"]);
+  await local.restart(forcingFlags);
   await local.answering();
   // A learner can outlast the flag (etcd#20893).
   await removeOthers();

@@ -4,6 +4,8 @@ export const memberLimits = {
   membersMax: 7,
   /** Interval at which a server checks its member and the cluster. */
   checkMs: 2000,
+  /** Time for which the revisions of the members must contradict each other before the status says so. */
+  divergedMs: 10_000,
   /** Interval of the attempts of a join or another change. */
   retryMs: 200,
   /** Time after which a member counts as silent. */

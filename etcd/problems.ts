@@ -29,6 +29,11 @@ type Own = Pick<MemberRecord, "id" | "wasRedundant">;
 
 const token = "`heddle token create --role server`";
 
+export const differentData: EtcdProblem = {
+  cause: "database-corrupt",
+  message: "the members of etcd have different data; restore the fabric from a backup",
+};
+
 /** Returns the reason why the member of this record can never run again. */
 export function recordProblem(
   { phase, name, successor }: MemberRecord,
@@ -72,8 +77,7 @@ export function clusterProblems(
     );
   if (view.alarms.includes("NOSPACE"))
     add("database-full", "etcd's database is full and refuses writes; if this lasts, delete keys");
-  if (view.alarms.includes("CORRUPT"))
-    add("database-corrupt", "the members of etcd have different data; restore the fabric from a backup");
+  if (view.alarms.includes("CORRUPT")) problems.push(differentData);
   const own = voters.find(({ id }) => id === ownId);
   if (
     voters.length === 1 &&

@@ -4,7 +4,7 @@
  */
 import { FabricError, isFabricError, messageOf } from "../base/errors/index.ts";
 import { refused } from "./cluster-client.ts";
-import { type ClusterView, isUp, labelOf, votersOf } from "./cluster-view.ts";
+import { type ClusterView, isUp, labelOf, seemDiverged, votersOf } from "./cluster-view.ts";
 import { conditionsOf, joinStep, type Overdue, type Step, stewardStep } from "./decisions.ts";
 import type { LocalMember } from "./local-member.ts";
 
@@ -15,6 +15,8 @@ export class Steward {
   installed: string | undefined;
   /** True if a learner has waited for its promotion for longer than a healthy join takes. */
   isLearnerLate = false;
+  /** True if the members have had different data in every view for `divergedMs`. */
+  isDiverged = false;
   /** Why a restart would find no program. */
   programProblem: string | undefined;
   readonly #local: LocalMember;
@@ -61,6 +63,8 @@ export class Steward {
     if (this.#hasLasted("alone", view.members.length === 1 ? id : undefined, limits.changeMs))
       local.save({ wasRedundant: false });
     this.isLearnerLate = this.#hasLasted("late", conditionsOf(view).learner, limits.joinWarningMs);
+    const diverged = seemDiverged(view.members) ? "diverged" : undefined;
+    this.isDiverged = this.#hasLasted("diverged", diverged, limits.divergedMs);
     const self = { ...local.record, address, installed: this.installed };
     return this.take(view, (current) => stewardStep(current, self, this.#overdue(current), limits));
   }

@@ -32,6 +32,8 @@ export interface EtcdStatus {
   readonly version: string;
   readonly databaseBytes: number;
   readonly usedBytes: number;
+  /** The last entry of the log that the member has applied, and its revision afterwards. */
+  readonly progress: { readonly entry: number; readonly revision: number };
   /** Alarms of the whole cluster, such as `NOSPACE`. */
   readonly alarms: readonly string[];
 }
@@ -61,6 +63,7 @@ export class EtcdAdmin {
       version: status.version,
       databaseBytes: Number(status.dbSize),
       usedBytes: Number(status.dbSizeInUse),
+      progress: { entry: Number(status.raftAppliedIndex), revision: Number(status.header?.revision ?? 0n) },
       alarms: status.errors.flatMap((text) => /alarm:\s*(\w+)/.exec(text)?.[1] ?? []),
     };
   }

@@ -8,7 +8,9 @@ export async function forget(
   options: RemoteOptions & { readonly force?: boolean },
 ): Promise<void> {
   await connect(options).forgetNode(name, { force: options.force ?? false });
-  const when = options.force ? "its addresses are free" : "its addresses are freed when its lease expires";
+  const when = options.force
+    ? "its addresses are free"
+    : "any addresses that it still has are freed when its lease expires";
   print(options, { forgotten: name }, () => `removed node ${name}: ${when}`);
 }
 

@@ -74,7 +74,7 @@ const foreignKeys = {
 
 const startOver =
   "keep it, or start over: `apt purge heddle` deletes Heddle's data on this machine, then install the package again";
-const leaveFirst = "; on one of several servers, run `heddle server leave` first";
+const leaveFirst = "on one of several servers, `heddle server leave` makes it a node; otherwise ";
 
 /** @throws CLI_SETUP_REFUSED unless the machine is new, or was set up by the same command */
 export function assertSuits(command: SetupCommand, machine: Machine): void {
@@ -88,7 +88,7 @@ export function assertSuits(command: SetupCommand, machine: Machine): void {
   if (settings.owner !== undefined && settings.owner !== command && !changesRole)
     throw refused(
       command,
-      `this machine was set up by ${labelOf(settings.owner)}; ${startOver}${hasStore ? leaveFirst : ""}`,
+      `this machine was set up by ${labelOf(settings.owner)}; ${hasStore ? leaveFirst : ""}${startOver}`,
     );
   // `heddle join` gets the certificate before it writes the settings.
   if (isNew && (hasStore || hasJournal || (certified && command !== "join")))

@@ -7,7 +7,7 @@
 import type { ComponentStatus, Metric } from "../../../api/index.ts";
 import { type Cidr, cidrContains, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
-import { messageOf } from "../../../base/errors/index.ts";
+import { isFabricError, messageOf } from "../../../base/errors/index.ts";
 import {
   type CatalogReader,
   type ClientLocation,
@@ -63,6 +63,7 @@ export interface DnsServiceOptions {
 }
 
 const gatewayListen = { ip: gateway4, port: 53 } as const;
+const untilJoined = `${printHostPort(gatewayListen)} opens when the node has joined`;
 const retryMs = 2000;
 
 export class DnsService {
@@ -70,7 +71,7 @@ export class DnsService {
   readonly #watch = new LoopWatch();
   readonly #host: DnsServer;
   #gateway: DnsServer | undefined;
-  #gatewayProblem = `${printHostPort(gatewayListen)} opens when the node has joined`;
+  #gatewayProblem = untilJoined;
   #retry: Timer | undefined;
   #stopped = false;
 
@@ -172,7 +173,9 @@ export class DnsService {
       if (this.#stopped) return await server.stop();
       this.#gateway = server;
     } catch (error) {
-      this.#gatewayProblem = messageOf(error);
+      // The agent adds this address itself, so the error's advice to add it would mislead.
+      const isMissing = isFabricError(error) && error.details["errno"] === "EADDRNOTAVAIL";
+      this.#gatewayProblem = isMissing ? untilJoined : messageOf(error);
       this.#retry = this.#options.clock.setTimer(retryMs, () => void this.serveContainers());
     }
   }

@@ -53,10 +53,11 @@ export class NodeUnderlay {
     }
     const ip = parseIp(advertise);
     const own = (await options.kernel.addresses()).map((address) => address.ip);
-    if (!own.includes(ip) && own.some((each) => !isLoopback(each) && !isLinkLocal(each)))
+    const reachable = own.filter((each) => !isLoopback(each) && !isLinkLocal(each));
+    if (!own.includes(ip) && reachable.length > 0)
       throw new FabricError(
         "DAEMON_OPTION_INVALID",
-        `advertise ${ip}: this node does not have that address; use one of ${own.join(", ")}`,
+        `advertise ${ip}: this node does not have that address; use one of ${reachable.join(", ")}`,
       );
     return new NodeUnderlay(options, [ip]);
   }

@@ -14,6 +14,7 @@ import { changeTimeoutMs } from "./servers.ts";
 
 const left = "this server has left the servers and etcd";
 const tokenTtlMs = 600_000;
+const refused = (why: string) => new FabricError("ETCD_CHANGE_REFUSED", `leave the servers: ${why}`);
 
 export async function leave(options: RemoteOptions): Promise<void> {
   const slow = { ...options, timeoutMs: changeTimeoutMs };
@@ -21,12 +22,13 @@ export async function leave(options: RemoteOptions): Promise<void> {
   const running = options.http === undefined ? runningProcesses(options.runDir) : [];
   const up = running.find(({ role }) => role === "up");
   const server = running.find(({ role }) => role === "server");
+  if (running.length > 0 && !up && !server)
+    throw refused("this machine runs only an agent; `heddle node leave` removes a node");
   const unit = server && unitOf(server.pid);
   const machine = up && unitOf(up.pid) === unitOfCommand.server ? await observeMachine("join") : undefined;
   if (machine?.isFormerServer)
-    throw new FabricError(
-      "ETCD_CHANGE_REFUSED",
-      "leave the servers: this machine has already left them; to keep it as a node, run `heddle token create --node NAME` on a server, and its `heddle join` line here",
+    throw refused(
+      "this machine has already left them; to keep it as a node, run `heddle token create --node NAME` on a server, and its `heddle join` line here",
     );
   // Afterwards this host has no server that could create the token.
   const invitation = machine?.settings.owner ? await inviteAsNode(client) : undefined;

@@ -30,7 +30,12 @@ test("recoveryBackend() gives the nodes 30 s from the start of the server or of 
   const recovery = new Recovery(new MemoryStore({ clock }), clock);
   await recovery.begin();
   await clock.advance(600_000);
-  const backend = recoveryBackend(recovery, { upsertNode: vi.fn() }, clock);
+  const backend = recoveryBackend(
+    recovery,
+    { upsertNode: vi.fn(), setLive: vi.fn() },
+    new MemoryStore({ clock }),
+    clock,
+  );
   const waitAfter = async (ms: number) => {
     await clock.advance(ms);
     return (await backend.status()).waitMs;

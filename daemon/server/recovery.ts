@@ -1,7 +1,7 @@
 /**
  * Recovery of the address plan on the servers. When a recovery starts, connected nodes are disconnected, so that they
- * reconnect and report their inventory. When it finishes, all nodes are in the catalog before any of them joins, so
- * that no node drops its routes to one that joins a little later.
+ * reconnect and report their inventory. When it finishes, all nodes are in the catalog and alive before any of them joins,
+ * so that no node drops the routes and services of one that joins a little later.
  */
 import type { ComponentStatus, RecoveryBackend } from "../../api/index.ts";
 import type { Clock } from "../../base/clock/index.ts";
@@ -14,6 +14,8 @@ import { follow, type Store } from "../../store/index.ts";
 const retryMs = 1000;
 /** Time in which a running agent reports: its longest delay between two attempts, and the timeouts of one attempt. */
 const reportWithinMs = 30_000;
+/** Time for which a node that has reported counts as alive without a session: more than its longest delay. */
+const returnWithinMs = 15_000;
 
 export interface RecoveryWatch {
   /** Returns undefined while no recovery is in progress. */
@@ -55,7 +57,8 @@ export async function watchRecovery(
 
 export function recoveryBackend(
   recovery: Recovery,
-  writer: Pick<RegistryWrites, "upsertNode">,
+  writer: Pick<RegistryWrites, "upsertNode" | "setLive">,
+  store: Pick<Store, "grantLease">,
   clock: Clock,
 ): RecoveryBackend {
   // A recovery may have begun long before a server could accept reports.
@@ -66,6 +69,8 @@ export function recoveryBackend(
   };
   const enroll = async (nodes: readonly ReportedInventory[]) => {
     for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
+    // A lease per node, because a shared one could run out while thousands of nodes are written.
+    for (const { node } of nodes) await writer.setLive(node, (await store.grantLease(returnWithinMs)).id);
   };
   const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
     phase: status.phase,

@@ -34,7 +34,6 @@ export class ServerDays implements AsyncDisposable {
   /** The time without writes after each loss of one server. */
   readonly pausesMs: number[] = [];
   readonly #agentLogs: (() => string)[] = [];
-  #excusedLookups = 0;
   #hosts = 0;
   #isOver = false;
   #isHurried = false;
@@ -112,14 +111,6 @@ export class ServerDays implements AsyncDisposable {
     await this.#expectAnswers();
   }
 
-  /** Runs the end of a recovery. The nodes rejoin one by one, so lookups may fail until both of them write again. */
-  async finishRecovery(host: Host, line: string): Promise<void> {
-    await this.#expectAnswers();
-    await this.run(host, line);
-    await this.progress(8);
-    this.#excusedLookups = this.#lookups?.stdout.length ?? 0;
-  }
-
   /** Takes a server away by `fault`, and resolves when both nodes have made a write that began afterwards. */
   async lose(fault: () => Promise<void> | void): Promise<void> {
     const startMs = performance.now();
@@ -153,7 +144,7 @@ export class ServerDays implements AsyncDisposable {
   }
 
   async #expectAnswers(): Promise<void> {
-    const results = () => this.#lookups?.stdout.slice(this.#excusedLookups) ?? "";
+    const results = () => this.#lookups?.stdout ?? "";
     const { length } = results();
     await waitFor("a further lookup", () => results().length > length);
     expect(results().replaceAll(/\.{2,}|^\.$/g, "")).toBe("");

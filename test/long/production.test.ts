@@ -49,7 +49,7 @@ chmod +x /usr/bin/etcd.new
 mv /usr/bin/etcd.new /usr/bin/etcd
 echo $new`;
 
-/** The lookups of 10 s, for the two steps at which the page announces a gap. */
+/** The lookups of 10 s, for the step at which the page announces a gap. */
 const lostAnswersMax = 50;
 
 function secondDay(): InterruptedPage {
@@ -71,7 +71,7 @@ function secondDay(): InterruptedPage {
         expect(machine("s2").sh("heddle node leave 2>&1 || true")).toContain("`heddle server leave` first");
       },
       "Recover a lost quorum": () => checkAfter("the retirement"),
-      "Restore a deleted key": () => checkAfter("the lost quorum", { mayLoseWrites: true, lostAnswersMax }),
+      "Restore a deleted key": () => checkAfter("the lost quorum", { mayLoseWrites: true }),
       "Upgrade Heddle": () => checkAfter("the rotations"),
       "Upgrade etcd": async (machine) => {
         await checkAfter("the upgrade of Heddle", { lostAnswersMax });

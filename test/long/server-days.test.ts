@@ -112,7 +112,8 @@ const lostQuorum: Day = async (days, survivor, b, c, random) => {
   await waitFor("both nodes to refuse them", () => (isRefused("n1") && isRefused("n2")) || undefined);
   const finish = async () =>
     commandIn(await days.run(survivor, "heddle recover status"), "heddle recover finish");
-  await days.finishRecovery(survivor, await waitFor("the advice to finish", finish, polling.timeout));
+  await days.run(survivor, await waitFor("the advice to finish", finish, polling.timeout));
+  await days.progress(8);
 
   for (const host of [b, c]) host.run(["ip", "route", "del", "prohibit", survivor.address]);
   for (const host of [b, c]) {

@@ -93,7 +93,7 @@ export const backendsPart = serverPart({
         autopilot: new AutopilotSettings(store),
         datacenters: federation,
         links: federation.linkStore,
-        recovery: recoveryBackend(new Recovery(store, clock), writer, clock),
+        recovery: recoveryBackend(new Recovery(store, clock), writer, store, clock),
         authorities,
         ...options.limits?.api,
         ...(mesos && { mesos }),

@@ -12,6 +12,7 @@ import { waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import { type Datagram, Datagrams } from "./datagrams.ts";
 import type { Host } from "./host.ts";
+import { countedPackets } from "./rule-counts.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 export type Addresses = Readonly<Record<Family, string>>;
@@ -146,11 +147,11 @@ export class SourceLab {
   /** Sends until the rules of that row on h2 count a drop. */
   async isDropped(row: SourceRowName, datagram: Datagram): Promise<void> {
     using sender = this.datagrams.sender(datagram);
-    let before = this.#drops(row);
+    let before = countedPackets(this.h2, row);
     await waitFor(`row ${row} to drop ${describe(datagram)}`, async () => {
       sender.send();
       await new Promise(setImmediate);
-      const drops = this.#drops(row);
+      const drops = countedPackets(this.h2, row);
       // A replaced table counts from 0.
       before = Math.min(before, drops);
       return drops > before || sender.arrival();
@@ -164,12 +165,6 @@ export class SourceLab {
     for (const host of [this.h3, this.h2, this.h1])
       await host.runAsync(host.heddle("down", "--purge", "--data-dir", host.dataDir));
     await this.cluster.dispose();
-  }
-
-  #drops(row: SourceRowName): number {
-    const counters = new RegExp(`packets (\\d+) bytes \\d+ .+ comment "${row}"`, "g");
-    const found = this.h2.run(["nft", "list", "ruleset"]).matchAll(counters);
-    return found.reduce((sum, [, packets]) => sum + Number(packets), 0);
   }
 
   async #create(name: string, options: readonly string[], publishes: boolean): Promise<LabNetwork> {

@@ -16,11 +16,21 @@ export interface DebianRoot {
   readonly lastStep: string;
 }
 
+/** Reduces apt's lists to the packages in its cache, which saves seconds in each call of apt. */
+export const shortenLists = String.raw`
+ls /var/cache/apt/archives | sed "s/_.*//; s/^/Package: /" >/tmp/names
+for list in /var/lib/apt/lists/*_Packages; do
+  awk -F "\n" "NR == FNR { keep[\$0]; next } \$1 in keep" /tmp/names RS= ORS="\n\n" $list >/tmp/list
+  mv /tmp/list $list
+done
+rm /var/cache/apt/*.bin`;
+
 /** A minimal Debian with Heddle's dependencies in the apt cache. */
 export const minimalDebian: DebianRoot = {
-  path: "/var/cache/heddle-test/debian-bookworm-2",
+  path: "/var/cache/heddle-test/debian-bookworm-3",
   packages: [],
-  lastStep: "apt-get install -y --download-only --no-install-recommends nftables netbase",
+  lastStep: `apt-get install -y --download-only --no-install-recommends nftables netbase
+${shortenLists}`,
 };
 
 /** A host for containers. Docker, podman and etcd are installed, and their units are disabled. */

@@ -2,11 +2,11 @@
  * A fabric whose hosts change their release while containers talk. The agents h1 and h2 share a link. The server s1
  * has an embedded store; with `etcd`, the servers s1 and s2 share one.
  */
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { ComponentStatus } from "../../api/index.ts";
 import { version as currentVersion } from "../../daemon/index.ts";
 import { CniRuntime } from "./cni-runtime.ts";
-import { type Background, type Finished, ready, waitFor } from "./command.ts";
+import { type Background, type Finished, ready, run, waitFor } from "./command.ts";
 import type { Container } from "./container.ts";
 import { heddleCommand } from "./heddle.ts";
 import type { Host } from "./host.ts";
@@ -144,11 +144,12 @@ export class MixedFabric {
     return [...this.#logs, ...running].join("\n");
   }
 
-  /** BIRD and `wireguard-go` outlive their agent, so they are ended too. */
+  /** BIRD and `wireguard-go` outlive their agent, so a host that still has processes is purged. */
   async dispose(): Promise<void> {
     for (const name of this.agents) {
       const machine = this.#machine(name);
       await machine.process?.killHard();
+      if (run(["ip", "netns", "pids", basename(machine.host.netns)]) === "") continue;
       machine.release = current;
       this.tryHeddle(name, "down", "--purge", "--data-dir", machine.host.dataDir);
     }

@@ -117,7 +117,7 @@ async function expectUndisturbed(step: string): Promise<void> {
   const losses = open.filter(({ lost }) => lost > 0).map(({ name, lost }) => `${name} lost ${lost}`);
   const leaks = closed.filter(({ replies }) => replies.length > 0).map(({ name }) => `${name} passed`);
   expect([...losses, ...leaks], step).toEqual([]);
-  expect(fabric.heddle("h2", "kv", "get", "shop/colour").trim(), step).toBe("green");
+  expect(fabric.host("h2").run(["curl", "-sS", "127.0.0.1:8500/v1/kv/shop/colour?raw"]), step).toBe("green");
 }
 
 async function expectNewContainersTalk(network: string): Promise<void> {

@@ -40,8 +40,12 @@ export function runInSandbox(command: readonly string[]): number {
     "private",
   ];
   const inside = [process.execPath, import.meta.filename, "--inside", ...command];
+  // Every start of Node would parse these certificates, although the sandbox reaches no server that needs them.
   return withSandboxGroup((env) =>
-    run("setpriv", ["--pdeathsig", "KILL", "unshare", ...flags, ...inside], env),
+    run("setpriv", ["--pdeathsig", "KILL", "unshare", ...flags, ...inside], {
+      ...env,
+      NODE_EXTRA_CA_CERTS: undefined,
+    }),
   );
 }
 
@@ -64,7 +68,7 @@ function settle(): void {
   }
 }
 
-function run(program: string, args: readonly string[], env: Record<string, string> = {}): number {
+function run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): number {
   const result = spawnSync(program, args, {
     stdio: "inherit",
     // A first-level bash whose input is a socket runs the user's ~/.bashrc, also where rpm starts it.

@@ -1,14 +1,21 @@
-/** `npm run check`: runs all checks that need no running fabric, one after the other. */
+/**
+ * `npm run check`: runs all checks that need no running fabric, one after the other. The argument `tools` or `rules`
+ * selects a part of them.
+ */
 import { spawnSync } from "node:child_process";
 import { projectRoot } from "./rules/source-files.ts";
 
-const steps: readonly (readonly [string, readonly string[]])[] = [
+type Step = readonly [title: string, command: readonly string[]];
+
+const tools: readonly Step[] = [
   ["types", ["tsc"]],
   ["types of the web page", ["tsc", "--build", "web"]],
   ["format and lint", ["biome", "ci", "--colors=off", "--diagnostic-level=warn", "."]],
   ["promises", ["oxlint", "--type-aware", "--quiet"]],
-  ["rules", ["vitest", "run", "test/rules/"]],
 ];
+const rules: readonly Step[] = [["rules", ["vitest", "run", "test/rules/"]]];
+const part = process.argv[2];
+const steps = [...(part === "rules" ? [] : tools), ...(part === "tools" ? [] : rules)];
 
 let failed = 0;
 for (const [title, [program = "", ...args]] of steps) {

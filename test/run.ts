@@ -1,12 +1,14 @@
 /**
- * `npm test`: installs missing packages, checks the rules, then runs the short suite in a sandbox. Arguments go to Vitest:
- * `npm test -- ipam/`. With `--long` (`npm run test:long`) it runs the long suite instead.
+ * `npm test`: installs missing packages, checks the rules, then runs the short suite in a sandbox. Types and lint are
+ * checked meanwhile. Arguments go to Vitest: `npm test -- ipam/`.
+ * With `--long` (`npm run test:long`) it runs the long suite instead.
  */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../base/errors/index.ts";
 import { installFor } from "../packaging/setup/packages.ts";
+import { Background } from "./lab/command.ts";
 import { containerDebian, type DebianRoot, minimalDebian, prepareDebianRoot } from "./lab/debian-root.ts";
 import { describeMissing, filesWithoutPrograms, installPrograms } from "./lab/programs.ts";
 import { buildEarlierReleases } from "./lab/releases.ts";
@@ -42,10 +44,15 @@ async function runShort(filters: readonly string[]): Promise<number> {
     ]);
     return runVitest(filters);
   }
-  // On a new machine, the Debian system and the hosts' root folder are built while the checks run.
-  const check = spawn(process.execPath, ["test/check.ts"], { stdio: "inherit" });
-  await Promise.all([once(check, "exit"), prepare([minimalDebian], [buildHostRoot])]);
-  return check.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
+  // The tools have no time limits, so they can use the CPU time that the tests leave.
+  const tools = new Background(["nice", "-n", "19", process.execPath, "test/check.ts", "tools"]);
+  // On a new machine, the Debian system and the hosts' root folder are built while the rules run.
+  const rules = spawn(process.execPath, ["test/check.ts", "rules"], { stdio: "inherit" });
+  await Promise.all([once(rules, "exit"), prepare([minimalDebian], [buildHostRoot])]);
+  const status = rules.exitCode === 0 ? runVitest(["--project=!rules"]) : 1;
+  const toolsStatus = await tools.ended;
+  process.stdout.write(tools.stdout + tools.stderr);
+  return status || toolsStatus;
 }
 
 /** The steps block this process, and meanwhile other processes build the Debian systems. */

@@ -115,6 +115,7 @@ export async function measureFanout({
       ),
     );
     log("all subscribed");
+    for (const crowd of crowds) await crowd.tell({ kind: "collect" });
 
     const idleCpu = cpuSecondsOf(server.pid);
     await sleep(idleMs);

@@ -20,6 +20,8 @@ export type CrowdCommand =
     }
   /** All subscribe to the fabric, to `common`, and each to one service of its own choice; the first one to `own`, too. */
   | { readonly kind: "subscribe"; readonly common: string; readonly own?: string; readonly services: number }
+  /** Collects all garbage now. A collection during a measurement would delay thousands of agents, and not one. */
+  | { readonly kind: "collect" }
   /** Starts recording when each agent receives the item. */
   | { readonly kind: "listen"; readonly view: string; readonly key: string }
   /** Returns the arrival time at each agent that received the item before the timeout. */
@@ -91,6 +93,8 @@ async function obey(command: CrowdCommand): Promise<unknown> {
       return join(command);
     case "subscribe":
       return subscribe(command);
+    case "collect":
+      return globalThis.gc?.();
     case "listen":
       sought = command;
       arrivalsMs = [];

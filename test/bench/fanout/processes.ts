@@ -110,7 +110,7 @@ export class Crowd {
     this.#child = fork(join(import.meta.dirname, "crowd.ts"), {
       serialization: "advanced",
       // Garbage collection in one crowd must not delay a measurement over all of them.
-      execArgv: ["--max-semi-space-size=32"],
+      execArgv: ["--max-semi-space-size=32", "--expose-gc", "--no-memory-reducer"],
     });
     if (isPinned) spawnSync("taskset", ["-cp", `1-${cpus().length - 1}`, `${this.#child.pid}`]);
     // A crowd also exits when its IPC channel closes, for example when the benchmark is interrupted.

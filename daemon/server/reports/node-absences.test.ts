@@ -13,3 +13,13 @@ test.each([
   expect(absences.isOverdue(returned, 1000 + dueMs)).toBe(true);
   expect(absences.since("h1")).toEqual({});
 });
+
+test("a node whose lease has ended with an outage of the store gets the whole time for its report", () => {
+  const absences = new NodeAbsences(false);
+  absences.update([{ name: "h1", liveSince: 7, owesReport: false }], 0);
+  absences.missStore(20_000);
+  const returned = { name: "h1", liveSince: 9, owesReport: true };
+  absences.update([returned], 22_000);
+  expect(absences.isOverdue(returned, 22_000)).toBe(false);
+  expect(absences.isOverdue(returned, 20_000 + reportLimits.firstReportMs)).toBe(true);
+});

@@ -4,6 +4,9 @@
  *
  * Each new session is without a report for a moment. That counts only if the node was down before, or if it lasts. The
  * time counts from the end of the previous session, so that a restart does not add the node's grace to the new session's.
+ *
+ * After an outage of the store, every node gets the whole grace. A frozen leader of etcd can end all leases when it
+ * resumes (etcd#15247), and the nodes are not to blame for that.
  */
 import { reportLimits } from "../../process/limits.ts";
 import { keepOnly, Onsets } from "./onsets.ts";
@@ -26,6 +29,7 @@ export class NodeAbsences {
   /** By node: its `liveSince` when it last served, so that no time down is missed between two updates. */
   #served: Map<string, number> | undefined;
   #startedMs = 0;
+  #storeMissedMs = Number.NEGATIVE_INFINITY;
   readonly #isAlone: boolean;
 
   /** @param isAlone there is no other server, so at its start all nodes are down without a fault of their own */
@@ -49,6 +53,11 @@ export class NodeAbsences {
     this.#onsets.update(absent, nowMs);
   }
 
+  /** Notes that this server has no store now, so that no report can reach it. */
+  missStore(nowMs: number): void {
+    this.#storeMissedMs = nowMs;
+  }
+
   /** Returns the optional field `sinceMs`. */
   since(name: string): { readonly sinceMs?: number } {
     return this.#onsets.of(name);
@@ -57,6 +66,7 @@ export class NodeAbsences {
   /** Returns true if the lack of this node's report is a problem. */
   isOverdue({ name, liveSince, owesReport }: NodePresence, nowMs: number): boolean {
     if (liveSince === undefined || !owesReport) return false;
+    if (nowMs - this.#storeMissedMs < reportLimits.firstReportMs) return false;
     const wasDown = (this.#served?.get(name) ?? liveSince) !== liveSince;
     const { sinceMs = this.#onsets.has(name) ? this.#startedMs : nowMs } = this.since(name);
     return wasDown || nowMs - sinceMs >= reportLimits.firstReportMs;

@@ -118,7 +118,9 @@ export class ServerWatch {
   }
 
   #noteAbsences(): void {
-    this.absences.update(this.#presences(), this.#options.clock.wallMs());
+    const { registry, clock } = this.#options;
+    if (!registry.contact().following) this.absences.missStore(clock.wallMs());
+    this.absences.update(this.#presences(), clock.wallMs());
   }
 
   #presences(): NodePresence[] {

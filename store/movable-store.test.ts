@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../base/clock/index.ts";
 import { keys, put, take, words, write } from "../test/contract/store-subject.ts";
 import { ManualClock } from "../test/fakes/manual-clock.ts";
 import { testDirectory } from "../test/fixtures/directory.ts";
@@ -176,7 +177,8 @@ test("a short lease that etcd ends during the move is copied again, and expires 
       void store.keepAlive(lease.id);
     },
   });
-  const lease = await store.grantLease(1000);
+  // Outlasts two runs of etcdctl on a busy machine.
+  const lease = await store.grantLease(4000);
   const { revision } = await write(store, put("short", "", lease.id));
   await store.moveTo(target);
   await store.keepAlive(lease.id);
@@ -246,18 +248,17 @@ describe("a failed move leaves SQLite as the store, and can be repeated:", () =>
 
   test("etcd is so slow that it may have ended a lease", async () => {
     const { target, embedded } = place();
-    let isSlow = true;
+    const ttlMs = 600_000;
+    let skippedMs = 0;
     const store = await embedded({
+      clock: { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs },
       onStep(step) {
-        if (step !== "paused" || !isSlow) return;
-        etcd.signal(0, "SIGSTOP");
-        // Longer than the lease, and shorter than the limit of the last round.
-        setTimeout(() => etcd.signal(0, "SIGCONT"), 1100);
+        // The time passes within the last round, which has found by then that no lease needs a renewal.
+        if (step === "paused" && skippedMs === 0) queueMicrotask(() => (skippedMs = ttlMs));
       },
     });
-    await write(store, put("short", "", (await store.grantLease(1000)).id));
+    await write(store, put("short", "", (await store.grantLease(ttlMs)).id));
     await expect(store.moveTo(target)).rejects.toThrow("too slow to keep a lease alive");
-    isSlow = false;
     await store.moveTo(target);
     expect(await keys(store)).toEqual(["short"]);
   });

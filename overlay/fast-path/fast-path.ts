@@ -153,7 +153,7 @@ export class FastPath {
       qdiscs: this.#control.qdiscs(),
       underlay: underlay(),
     });
-    this.#cache.setTunnel(placement.tunnel);
+    this.#cache.setTunnel(placement.tunnel, await kernel.sysctl(["ipv4", "ip_local_port_range"]));
     const problems = await this.#attachments.apply(links, placement, this.#stopping.signal);
     this.#placement = placement;
     return problems;

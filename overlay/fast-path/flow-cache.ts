@@ -14,7 +14,7 @@ export interface CacheCounts {
 
 const programNames = { ingress: "heddle_arrive", egress: "heddle_leave" } as const;
 /** `struct settings` */
-const layout = { generation: 0, link: 4, address: 8, vni: 12, port: 16, bytes: 20 } as const;
+const layout = { generation: 0, link: 4, address: 8, vni: 12, port: 16, sourcePorts: 18, bytes: 24 } as const;
 
 export class FlowCache {
   readonly #object: LoadedObject;
@@ -40,14 +40,16 @@ export class FlowCache {
     this.#object.write("settings", this.#settings);
   }
 
-  /** Also forgets all flows. */
-  setTunnel(tunnel: Tunnel | undefined): void {
+  /** Also forgets all flows. `localPorts` is the host's `ip_local_port_range`, from which VXLAN takes its source ports. */
+  setTunnel(tunnel: Tunnel | undefined, localPorts: string): void {
     const settings = this.#settings.fill(0);
     if (tunnel) {
       settings.writeUInt32LE(tunnel.linkIndex, layout.link);
       if (tunnel.unwrapsAt) settings.set(ipToBytes(tunnel.unwrapsAt), layout.address);
       settings.writeUIntBE(tunnel.vni, layout.vni, 3);
       settings.writeUInt16BE(tunnel.port, layout.port);
+      for (const [at, port] of (localPorts.match(/\d+/g) ?? []).entries())
+        settings.writeUInt16LE(Number(port), layout.sourcePorts + 2 * at);
     }
     this.forget();
   }

@@ -22,19 +22,27 @@ const priorities = { afterConntrack: -199, last: 2 ** 31 - 2 } as const;
 /** Returns one transaction that creates or replaces the table. */
 export function tableScript(): string {
   const table = `${fastPathTable.family} ${fastPathTable.name}`;
-  const slowLinks = [segmentLinks.bridge, wireguardPrefix].flatMap((prefix) => [
-    `iifname "${prefix}*" accept`,
-    `oifname "${prefix}*" accept`,
-  ]);
-  const rules = [
-    "ct state != established accept",
-    `ct status & ${needsConntrack} != 0 accept`,
+  const isCacheable = [
+    "ct state established",
+    `ct status & ${needsConntrack} == 0`,
     // The host's queues and IPsec policies act on these, and a cached packet would lack them.
-    "meta priority != none accept",
-    "meta ipsec exists accept",
-    ...slowLinks,
-    `iifname "${hostPrefix}*" meta priority set ${offered} accept`,
-    `oifname "${hostPrefix}*" meta priority set ${offered}`,
+    "meta priority none",
+    "meta ipsec missing",
+  ].join(" ");
+  const offer = (container: string, other: string) =>
+    [
+      `${container} "${hostPrefix}*"`,
+      isCacheable,
+      `${container} != "${segmentLinks.bridge}*"`,
+      `${other} != "${segmentLinks.bridge}*"`,
+      `${other} != "${wireguardPrefix}*"`,
+      `meta priority set ${offered} accept`,
+    ].join(" ");
+  // The cache takes neither flag, and short connections save the other rules.
+  const rules = [
+    "tcp flags & (fin | syn) != 0 accept",
+    offer("iifname", "oifname"),
+    offer("oifname", "iifname"),
   ];
   const lines = [
     `add table ${table}`,

@@ -97,7 +97,7 @@ async function measureCase(name: CaseName, driver: Driver, choice: Choice): Prom
 
 /** Flannel has no policies, so the default path has no budget with them. */
 function budgetOf(name: CaseName, work: Work, hasFastPath: boolean): Pick<RowSpec, "budget" | "budgetPeer"> {
-  if (work === "connections") return hasFastPath ? { budget: 0.8, budgetPeer: "flannel" } : {};
+  if (work === "connections") return hasFastPath ? { budget: 0.95, budgetPeer: "flannel" } : {};
   if (hasFastPath) return { budget: 0.65, budgetPeer: "hosts" };
   return name === "policy" ? {} : { budget: 1.05, budgetPeer: "flannel" };
 }

@@ -139,6 +139,53 @@ shortDescribe("established flows take the fast path, and their data arrives inta
     client.container.run(["ethtool", "-K", "eth0", "tx", "on", "rx", "on"]);
   });
 
+  test.each([4, 6])(
+    "short connections of IPv%i skip the outer half of VXLAN, but no rule of their own",
+    async (family) => {
+      const address = family === 4 ? servers.vxlan.ipv4 : ipv6Of(servers.vxlan);
+      await reaches(client, address);
+      // No SYN belongs to a cached flow. Its flag is this many bits behind the outer UDP header.
+      const outer = `udp dport 4789 @th,${family === 4 ? 504 : 664},8 == 2`;
+      const rules = { input: outer, output: outer, forward: `tcp dport ${port} tcp flags == syn` };
+      const chains = Object.entries(rules).map(
+        ([hook, rule]) => `chain ${hook} { type filter hook ${hook} priority 0; ${rule} counter; };`,
+      );
+      const counted = (host: Host, chain: string) =>
+        Number(/packets (\d+)/.exec(host.run(["nft", `list chain inet short ${chain}`]))?.[1]);
+      for (const host of [h1, far]) host.run(["nft", `table inet short { ${chains.join("")} }`]);
+      // Linux then computes and verifies the checksums.
+      h1.run(["ethtool", "-K", "eth0", "tx", "off"]);
+      expect(await client.container.runAsync([...transfer, "short", address, port])).toMatchObject({
+        stdout: "ok\n",
+      });
+      h1.run(["ethtool", "-K", "eth0", "tx", "on"]);
+      for (const host of [h1, far]) expect(counted(host, "forward")).toBeGreaterThanOrEqual(500);
+      for (const seen of [counted(h1, "output"), counted(far, "input")]) expect(seen).toBeLessThan(450);
+
+      // The host's firewall still decides, a second later.
+      far.run(["nft", "add rule inet short input udp dport 4789 drop"]);
+      const knock = ["busybox", "nc", "-w", "1", address, port, "-e", "true"];
+      await waitFor("the refusal", async () => (await client.container.runAsync(knock)).status !== 0);
+      for (const host of [h1, far]) host.run(["nft", "delete table inet short"]);
+    },
+  );
+
+  test("a short connection has one outer port, whichever way its packets take", async () => {
+    // Offsets in bits from the outer UDP header: the inner TCP header's ports, and its flags SYN and PSH.
+    const pair = "@th,400,16 . udp sport";
+    const rule = `udp dport 4789 @th,416,16 ${port} @th,504,8 & 0x0a != 0 add @pairs { ${pair} }`;
+    const { router } = cluster.lab;
+    await reaches(client, servers.vxlan.ipv4);
+    const chain = `chain seen { type filter hook forward priority 0; ${rule}; }`;
+    router.run(["nft", `table ip outer { set pairs { typeof ${pair}; flags dynamic; }; ${chain}; }`]);
+    await client.container.runAsync([...transfer, "short", servers.vxlan.ipv4, port]);
+    const innerPorts = router.run(["nft", "list set ip outer pairs"]).match(/0x\w+(?= \. \d)/g) ?? [];
+    router.run(["nft", "delete table ip outer"]);
+    expect(innerPorts.length).toBeGreaterThan(490);
+    // Linux chooses another outer port when it repeats a segment.
+    expect(innerPorts.length - new Set(innerPorts).size).toBeLessThan(5);
+  });
+
   test("with masquerading, over a link that is added later", async () => {
     const outsider = cluster.lab.addHost("outsider", 3);
     cluster.lab.addUplink(h1, "eth1", 3);

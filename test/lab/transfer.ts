@@ -4,6 +4,7 @@
  *   node transfer.ts serve PORT             returns all data of TCP and UDP
  *   node transfer.ts once ADDRESS PORT      runs one round over TCP and one over UDP
  *   node transfer.ts hold ADDRESS PORT      runs a round over one TCP connection now and at each SIGUSR2
+ *   node transfer.ts short ADDRESS PORT     runs a round of 500 connections with three short exchanges each
  *
  * Each round prints `ok`. Wrong data and errors end the process with status 1.
  */
@@ -21,6 +22,9 @@ if (mode === "serve") {
   udp.on("message", (message, from) => udp.send(message, from.port, from.address)).bind(Number(first));
   const echo = (socket: Socket) => socket.on("error", () => undefined).pipe(socket);
   createServer({ noDelay: true }, echo).listen(Number(first), "::", () => process.stdout.write("ready\n"));
+} else if (mode === "short") {
+  for (let count = 0; count < 500; count++) await shortConnection();
+  printOk();
 } else {
   const socket = connect({ host: first, port: Number(port), noDelay: true });
   await tcpRound(socket);
@@ -30,6 +34,17 @@ if (mode === "serve") {
     await udpRound();
   }
   printOk();
+}
+
+async function shortConnection(): Promise<void> {
+  const message = randomBytes(100);
+  const socket = connect({ host: first, port: Number(port) });
+  for (let count = 0; count < 3; count++) {
+    socket.write(message);
+    const [echo] = await once(socket, "data");
+    if (!message.equals(echo)) throw new Error("the echo of a short connection differs");
+  }
+  await once(socket.end(), "close");
 }
 
 async function tcpRound(socket: Socket): Promise<void> {

@@ -8,43 +8,30 @@
 // - A step repeats a verdict of the normal path: for the same link, VXLAN sender, addresses, ports, TTL and DSCP, and for
 //   a packet that is no longer. So Linux still creates all ICMP errors and fragments.
 // - Only nftables offers a flow (table.ts). The marks of a packet count only on the link where `arrive` has reset them.
-// - No step outlives its second or its generation, so the cache is also right without an agent.
+// - Packets of flows that are not cached may skip the VXLAN device, and nothing else (tunnels.h).
 //
-// `npm run generate` compiles this file. flow-cache.ts shares `struct settings` and `struct counts`.
+// `npm run generate` compiles this file. flow-cache.ts reads `struct counts`.
 #include "packet.h"
 #include "resets.h"
+#include "steps.h"
+#include "tunnels.h"
 
-enum { NEXT = -1, DROP = 2 };  // TCX_NEXT, TCX_DROP
-enum { TO_THIS_HOST = 0 };     // PACKET_HOST
+enum { TO_THIS_HOST = 0 };  // PACKET_HOST
 enum { VXLAN_HAS_ID = 0x08000000 };
 
 enum {
   OFFERED = 0x72730000,  // the priority by which nftables offers a packet's flow
-  STEP_LIFE_NS = 1000000000,
-  STEPS_MAX = 16384,
   SAMPLE = 32,         // one in so many packets of unknown flows is noted, so short connections rarely enter
+  SAMPLE_EMPTY = 128,  // the same without payload, as most of their packets are
   NOTES_MAX = 64,      // per CPU; the VXLAN device queues that many packets between `arrive` and `leave`
   TOKEN_BIT = 0x8000,  // set in every `tc_index` that refers to a note
-};
-
-// What Linux did to a packet.
-struct step {
-  __u64 seal;  // see `seal_of`
-  __u64 expires_ns;
-  __u32 generation;
-  __u32 link;
-  __u32 segment_max;
-  __u32 address_difference;
-  struct tuple tuple;
-  __u8 ttl, dscp;
-  bool translates, wraps;
-  struct envelope envelope;  // without `wraps`, only its Ethernet header
 };
 
 // A packet on the normal path, as it arrived.
 struct note {
   struct packet packet;
   __u32 generation;
+  __u32 hash;  // on the VXLAN device
   __u16 token;
   bool is_in_tunnel;
 };
@@ -54,20 +41,11 @@ struct notes {
   struct note each[NOTES_MAX];
 };
 
-struct settings {
-  __u32 generation;
-  __u32 tunnel_link;
-  __u32 tunnel_address;  // 0 if packets are left to the VXLAN device; this and the next two in network order
-  __u32 tunnel_id;
-  __u16 tunnel_port;
-};
-
 // Packets of offered flows.
 struct counts {
   __u64 hits, misses;
 };
 
-struct map steps SEC("maps") = {BPF_MAP_TYPE_LRU_HASH, sizeof(struct flow), sizeof(struct step), STEPS_MAX};
 struct map notes SEC("maps") = {BPF_MAP_TYPE_PERCPU_ARRAY, sizeof(__u32), sizeof(struct notes), 1};
 struct map counts SEC("maps") = {BPF_MAP_TYPE_PERCPU_ARRAY, sizeof(__u32), sizeof(struct counts), 1};
 struct map settings SEC("maps") = {BPF_MAP_TYPE_ARRAY, sizeof(__u32), sizeof(struct settings), 1};
@@ -78,19 +56,6 @@ const char built_from[] SEC("origin") = "source " SOURCE_HASH ", clang " __clang
 INLINE void *only_value(struct map *map) {
   __u32 first = 0;
   return bpf_map_lookup_elem(map, &first);
-}
-
-// An LRU map reuses a replaced entry at once, even while another CPU reads it. So a reader copies the step, and trusts the
-// copy only if this hash of flow and step is right. That needs neither a lock nor an order of memory accesses.
-INLINE __u64 seal_of(const struct flow *flow, const struct step *step) {
-  // Each word has an odd factor of its own, and no product waits for another.
-  __u32 factor = 1;
-  __u64 hash = 0;
-#pragma unroll
-  for (__u32 i = 0; i < sizeof *flow / 8; i++) hash += ((const __u64 *)flow)[i] * ((factor *= 0x9e3779b1) >> 1 | 1);
-#pragma unroll
-  for (__u32 i = 1; i < sizeof *step / 8; i++) hash += ((const __u64 *)step)[i] * ((factor *= 0x9e3779b1) >> 1 | 1);
-  return hash;
 }
 
 // True for a packet of the fabric's VXLAN, in either direction. `outer` was parsed at PLAIN.
@@ -115,13 +80,8 @@ INLINE bool parse_arrival(struct __sk_buff *skb, struct packet *packet, const st
   return true;
 }
 
-// Copies the stored step, and returns whether it applies to the packet.
-INLINE bool read_step(struct step *step, const struct step *stored, const struct packet *packet, const struct settings *now) {
-  *step = *stored;
-  asm volatile("" : : "r"(step) : "memory");  // or clang might read `stored` again
-  return step->generation == now->generation && packet->segment <= step->segment_max && packet->ttl == step->ttl &&
-         (packet->tos & ~ECN_MASK) == step->dscp && bpf_ktime_get_coarse_ns() < step->expires_ns &&
-         step->seal == seal_of(&packet->flow, step);
+INLINE bool applies_to(const struct step *step, const struct packet *packet) {
+  return packet->segment <= step->segment_max && packet->ttl == step->ttl && (packet->tos & ~ECN_MASK) == step->dscp;
 }
 
 INLINE long rewrite(struct __sk_buff *skb, __u32 at, const struct packet *packet, const struct step *step) {
@@ -151,7 +111,7 @@ INLINE void take_note(struct __sk_buff *skb, const struct packet *packet, const 
   struct notes *all = only_value(&notes);
   if (!all) return;
   __u16 token = ++all->count | TOKEN_BIT;
-  all->each[token % NOTES_MAX] = (struct note){*packet, now->generation, token};
+  all->each[token % NOTES_MAX] = (struct note){*packet, now->generation, .token = token};
   skb->tc_index = token;
 }
 
@@ -165,16 +125,17 @@ SEC("arrive") int heddle_arrive(struct __sk_buff *skb) {
 
   const struct step *stored = bpf_map_lookup_elem(&steps, &packet.flow);
   struct step step;
-  bool is_hit = stored && !packet.changes_state && read_step(&step, stored, &packet, now);
+  bool is_hit = stored && !packet.changes_state && read_step(&step, stored, &packet.flow, now) && applies_to(&step, &packet);
   // The bare ACKs of a cached flow move no sequence number.
   if (packet.flow.protocol == IPPROTO_TCP && (packet.payload || !is_hit)) follow_sequence(skb, &packet, stored != NULL);
   if (is_hit) return repeat(skb, &packet, &step);
   if (packet.changes_state) {
     if (stored) bpf_map_delete_elem(&steps, &packet.flow);
+  } else if (stored || bpf_get_prandom_u32() % (packet.payload ? SAMPLE : SAMPLE_EMPTY) == 0) {
+    take_note(skb, &packet, now);
     return NEXT;
   }
-  if (stored || bpf_get_prandom_u32() % SAMPLE == 0) take_note(skb, &packet, now);
-  return NEXT;
+  return unwrap(skb, &packet, &step, now);
 }
 
 // Returns the note of this very packet. A token proves nothing by itself: the packet may come from a link without `arrive`.
@@ -195,7 +156,7 @@ INLINE bool is_forwarded(const struct packet *before, const struct packet *after
          after->ttl == before->ttl - 1;
 }
 
-INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note) {
+INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note, const struct settings *now) {
   struct packet *before = &note->packet, after;
   if (!parse(skb, at, &after) || !is_forwarded(before, &after)) return false;
   struct step step = {
@@ -215,35 +176,41 @@ INLINE bool record(struct __sk_buff *skb, __u32 at, struct note *note) {
   step.translates = changed != 0;
   step.address_difference = bpf_csum_diff(old, sizeof step.tuple.addresses, new, sizeof step.tuple.addresses, 0);
   if (bpf_skb_load_bytes(skb, 0, &step.envelope, at)) return false;
-  step.seal = seal_of(&before->flow, &step);
-  return bpf_map_update_elem(&steps, &before->flow, &step, BPF_ANY) == 0;
+  if (!write_step(&before->flow, &step)) return false;
+  record_tunnel(&before->flow, &step, note->hash, now);
+  return true;
 }
 
 // A packet for another node passes twice. The step that leads to the VXLAN device is right for any underlay. Over plain
 // IPv4, the second pass replaces it with one that also skips the device.
-SEC("leave") int heddle_leave(struct __sk_buff *skb) {
-  __u16 token = skb->tc_index;
-  if (token & TOKEN_BIT) skb->tc_index = 0;
-  if (skb->priority != OFFERED) return NEXT;
-  skb->priority = 0;
-
-  const struct settings *now = only_value(&settings);
-  struct counts *count = only_value(&counts);
-  if (!now || !count) return NEXT;
-  if (skb->ingress_ifindex) count->misses++;
-  // A step could not repeat what routing rules and queues do with a mark.
-  struct note *note = token & TOKEN_BIT && !skb->mark ? note_of(skb, token, now) : NULL;
-  if (!note) return NEXT;
+INLINE void learn(struct __sk_buff *skb, struct note *note, const struct settings *now) {
+  __u16 token = note->token;
   note->token = 0;
-
   if (note->is_in_tunnel) {
     struct packet outer;
-    if (parse(skb, PLAIN, &outer) && is_wrapped(skb, &outer, now)) record(skb, WRAPPED, note);
-  } else if (record(skb, PLAIN, note) && skb->ifindex == now->tunnel_link && !note->packet.flow.sender) {
+    if (parse(skb, PLAIN, &outer) && is_wrapped(skb, &outer, now)) record(skb, WRAPPED, note, now);
+  } else if (record(skb, PLAIN, note, now) && skb->ifindex == now->tunnel_link && !note->packet.flow.sender) {
     note->is_in_tunnel = true;
+    note->hash = bpf_get_hash_recalc(skb);
     note->token = token;
     skb->tc_index = token;
     skb->priority = OFFERED;
   }
+}
+
+SEC("leave") int heddle_leave(struct __sk_buff *skb) {
+  __u16 token = skb->tc_index;
+  if (token & TOKEN_BIT) skb->tc_index = 0;
+  bool is_offered = skb->priority == OFFERED;
+  if (is_offered) skb->priority = 0;
+
+  const struct settings *now = only_value(&settings);
+  if (!now) return NEXT;
+  struct counts *count = is_offered && skb->ingress_ifindex ? only_value(&counts) : NULL;
+  if (count) count->misses++;
+  // A step could not repeat what routing rules and queues do with a mark.
+  struct note *note = is_offered && token & TOKEN_BIT && !skb->mark ? note_of(skb, token, now) : NULL;
+  if (!note) return skb->ifindex == now->tunnel_link ? wrap(skb, now) : NEXT;
+  learn(skb, note, now);
   return NEXT;
 }

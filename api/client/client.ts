@@ -238,9 +238,11 @@ export class ApiClient {
     const headers = this.#token ? { "X-Consul-Token": this.#token } : {};
     const stale = this.#isStale && method === "GET" ? `${path.includes("?") ? "&" : "?"}stale` : "";
     const request = { method, path: path + stale, headers };
-    if (address.kind === "unix") return { ...request, agent: false, socketPath: address.path };
+    // Without a `servername`, Node compiles its pattern for IPv6 addresses, which takes a tenth of a command's time.
+    const plain = { ...request, agent: false, servername: "" };
+    if (address.kind === "unix") return { ...plain, socketPath: address.path };
     const { kind, ...where } = address;
-    if (kind === "tcp") return { ...request, ...where, agent: false };
+    if (kind === "tcp") return { ...plain, ...where };
     // Node uses `createConnection` only without an agent, even one for a single request.
     const createConnection = await tlsConnector(where, this.#tls);
     return { ...request, ...where, createConnection };

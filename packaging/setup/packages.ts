@@ -110,6 +110,7 @@ const needs: Readonly<Record<Purpose, readonly Need[]>> = {
   ],
   bench: [
     nftables,
+    curl,
     iproute,
     busybox,
     cniPlugins,

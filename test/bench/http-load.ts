@@ -18,6 +18,8 @@ export interface LoadSpec {
   /** A JSON text or a value; `{key}`, `{value}` and their `64` forms become a key and a unique value. */
   readonly body?: string;
   readonly keys: number;
+  /** An ACL token for every request. */
+  readonly token?: string;
 }
 
 export interface LoadResult {
@@ -29,12 +31,16 @@ export interface LoadResult {
   readonly failures: number;
 }
 
+export interface ExplainedLoad extends LoadResult {
+  readonly firstFailure: string | undefined;
+}
+
 export const valueBytes = 256;
 
-export async function load(spec: LoadSpec): Promise<LoadResult> {
+export async function load(spec: LoadSpec): Promise<ExplainedLoad> {
   const run = {
     tookMs: [] as number[],
-    failures: 0,
+    failures: [] as string[],
     count: 0,
     endMs: performance.now() + spec.seconds * 1000,
   };
@@ -47,14 +53,15 @@ export async function load(spec: LoadSpec): Promise<LoadResult> {
     perSecond: sorted.length / seconds,
     p50Ms: sorted[Math.floor(sorted.length * 0.5)] ?? Number.NaN,
     p99Ms: sorted[Math.floor(sorted.length * 0.99)] ?? Number.NaN,
-    failures: run.failures,
+    failures: run.failures.length,
+    firstFailure: run.failures[0],
   };
 }
 
 interface Run {
   readonly tookMs: number[];
   readonly endMs: number;
-  failures: number;
+  readonly failures: string[];
   count: number;
 }
 
@@ -75,7 +82,7 @@ function drive(spec: LoadSpec, run: Run): Promise<void> {
       if (!isWhole(answer)) return;
       const nowMs = performance.now();
       run.tookMs.push(nowMs - sentMs);
-      if (!answer.startsWith("HTTP/1.1 200")) run.failures++;
+      if (!answer.startsWith("HTTP/1.1 200")) run.failures.push(answer);
       answer = "";
       if (nowMs < run.endMs) send();
       else finish(socket, resolve);
@@ -89,7 +96,7 @@ function finish(socket: Socket, resolve: () => void): void {
   socket.destroy();
 }
 
-function request({ method, path, body = "", keys, port }: LoadSpec, count: number): string {
+function request({ method, path, body = "", keys, port, token }: LoadSpec, count: number): string {
   const key = `bench/${count % keys}`;
   const fill = (text: string) => {
     if (!text.includes("{")) return text;
@@ -102,7 +109,8 @@ function request({ method, path, body = "", keys, port }: LoadSpec, count: numbe
   };
   const content = fill(body);
   const length = method === "GET" ? "" : `Content-Length: ${content.length}\r\n`;
-  return `${method} ${fill(path)} HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\n${length}\r\n${content}`;
+  const rights = token === undefined ? "" : `X-Consul-Token: ${token}\r\n`;
+  return `${method} ${fill(path)} HTTP/1.1\r\nHost: 127.0.0.1:${port}\r\n${rights}${length}\r\n${content}`;
 }
 
 function isWhole(answer: string): boolean {

@@ -75,6 +75,11 @@ const benches: Readonly<Record<string, Bench>> = {
       return (await import("./kv-over-etcd.ts")).measureKvOverEtcd();
     },
   },
+  servers: {
+    title: "three servers with TLS and ACLs, and the client at an agent",
+    options: { rounds: "3", work: "get_1,put_16,lock" },
+    measure: async (options) => (await import("./servers.ts")).measureServers(options),
+  },
   watch: {
     title: "watching keys: wakes, and what waiting weighs",
     measure: async () => (await import("./watch.ts")).measureWatch(),

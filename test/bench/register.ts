@@ -6,17 +6,14 @@
  * The path has a dozen wake-ups in five processes, so its tail shows each moment in which a hypervisor withholds a processor.
  * Two further rows leave out the registrations during which Linux counted such stolen time.
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ApiClient } from "../../api/index.ts";
-import type { Host } from "../lab/host.ts";
 import { TestCluster } from "../lab/test-cluster.ts";
+import { startNameWatcher } from "./name-watcher.ts";
 import { measureRegistrations } from "./registrations.ts";
-import { type BenchResult, type BenchRow, benchRow, machine } from "./result.ts";
+import { type BenchResult, type BenchRow, benchRow, machine, quantile } from "./result.ts";
 
 export interface RegisterBenchOptions {
   readonly registrations?: number;
@@ -36,7 +33,7 @@ async function measureUntilNamed({ registrations = 500 }: RegisterBenchOptions):
   const cluster = await TestCluster.open({ hosts: { h1: 1, h2: 1, h3: 2 } });
   const [h1, ...others] = cluster.hosts;
   if (!h1) throw new Error("the cluster has no host");
-  const watchers = others.map(startWatcher);
+  const watchers = others.map(({ enter }) => startNameWatcher(enter));
   try {
     const api = new ApiClient({ kind: "unix", path: join(h1.runDir, "api.sock") });
     const tookMs: number[] = [];
@@ -76,44 +73,7 @@ async function measureUntilNamed({ registrations = 500 }: RegisterBenchOptions):
   }
 }
 
-function quantile(values: readonly number[], share: number): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length * share)] ?? Number.NaN;
-}
-
 /** Returns the field `steal` of proc_stat(5). */
 function stolenTicks(): number {
   return Number(readFileSync("/proc/stat", "utf8").split(/\s+/)[8]);
-}
-
-interface Watcher {
-  /** Resolves once polling for the name has started. */
-  begin(name: string, address: string): Promise<void>;
-  seenMs(): Promise<number>;
-  stop(): Promise<void>;
-}
-
-function startWatcher(host: Host): Watcher {
-  const program = join(import.meta.dirname, "../lab/name-watch.ts");
-  const watcher: ChildProcess = spawn("nsenter", [`--net=${host.netns}`, process.execPath, program], {
-    stdio: ["pipe", "pipe", "inherit"],
-  });
-  const { stdin, stdout } = watcher;
-  if (!stdin || !stdout) throw new Error("the watcher has no pipes");
-  const lines = createInterface(stdout)[Symbol.asyncIterator]();
-  const line = async () => String((await lines.next()).value);
-  return {
-    begin: async (name, address) => {
-      stdin.write(`${name} ${address}\n`);
-      await line();
-    },
-    seenMs: async () => {
-      const text = await line();
-      if (!Number.isFinite(Number(text))) throw new Error(`a registration was seen ${text} on ${host.name}`);
-      return Number(text);
-    },
-    stop: async () => {
-      stdin.end();
-      if (watcher.exitCode === null) await once(watcher, "close");
-    },
-  };
 }

@@ -18,6 +18,8 @@ export interface WatchersSpec {
   readonly unrelatedWrites: number;
   /** Says `idle` when all wait, and waits. */
   readonly idle?: boolean;
+  /** An ACL token for every request. */
+  readonly token?: string;
 }
 
 export interface WatchersResult {
@@ -50,7 +52,7 @@ const protocols: Readonly<Record<WatchersSpec["protocol"], Protocol>> = {
   heddle: {
     watch: (index) => `GET /v1/kv/${key}?index=${index}&wait=5m HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`,
     notification: (text) => {
-      const index = /X-Consul-Index: (\d+)/.exec(text)?.[1];
+      const index = /X-Consul-Index: (\d+)/i.exec(text)?.[1];
       return index === undefined ? undefined : { index };
     },
     write: (to, value) => request("PUT", `/v1/kv/${to}`, value),
@@ -65,17 +67,19 @@ const protocols: Readonly<Record<WatchersSpec["protocol"], Protocol>> = {
 
 async function measure(spec: WatchersSpec): Promise<WatchersResult> {
   const protocol = protocols[spec.protocol];
+  const signed = (text: string) =>
+    spec.token === undefined ? text : text.replace("\r\n", `\r\nX-Consul-Token: ${spec.token}\r\n`);
   const writer = await open(spec.port);
   const write = async (to: string, value: string) => {
     const answered = once(writer, "data");
-    writer.write(protocol.write(to, value));
+    writer.write(signed(protocol.write(to, value)));
     const [answer] = (await answered) as [Buffer];
     if (!answer.toString("latin1").startsWith("HTTP/1.1 200")) throw new Error(`write: ${answer.toString()}`);
   };
   await write(key, "first");
   const notifiedMs: number[] = [];
   const sockets: Socket[] = [];
-  const first = spec.protocol === "heddle" ? await indexNow(spec.port) : "";
+  const first = spec.protocol === "heddle" ? await indexNow(spec) : "";
   for (let i = 0; i < spec.watchers; i++) {
     const socket = await open(spec.port);
     sockets.push(socket);
@@ -83,9 +87,9 @@ async function measure(spec: WatchersSpec): Promise<WatchersResult> {
       const notification = protocol.notification(bytes.toString("latin1"));
       if (!notification) return;
       notifiedMs.push(performance.now());
-      if (notification.index !== undefined) socket.write(protocol.watch(notification.index));
+      if (notification.index !== undefined) socket.write(signed(protocol.watch(notification.index)));
     });
-    socket.write(protocol.watch(first));
+    socket.write(signed(protocol.watch(first)));
   }
   await sleep(settleMs);
   if (spec.idle) {
@@ -119,8 +123,10 @@ async function open(port: number): Promise<Socket> {
   return socket;
 }
 
-async function indexNow(port: number): Promise<string> {
-  const { headers } = await fetch(`http://127.0.0.1:${port}/v1/kv/${key}`);
+async function indexNow({ port, token = "" }: WatchersSpec): Promise<string> {
+  const { headers } = await fetch(`http://127.0.0.1:${port}/v1/kv/${key}`, {
+    headers: { "X-Consul-Token": token },
+  });
   return headers.get("x-consul-index") ?? "";
 }
 

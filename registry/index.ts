@@ -195,4 +195,4 @@ export type { Waiter } from "./wait/waiters.ts";
 export { refusedWireguardKey } from "./wireguard/key-claims.ts";
 export { readRelayList, relayListKey } from "./wireguard/relay-list.ts";
 export { isPublic, isWireguardKey, type WireguardIdentity } from "./wireguard-identity.ts";
-export type { NodeSync, RegistryWrites } from "./writes.ts";
+export type { KvPutOptions, NodeSync, RegistryWrites } from "./writes.ts";

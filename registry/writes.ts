@@ -3,6 +3,7 @@
  * write that changes nothing creates no revision and wakes no reader.
  */
 
+import type { Compare } from "../store/index.ts";
 import type { HistoryRule } from "./history/history-model.ts";
 import type {
   CheckRecord,
@@ -52,6 +53,11 @@ export interface KvPutOptions {
   readonly acquire?: string;
   /** Id of the session that unlocks the key. The value is written only if the session held the lock. */
   readonly release?: string;
+  /**
+   * Further conditions of the write. With them, the result false only says that nothing was written: the caller confirms
+   * memory, and writes again without them.
+   */
+  readonly onlyIf?: readonly Compare[];
 }
 
 export interface RegistryWrites {

@@ -98,6 +98,76 @@ describe("with the store", () => {
     expect((await far(method, target, body, SecretID)).status).toBe(403);
   });
 
+  describe("a PUT of a key", () => {
+    /** A token whose role has a policy, and a key that its session has locked and released. */
+    async function withToken() {
+      const all = await servers({ acl: "deny" });
+      const { SecretID: root } = JSON.parse((await all.near("PUT", "/v1/acl/bootstrap")).text);
+      const change = async (method: string, path: string, body?: object) =>
+        JSON.parse((await all.near(method, `/v1/${path}`, JSON.stringify(body), root)).text);
+      const rules = (access: string) => ({ Name: "p", Rules: `key "k" { policy = "${access}" }` });
+      const policy = await change("PUT", "acl/policy", rules("write"));
+      const role = await change("PUT", "acl/role", { Name: "r", Policies: [{ Name: "p" }] });
+      const token = await change("PUT", "acl/token", { Roles: [{ Name: "r" }] });
+      const { ID: session } = await change("PUT", "session/create", { NodeChecks: [] });
+      const put = async (query: string, key = "k") => {
+        const { status, text } = await all.far(
+          "PUT",
+          `/v1/kv/${key}?${query.replace("ID", session)}`,
+          query,
+          token.SecretID,
+        );
+        return status === 200 ? text : status;
+      };
+      await put("acquire=ID");
+      await put("release=ID");
+      return { ...all, change, rules, policy, role, token, put };
+    }
+
+    test("needs no confirmation of its own", async () => {
+      const { link, put } = await withToken();
+      const before = link.ranges;
+      expect([await put(""), await put("acquire=ID"), await put("release=ID")]).toEqual([
+        "true",
+        "true",
+        "true",
+      ]);
+      expect(link.ranges).toBe(before);
+      expect([await put("cas=1"), await put("release=ID")]).toEqual(["false", "false"]);
+    });
+
+    test.each(["", "cas=1", "acquire=ID"])(
+      "?%s follows each change of its rights at another server",
+      async (query) => {
+        for (const kind of ["policy", "role", "token"]) {
+          const { change, rules, policy, role, token, put } = await withToken();
+          if (kind === "policy") await change("PUT", `acl/policy/${policy.ID}`, rules("read"));
+          else if (kind === "role") await change("DELETE", `acl/role/${role.ID}`);
+          else await change("PUT", `acl/token/${token.AccessorID}`, { Roles: [] });
+          expect([kind, await put(query)]).toEqual([kind, 403]);
+        }
+      },
+    );
+
+    test("has the rights that another server has just granted", async () => {
+      const { change, policy, put } = await withToken();
+      await change("PUT", `acl/policy/${policy.ID}`, { Name: "p", Rules: 'key "new" { policy = "write" }' });
+      expect(await put("", "new")).toBe("true");
+    });
+
+    test("meets the lock delay of a key that has come and gone at another server", async () => {
+      const { near, far } = await servers();
+      const create = async (call: typeof far) =>
+        JSON.parse((await call("PUT", "/v1/session/create", '{"NodeChecks":[],"Behavior":"delete"}')).text)
+          .ID;
+      const gone = await create(far);
+      const next = await create(far);
+      await near("PUT", `/v1/kv/k?acquire=${gone}`);
+      await near("PUT", `/v1/session/destroy/${gone}`);
+      expect((await far("PUT", `/v1/kv/k?acquire=${next}`)).text).toBe("false");
+    });
+  });
+
   test("a waiting read outlasts a short interruption", async () => {
     const { clock, link, second, waiting, near, far } = await servers();
     const read = far("GET", `/v1/kv/k?raw&index=${second.registry.index}`);

@@ -24,15 +24,16 @@ export function confirmed(routes: readonly Route[], { registry, acl }: ServerBac
     return query.has("consistent") || !(registry.isAlwaysCurrent || isCachedRead(path, query));
   };
 
-  /** Writes are authorized and planned from memory. The store itself checks those of single keys, except for locks. */
-  const isNeededToWrite = ({ path }: Route, query: Query) =>
-    !registry.isAlwaysCurrent && (acl !== undefined || !path.endsWith("/kv/*") || query.has("acquire"));
+  /** Writes are authorized and planned from memory. The store checks those of single keys, and the rights of Consul's PUT. */
+  const isNeededToWrite = ({ path }: Route, method: string) =>
+    !registry.isAlwaysCurrent &&
+    (acl === undefined ? !path.endsWith("/kv/*") : method !== "PUT" || path !== "/v1/kv/*");
 
   const confirmationOf = (route: Route): Confirmation => ({
     before: ({ method }: ApiRequest, query) => {
       // The handler of a stale transaction confirms if it finds a write.
       const isRead = method === "GET" || method === "HEAD" || (route.path === "/v1/txn" && isStale(query));
-      const isNeeded = isRead ? isNeededToRead(route, query) : isNeededToWrite(route, query);
+      const isNeeded = isRead ? isNeededToRead(route, query) : isNeededToWrite(route, method);
       return isNeeded ? registry.barrier() : undefined;
     },
     rights: (find) => currentIfUnknown(registry, find),

@@ -18,6 +18,8 @@ export interface AclReads extends AclTables {
   /** Increases with each change. */
   readonly version: number;
   readonly isBootstrapped: boolean;
+  /** Returns the revision of the record with this store key; 0 if there is none. */
+  revisionOf(key: string): number;
 }
 
 export class AclState implements AclReads {

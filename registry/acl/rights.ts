@@ -9,6 +9,7 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { Compare } from "../../store/index.ts";
 import { type Access, comparedName, contains, type Resource, type Rule, stronger } from "./rule.ts";
 import type { Subject } from "./subjects.ts";
 
@@ -33,10 +34,13 @@ export function hasExpired({ expiresAtMs }: Pick<RightsSpec, "expiresAtMs">, clo
 
 export class Rights {
   readonly spec: RightsSpec;
+  /** Holds in the store as long as the records of these rights are unchanged. Absent if they are many or unknown. */
+  readonly basis: readonly Compare[] | undefined;
   readonly #compiled = new Map<Resource, Compiled>();
 
-  constructor(spec: RightsSpec) {
+  constructor(spec: RightsSpec, basis?: readonly Compare[]) {
     this.spec = spec;
+    this.basis = basis;
     for (const { resource, match, name, access } of spec.rules) {
       const compiled = this.#of(resource);
       const table = match === "exact" ? compiled.exact : compiled.prefixes;

@@ -7,6 +7,8 @@
  */
 import type { Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import type { Compare } from "../../store/index.ts";
+import { recordKey } from "./acl-codec.ts";
 import {
   anonymousSecret,
   anonymousTokenId,
@@ -21,6 +23,9 @@ import { syntheticPolicies } from "./templates.ts";
 
 /** Maximum number of tokens with cached rights; beyond it, the oldest cache entry is dropped. */
 export const rightsCachedMax = 4096;
+
+/** Comparing more records in a write would cost the store more than a confirmation before it. */
+const basisRecordsMax = 8;
 
 export class TokenRights {
   readonly #acl: AclReads;
@@ -71,15 +76,29 @@ export class TokenRights {
       ...(expiresAtMs !== undefined && { expiresAtMs }),
     };
     try {
-      const rules = expandToken(token, this.#acl)
-        .policies.filter(
-          ({ datacenters }) => datacenters.length === 0 || datacenters.includes(this.#datacenter),
-        )
+      const { roles, policies } = expandToken(token, this.#acl);
+      const rules = policies
+        .filter(({ datacenters }) => datacenters.length === 0 || datacenters.includes(this.#datacenter))
         .flatMap((policy) => parseRules(policy.rules));
-      return new Rights({ ...holder, defaultAccess: this.#defaultAccess, rules });
+      return new Rights(
+        { ...holder, defaultAccess: this.#defaultAccess, rules },
+        this.#basisOf(token, roles),
+      );
     } catch {
       return new Rights({ ...holder, defaultAccess: "deny", rules: [] });
     }
+  }
+
+  /** Includes the records that are named but absent, because one that appears may deny something. */
+  #basisOf(token: TokenEntry, roles: readonly RoleEntry[]): readonly Compare[] | undefined {
+    const keys = new Set([
+      recordKey("tokens", token.id),
+      ...(token.authMethod === undefined ? [] : [recordKey("authMethods", token.authMethod)]),
+      ...token.roles.map((id) => recordKey("roles", id)),
+      ...[token, ...roles].flatMap(({ policies }) => policies).map((id) => recordKey("policies", id)),
+    ]);
+    if (keys.size > basisRecordsMax) return undefined;
+    return [...keys].map((key) => ({ key, modRevision: this.#acl.revisionOf(key) }));
   }
 }
 

@@ -28,28 +28,34 @@ export class KvLocks {
     this.#registry = registry;
   }
 
-  /** @throws REGISTRY_SESSION_INVALID, REGISTRY_CONTENDED */
-  async write(key: string, change: LockChange): Promise<KvWriteResult> {
-    const result = await this.#write(key, change, false);
-    if (result.succeeded) return result;
+  /** `onlyIf` is that of `KvPutOptions`. @throws REGISTRY_SESSION_INVALID, REGISTRY_CONTENDED */
+  async write(key: string, change: LockChange, onlyIf?: readonly Compare[]): Promise<KvWriteResult> {
+    const result = await this.#write(key, change, false, onlyIf);
+    if (result.succeeded || onlyIf) return result;
     // Outside the key's queue, so that contenders share one round trip and the holder's release does not wait for it.
     await this.#registry.barrier();
     return this.#write(key, change, true);
   }
 
   /** `isSure`: the registry has caught up with the store since the request arrived. */
-  #write(key: string, change: LockChange, isSure: boolean): Promise<KvWriteResult> {
+  #write(
+    key: string,
+    change: LockChange,
+    isSure: boolean,
+    onlyIf?: readonly Compare[],
+  ): Promise<KvWriteResult> {
     return this.#queue.run(key, () =>
       retry<KvWriteResult>(contention(`lock ${JSON.stringify(key)}`, { key }), async () => {
         const planned = this.#plan(key, change, isSure);
         if (planned.kind === "no") return { revision: this.#registry.index, succeeded: false };
         const { succeeded, revision } = await this.#store.txn(
           transaction(
-            planned.compare,
+            [...planned.compare, ...(onlyIf ?? [])],
             planned.value ? [{ op: "put", key: kvKey(key), value: planned.value }] : [],
           ),
         );
         if (succeeded) return { revision, succeeded };
+        if (onlyIf) return { revision: this.#registry.index, succeeded };
         await this.#registry.applied(revision);
         return again;
       }),
@@ -63,7 +69,9 @@ export class KvLocks {
     ];
     if (change.session === "") throw sessionInvalid("missing session");
     if (change.kind === "lock") {
-      if (this.#registry.isLockDelayed(key)) return { kind: "no" } as const;
+      // A delay begins with a change of its key, which the comparison finds, unless the key has come and gone.
+      const mayMissDelay = !entry && !isSure && !this.#registry.isAlwaysCurrent;
+      if (mayMissDelay || this.#registry.isLockDelayed(key)) return { kind: "no" } as const;
       const session = this.#registry.session(change.session);
       if (!session || session.ending) {
         if (isSure) throw sessionInvalid(`invalid session ${JSON.stringify(change.session)}`);

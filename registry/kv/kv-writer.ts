@@ -50,11 +50,11 @@ export class KvWriter {
   async put(key: string, value: Uint8Array, options: KvPutOptions): Promise<KvWriteResult> {
     assertKey(key);
     assertValue(key, value, this.#valueBytesMax);
-    const { acquire, release, flags = 0n } = options;
+    const { acquire, release, flags = 0n, onlyIf } = options;
     if (acquire !== undefined)
-      return this.#locks.write(key, { kind: "lock", session: acquire, value, flags });
+      return this.#locks.write(key, { kind: "lock", session: acquire, value, flags }, onlyIf);
     if (release !== undefined)
-      return this.#locks.write(key, { kind: "unlock", session: release, value, flags });
+      return this.#locks.write(key, { kind: "unlock", session: release, value, flags }, onlyIf);
     return this.#queue.run(key, () => this.#put(key, value, options));
   }
 
@@ -129,7 +129,7 @@ export class KvWriter {
   async #write(
     key: string,
     value: Uint8Array,
-    { flags = 0n, cas }: KvPutOptions,
+    { flags = 0n, cas, onlyIf }: KvPutOptions,
     leaseOf: ((current: KvRecord | undefined) => Promise<KeyLease>) | undefined,
   ): Promise<KvWriteResult & { readonly used?: string }> {
     const storeKey = kvKey(key);
@@ -138,7 +138,7 @@ export class KvWriter {
       revision: remembered.modifyIndex,
       record: remembered,
     };
-    if (cas !== undefined && cas !== (current?.revision ?? 0)) {
+    if (cas !== undefined && cas !== (current?.revision ?? 0) && !onlyIf) {
       const { results } = await this.#store.txn(transaction([], [{ op: "get", key: storeKey }]));
       current = currentOf(key, itemOf(results));
     }
@@ -156,6 +156,7 @@ export class KvWriter {
           [
             current ? { key: storeKey, modRevision: current.revision } : { key: storeKey, exists: false },
             ...(time?.compare ?? []),
+            ...(onlyIf ?? []),
           ],
           [...writes, ...(time?.writes ?? [])],
           [{ op: "get", key: storeKey }],
@@ -165,7 +166,10 @@ export class KvWriter {
         const wrote = writes.length === 0 ? this.#registry.index : revision;
         return { revision: wrote, succeeded, ...(time && { used: time.lease }) };
       }
+      const comparedRevision = current?.revision;
       current = currentOf(key, itemOf(results));
+      if (onlyIf && current?.revision === comparedRevision)
+        return { revision: this.#registry.index, succeeded };
     }
     throw contention(`put ${JSON.stringify(key)}`, { key }).error();
   }

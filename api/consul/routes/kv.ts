@@ -4,7 +4,13 @@
  */
 
 import { FabricError } from "../../../base/errors/index.ts";
-import { canonicalUuid, type KvEntry, registryLimits } from "../../../registry/index.ts";
+import {
+  allRights,
+  canonicalUuid,
+  type KvEntry,
+  type KvPutOptions,
+  registryLimits,
+} from "../../../registry/index.ts";
 import type { ContentReads } from "../../access/guarded-reads.ts";
 import { blockingRead, type ReadContext } from "../../blocking/blocking.ts";
 import { jsonList, jsonTextList } from "../../blocking/json-list.ts";
@@ -80,8 +86,25 @@ async function write(context: ReadContext, call: Call, valueBytesMax: number): P
     ...(query.has("acquire") && { acquire: canonicalUuid(query.get("acquire")) }),
     ...(query.has("release") && { release: canonicalUuid(query.get("release")) }),
   };
+  if (!context.registry.isAlwaysCurrent && call.rights() !== allRights) {
+    if (await putOnCondition(context, call, key, options)) return json(call, true);
+    await context.registry.barrier();
+  }
   const { succeeded } = await context.writes(call).kvPut(key, request.body, options);
   return json(call, succeeded);
+}
+
+/** Saves the confirmation of the rights, because the store compares their records in the write itself. */
+async function putOnCondition(
+  context: ReadContext,
+  call: Call,
+  key: string,
+  options: KvPutOptions,
+): Promise<boolean> {
+  const rights = call.rights();
+  const onlyIf = rights.basis;
+  if (!onlyIf || !rights.allows("key", key, "write")) return false;
+  return (await context.writes(call).kvPut(key, call.request.body, { ...options, onlyIf })).succeeded;
 }
 
 async function remove(context: ReadContext, call: Call): Promise<ApiResponse> {

@@ -45,6 +45,7 @@ export const controlService: Definitions = {
   askNode: define(Control.method.askNode),
   http: define(Control.method.http),
   httpStream: define(Control.method.httpStream),
+  httpBatches: define(Control.method.httpBatches),
 };
 
 export const enrollmentService = {
@@ -58,7 +59,7 @@ export const renewalService = {
   serving: define(Renewal.method.serving),
 };
 
-export type UnaryName = Exclude<keyof Methods, "session" | "httpStream">;
+export type UnaryName = Exclude<keyof Methods, "session" | "httpStream" | "httpBatches">;
 export type UnaryInput<Name extends UnaryName> = InputOf<Name>;
 export type UnaryOutput<Name extends UnaryName> = OutputOf<Name>;
 

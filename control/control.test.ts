@@ -500,24 +500,18 @@ describe("calls", () => {
   test("forward HTTP requests and responses, with the listed headers", async () => {
     const seen: unknown[] = [];
     const server = await fabric.server({
-      http: async (request) => {
-        seen.push({ ...request, body: Buffer.from(request.body).toString() });
+      http: async ({ node, method, target, headers, body }) => {
+        seen.push({ node, method, target, headers, body: Buffer.from(body).toString() });
         return {
           status: 201,
-          headers: [
-            { name: "X-Consul-Index", value: "7" },
-            { name: "Set-Cookie", value: "no" },
-          ],
+          headers: { "X-Consul-Index": "7", "Set-Cookie": "no" },
           body: Buffer.from("answer"),
         };
       },
     });
     const agent = await joined(server);
-    const headers = [
-      { name: "X-Consul-Token", value: "t" },
-      { name: "Host", value: "no" },
-    ];
-    const response = await agent.client.http({
+    const headers = { "x-consul-token": "t", host: "no" };
+    const response = await agent.client.http.whole({
       method: "PUT",
       target: "/v1/kv/a?cas=0",
       headers,
@@ -528,13 +522,13 @@ describe("calls", () => {
         node: agent.client.node.name,
         method: "PUT",
         target: "/v1/kv/a?cas=0",
-        headers: [{ name: "x-consul-token", value: "t" }],
+        headers: { "x-consul-token": "t" },
         body: "x",
       },
     ]);
     expect({ ...response, body: Buffer.from(response.body).toString() }).toEqual({
       status: 201,
-      headers: [{ name: "x-consul-index", value: "7" }],
+      headers: { "X-Consul-Index": "7" },
       body: "answer",
     });
   });
@@ -543,7 +537,7 @@ describe("calls", () => {
     const begun: string[] = [];
     const ended: string[] = [];
     const server = await fabric.server({
-      http: ({ target }, signal) =>
+      http: ({ target, signal }) =>
         new Promise((_, reject) => {
           begun.push(target);
           signal.addEventListener("abort", () => {
@@ -553,12 +547,12 @@ describe("calls", () => {
         }),
     });
     const agent = await joined(server);
-    const request = { method: "GET", headers: [], body: new Uint8Array() };
+    const request = { method: "GET", headers: {}, body: new Uint8Array() };
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     onTestFinished(() => void vi.useRealTimers());
     const giving = new AbortController();
-    const first = agent.client.http({ ...request, target: "/a" }, { signal: giving.signal });
-    const second = agent.client.http({ ...request, target: "/b" }, { timeoutMs: 600_000 });
+    const first = agent.client.http.whole({ ...request, target: "/a" }, { signal: giving.signal });
+    const second = agent.client.http.whole({ ...request, target: "/b" }, { timeoutMs: 600_000 });
     second.catch(() => undefined);
     await vi.waitFor(() => expect(begun).toHaveLength(2));
     giving.abort(new FabricError("CONTROL_CLOSED", "enough"));
@@ -570,34 +564,39 @@ describe("calls", () => {
 
   test("are limited at both ends, and so are messages", async () => {
     const server = await fabric.server({
-      http: (_, signal) =>
+      http: ({ signal }) =>
         new Promise((_resolve, reject) => void signal.addEventListener("abort", () => reject(signal.reason))),
       limits: { callsPerAgentMax: 2, messageMaxBytes: 10_000 },
     });
     const agent = await joined(server, { limits: { callsMax: 3 } });
-    const request = { method: "GET", target: "/", headers: [], body: new Uint8Array() };
+    const request = { method: "GET", target: "/", headers: {}, body: new Uint8Array() };
     const holding = new AbortController();
     const pending = [1, 2].map(() =>
-      agent.client.http(request, { signal: holding.signal }).catch(() => undefined),
+      agent.client.http.whole(request, { signal: holding.signal }).catch(() => undefined),
     );
-    const refused = await Promise.allSettled([agent.client.http(request), agent.client.http(request)]);
+    const refused = await Promise.allSettled([
+      agent.client.http.whole(request),
+      agent.client.http.whole(request),
+    ]);
     expect(refused.map((each) => (each as PromiseRejectedResult).reason.code)).toEqual([
       "CONTROL_LIMIT",
       "CONTROL_LIMIT",
     ]);
     holding.abort();
     await Promise.all(pending);
-    await expect(agent.client.http({ ...request, body: new Uint8Array(20_000) })).rejects.toMatchObject({
-      code: "CONTROL_LIMIT",
-    });
+    await expect(agent.client.http.whole({ ...request, body: new Uint8Array(20_000) })).rejects.toMatchObject(
+      {
+        code: "CONTROL_LIMIT",
+      },
+    );
     expect(agent.client.state.connected).toBe(true);
   });
 
   test("do not reveal the cause of an unexpected failure", async () => {
     const server = await fabric.server({ http: () => Promise.reject(new TypeError("secret")) });
     const agent = await joined(server);
-    const request = { method: "GET", target: "/", headers: [], body: new Uint8Array() };
-    const failure = await agent.client.http(request).catch((error: FabricError) => error);
+    const request = { method: "GET", target: "/", headers: {}, body: new Uint8Array() };
+    const failure = await agent.client.http.whole(request).catch((error: FabricError) => error);
     expect(failure).toMatchObject({ code: "CONTROL_INTERNAL" });
     expect(JSON.stringify(failure)).not.toContain("secret");
     expect(server.events).toContainEqual({

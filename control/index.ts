@@ -20,13 +20,11 @@ export type { AgentIdentity } from "./agent-identity.ts";
 export * from "./federation/index.ts";
 export { isSocket, splitHostPort } from "./grpc/address.ts";
 export {
-  type ByteStream,
+  actionOf,
   type ForwardedResponse,
   type HttpHandler,
-  type HttpHeaderField,
-  type HttpStreamHandler,
-  partsOf,
-  type StreamedResponse,
+  type HttpHeaders,
+  inParts,
 } from "./http-exchange.ts";
 export { type ControlServerLimits, controlClientLimits, controlServerLimits } from "./limits.ts";
 export * from "./release/index.ts";

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from "node:http2";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { errorCodes, FabricError } from "../base/errors/index.ts";
-import { type CallStatus, fromHeaders, statusCode, toHeaders } from "./grpc/status.ts";
+import { type CallStatus, fromHeaders, statusCode, toHeaders } from "../base/grpc/index.ts";
 import { decodeError, encodeError, fromServiceError, toWireStatus } from "./wire-error.ts";
 
 /** Returns the status as the client reads it. */

@@ -4,7 +4,7 @@
  * and its text appears only in the server's log.
  */
 import { FabricError, isErrorCode, isFabricError } from "../base/errors/index.ts";
-import { type CallStatus, errorKey, statusCode } from "./grpc/status.ts";
+import { type CallStatus, errorKey, statusCode } from "../base/grpc/index.ts";
 
 /** HTTP/2 header blocks are small: beyond this size the message is truncated and details are omitted. */
 const errorMaxBytes = 4096;

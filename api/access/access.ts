@@ -53,12 +53,10 @@ export function withSecretInHeader(request: ApiRequest): ApiRequest {
   if (!query.has("token")) return request;
   const others = text.split("&").filter((part) => !new Query(part).has("token"));
   const path = request.target.slice(0, mark);
-  const { upload } = request;
-  return {
-    ...changed(request, { target: others.length === 0 ? path : `${path}?${others.join("&")}` }),
+  return changed(request, {
+    target: others.length === 0 ? path : `${path}?${others.join("&")}`,
     headers: { ...request.headers, "x-consul-token": secretOf(request, query) },
-    ...(upload && { upload }),
-  };
+  });
 }
 
 /** For a request that is not parsed yet. */

@@ -1,5 +1,5 @@
 /**
- * Reads of lists that an agent forwards. Their answers arrive as streams, so they can have any length. Equal blocking
+ * Reads of lists that an agent forwards. Their answers may arrive as streams, so they can have any length. Equal blocking
  * queries with the same token share one request to the server, so a change crosses the network once per agent.
  *
  * A query joins a request only during the first sixteenth of that request's wait. It therefore ends at most a sixteenth
@@ -34,10 +34,10 @@ export function forwardingLists(forward: ApiHandler, clock: Clock, ownToken = ()
     const path = pathOf(request.target);
     const query = new Query(request.target.slice(path.length + 1));
     if (request.method !== "GET" || !isList(path, query)) return forward(request);
-    request.signal?.throwIfAborted();
     const isShared = Number(query.get("index")) > 0 && !query.has("consistent");
-    if (!isShared) return new ForwardedRead(forward, request).join(request);
+    if (!isShared) return forward(changed(request, { wantsStream: true })).then(forOneClient);
 
+    request.signal?.throwIfAborted();
     const client = query.has("near") && (request.headers[clientAddressHeader] ?? request.remote);
     const key = JSON.stringify([request.target, secretOf(request, query), ownToken(), client]);
     const nowMs = clock.monotonicMs();
@@ -51,6 +51,12 @@ export function forwardingLists(forward: ApiHandler, clock: Clock, ownToken = ()
   };
 }
 
+async function forOneClient(response: ApiResponse): Promise<ApiResponse> {
+  if (!isByteStream(response.body)) return response;
+  const [body = ""] = await copiesOf(response.body, 1);
+  return { ...response, body };
+}
+
 function isList(path: string, query: Query): boolean {
   return keyPath.test(path) ? query.has("recurse") || query.has("keys") : listPath.test(path);
 }
@@ -59,10 +65,10 @@ function isList(path: string, query: Query): boolean {
 class ForwardedRead {
   readonly #clients = new Set<PromiseWithResolvers<ApiResponse>>();
   readonly #ending = new AbortController();
-  readonly #onClosed: (() => void) | undefined;
+  readonly #onClosed: () => void;
 
   /** @param onClosed is called when no further client may join */
-  constructor(forward: ApiHandler, request: ApiRequest, onClosed?: () => void) {
+  constructor(forward: ApiHandler, request: ApiRequest, onClosed: () => void) {
     this.#onClosed = onClosed;
     forward(changed(request, { signal: this.#ending.signal, wantsStream: true }))
       .finally(onClosed)
@@ -79,7 +85,7 @@ class ForwardedRead {
       this.#clients.delete(client);
       client.reject(signal?.reason);
       if (this.#clients.size > 0) return;
-      this.#onClosed?.();
+      this.#onClosed();
       this.#ending.abort(signal?.reason);
     };
     signal?.addEventListener("abort", leave, { once: true });

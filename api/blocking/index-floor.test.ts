@@ -24,10 +24,7 @@ async function agentAtRestartedServer() {
     self,
     clock: systemClock,
     indexFloor: () => floor,
-    forward: async (request) => {
-      const { headers, ...response } = await server.handle(request);
-      return { ...response, headers: Object.fromEntries(new Headers(headers)) };
-    },
+    forward: (request) => server.handle(request),
   });
   const move = async () => {
     server = older;
@@ -35,7 +32,7 @@ async function agentAtRestartedServer() {
     floor = server.registry.index;
   };
   const indexOf = async (target: string) =>
-    Number((await send(agent, "GET", target)).headers["x-consul-index"]);
+    Number((await send(agent, "GET", target)).headers["X-Consul-Index"]);
   return { older, move, indexOf };
 }
 

@@ -9,8 +9,7 @@ import { Query } from "../http/query.ts";
 import { type ApiHandler, type ApiResponse, pathOf } from "../http/request.ts";
 import { isRemoteRead } from "./read-mode.ts";
 
-/** Forwarded responses have header names in lower case. */
-const header = "x-consul-index";
+const header = "X-Consul-Index";
 
 export function withIndexFloor(forward: ApiHandler, datacenter: string, floor: () => number): ApiHandler {
   return (request) =>

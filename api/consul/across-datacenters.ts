@@ -98,7 +98,7 @@ async function whileLinked(link: LinkedDatacenter, call: Call, read: RouteHandle
   for (const signal of causes) signal?.addEventListener("abort", end);
   if (causes.some((signal) => signal?.aborted)) end();
   try {
-    return await read({ ...call, request: { ...changed(call.request, {}), signal: waiting.signal } });
+    return await read({ ...call, request: changed(call.request, { signal: waiting.signal }) });
   } finally {
     for (const signal of causes) signal?.removeEventListener("abort", end);
   }

@@ -18,36 +18,50 @@ export interface ApiRequest {
    * Replaces `body`, which is then empty, if `isUpload` returns true. Handlers read it to the end or answer without
    * it.
    */
-  readonly upload?: ByteStream;
+  readonly upload?: ByteStream | undefined;
   /** Aborts when the client no longer waits for the answer. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Address of the client. */
-  readonly remote?: string;
+  readonly remote?: string | undefined;
   /** Name of the node whose agent received the request. */
-  readonly node?: string;
-  /** Asks an agent to forward the request as a stream, because the answer may be long. */
-  readonly wantsStream?: boolean;
+  readonly node?: string | undefined;
+  /** Lets an agent return the forwarded answer as a stream, because it may be long. */
+  readonly wantsStream?: boolean | undefined;
 }
 
-/**
- * Returns the same request with some fields replaced. Spreading would not copy the listener's lazily created
- * properties.
- */
-export function changed(
-  request: ApiRequest,
-  change: Partial<Pick<ApiRequest, "target" | "body" | "signal" | "wantsStream">>,
-): ApiRequest {
-  const { method, target, headers, body, signal, remote, node } = request;
-  return {
-    method,
-    target,
-    headers,
-    body,
-    ...(signal && { signal }),
-    ...(remote !== undefined && { remote }),
-    ...(node !== undefined && { node }),
-    ...change,
-  };
+type Change = Partial<Pick<ApiRequest, "target" | "headers" | "body" | "signal" | "wantsStream">>;
+
+/** Returns the same request with some fields replaced. Spreading would lose its signal, which is created on demand. */
+export function changed(request: ApiRequest, change: Change): ApiRequest {
+  return new ChangedRequest(request, change);
+}
+
+class ChangedRequest implements ApiRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly headers: ApiRequest["headers"];
+  readonly body: Uint8Array;
+  readonly upload: ByteStream | undefined;
+  readonly remote: string | undefined;
+  readonly node: string | undefined;
+  readonly wantsStream: boolean | undefined;
+  readonly #signalOwner: Pick<ApiRequest, "signal">;
+
+  constructor(request: ApiRequest, change: Change) {
+    this.method = request.method;
+    this.target = change.target ?? request.target;
+    this.headers = change.headers ?? request.headers;
+    this.body = change.body ?? request.body;
+    this.upload = request.upload;
+    this.remote = request.remote;
+    this.node = request.node;
+    this.wantsStream = change.wantsStream ?? request.wantsStream;
+    this.#signalOwner = change.signal ? change : request;
+  }
+
+  get signal(): AbortSignal | undefined {
+    return this.#signalOwner.signal;
+  }
 }
 
 export interface ApiResponse {
@@ -70,9 +84,9 @@ export function uploadedBytes({ upload, body }: Pick<ApiRequest, "upload" | "bod
   return upload ?? whole();
 }
 
-/** Whether an agent forwards the request and its answer as streams. */
-export function isStreamed(request: Pick<ApiRequest, "method" | "target" | "wantsStream">): boolean {
-  if (request.wantsStream || isUpload(request)) return true;
+/** Whether the request or its answer can only be forwarded as a stream. */
+export function isStreamed(request: Pick<ApiRequest, "method" | "target">): boolean {
+  if (isUpload(request)) return true;
   const path = pathOf(request.target);
   const downloads = ["/v1/snapshot", "/v1/heddle/backup"];
   return request.method === "GET" && (downloads.includes(path) || path.startsWith("/v1/heddle/watch/"));

@@ -4,7 +4,7 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
-import { statusCode } from "../grpc/status.ts";
+import { statusCode } from "../../base/grpc/index.ts";
 import { controlClientLimits } from "../limits.ts";
 import { AskNodeRequestSchema } from "../proto/gen/fabric_pb.ts";
 import type { ControlClientOptions } from "./client-contract.ts";

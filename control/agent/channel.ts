@@ -14,6 +14,7 @@ import type {
   ServerMessage,
 } from "../proto/gen/fabric_pb.ts";
 import type { ServerTls } from "../trust/index.ts";
+import type { HttpBatchesCall } from "./http-batches.ts";
 
 /** The part of the session's call that a connection uses. */
 export type SessionCall = Pick<
@@ -35,6 +36,7 @@ export interface Channel {
     options: CallOptions,
   ): Promise<UnaryOutput<Name>>;
   httpStream(): HttpStreamCall;
+  httpBatches?(): HttpBatchesCall;
   close(): void;
 }
 
@@ -60,6 +62,7 @@ export function grpcChannels({ messageMaxBytes, connectTimeoutMs }: Limits): Ope
           options,
         ),
       httpStream: () => client.open(controlService.httpStream, "forward a request"),
+      httpBatches: () => client.open(controlService.httpBatches, "forward a request"),
       close: () => client.close(),
     };
   };

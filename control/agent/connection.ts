@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
-import type { StreamedRequest, StreamedResponse } from "../http-exchange.ts";
+import { inParts, type StreamedRequest, type StreamedResponse } from "../http-exchange.ts";
 import type { ControlClientLimits } from "../limits.ts";
 import {
   type AgentMessage,
@@ -19,6 +19,7 @@ import {
   type Welcome,
 } from "../proto/gen/fabric_pb.ts";
 import type { Channel, HttpStreamCall, SessionCall } from "./channel.ts";
+import { HttpBatches } from "./http-batches.ts";
 import { exchangeStreams } from "./http-stream.ts";
 
 export interface ConnectionEvents {
@@ -42,6 +43,7 @@ export class Connection {
   readonly #heartbeats = new Map<bigint, number>();
   /** Closed with the connection, because a silent server would leave them open. */
   readonly #httpStreams = new Set<HttpStreamCall>();
+  #batches: HttpBatches | undefined;
   #reaching: Promise<void> | undefined;
   #session: SessionCall | undefined;
   readonly #sessionOver = Promise.withResolvers<void>();
@@ -143,12 +145,33 @@ export class Connection {
   }
 
   /** @throws the server's error, CONTROL_UNAVAILABLE, the signal's reason */
-  async stream(request: StreamedRequest, signal: AbortSignal | undefined): Promise<StreamedResponse> {
+  async stream(
+    request: StreamedRequest & { readonly batchedId?: number },
+    signal: AbortSignal | undefined,
+  ): Promise<StreamedResponse> {
     if (this.#lost) throw this.#lost;
     const stream = this.#channel.httpStream();
     this.#httpStreams.add(stream);
     stream.signal.addEventListener("abort", () => this.#httpStreams.delete(stream), { once: true });
     return exchangeStreams(stream, request, this.server, signal);
+  }
+
+  /** Opens the call at the first use. The server must have it. @throws CONTROL_UNAVAILABLE */
+  batches(node: string): HttpBatches | undefined {
+    if (this.#lost) throw this.#lost;
+    if (this.#batches?.isOver === false) return this.#batches;
+    const call = this.#channel.httpBatches?.();
+    this.#batches =
+      call &&
+      new HttpBatches({
+        call,
+        node,
+        server: this.server,
+        timeoutMs: this.#limits.httpTimeoutMs,
+        collect: (batchedId, { method, target, client }) =>
+          this.stream({ node, method, target, headers: {}, body: inParts(""), batchedId }, client.signal),
+      });
+    return this.#batches;
   }
 
   /** Applies a silence timeout that has become shorter since the last check. */

@@ -12,12 +12,6 @@ import { Listeners } from "../../base/listeners/index.ts";
 import type { AgentIdentity } from "../agent-identity.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
-import type {
-  ForwardedRequest,
-  ForwardedResponse,
-  StreamedRequest,
-  StreamedResponse,
-} from "../http-exchange.ts";
 import { type ControlClientLimits, controlClientLimits } from "../limits.ts";
 import type { Hello, ServerMessage } from "../proto/gen/fabric_pb.ts";
 import { answerQuestion } from "./answer-question.ts";
@@ -25,8 +19,8 @@ import type { ControlClientOptions, ControlEvent, ControlState, ServerWelcome } 
 import type { Connection } from "./connection.ts";
 import { Connector } from "./connector.ts";
 import { type Attempts, firstReached } from "./first-reached.ts";
-import { forwardHttp } from "./forward-http.ts";
 import { helloOf, readWelcome, viewMessageOf } from "./greeting.ts";
+import { HttpCalls } from "./http-calls.ts";
 import { OpenCalls } from "./open-calls.ts";
 import { RegistrationSync } from "./registration-sync.ts";
 import {
@@ -45,6 +39,7 @@ import { ViewTable } from "./view-table.ts";
 
 export class ControlClient {
   readonly node: AgentIdentity;
+  readonly http: HttpCalls;
   readonly #options: ControlClientOptions;
   readonly #limits: ControlClientLimits;
   readonly #clock: Clock;
@@ -94,6 +89,13 @@ export class ControlClient {
     });
     this.#store = new StoreContact(clock);
     this.#calls = new OpenCalls(limits.callsMax, () => this.#connection?.streams ?? 0);
+    this.http = new HttpCalls({
+      client: this,
+      calls: this.#calls,
+      timeoutMs: limits.httpTimeoutMs,
+      welcome: () => this.#welcome,
+      connectionFor: (action) => this.#connectionFor(action),
+    });
     const onFailure = (action: string, error: unknown) => this.#log({ kind: "failed", action, error });
     this.#views = new ViewTable({ clock, limits, cache, onFailure });
     this.#sync =
@@ -183,26 +185,6 @@ export class ControlClient {
   report(json: string): void {
     if (!this.#connected) return;
     this.#connection?.send({ case: "report", value: { $typeName: "heddle.control.v1.Report", json } });
-  }
-
-  /**
-   * Forwards one HTTP API request to the server.
-   * @throws CONTROL_UNAVAILABLE, CONTROL_TIMEOUT, CONTROL_LIMIT, the signal's reason
-   */
-  http(
-    request: Omit<ForwardedRequest, "node">,
-    options: { readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
-  ): Promise<ForwardedResponse> {
-    return forwardHttp(this, request, { timeoutMs: this.#limits.httpTimeoutMs, ...options });
-  }
-
-  /**
-   * Like `http`, with streamed bodies and no timeout.
-   * @throws CONTROL_UNAVAILABLE, CONTROL_LIMIT, the signal's reason; the body throws CONTROL_UNAVAILABLE when the connection is lost
-   */
-  async httpStream(request: Omit<StreamedRequest, "node">, signal?: AbortSignal): Promise<StreamedResponse> {
-    const action = `forward ${request.method} ${request.target.slice(0, 200)}`;
-    return this.#connectionFor(action).stream({ ...request, node: this.node.name }, signal);
   }
 
   /** Makes a unary call on the current connection. A response after the deadline is dropped. */

@@ -4,15 +4,17 @@ import { create } from "@bufbuild/protobuf";
 import type { UnaryInput, UnaryOutput } from "../control-service.ts";
 import type { CallOptions } from "../grpc/grpc-client.ts";
 import {
+  actionOf,
   type ForwardedRequest,
   type ForwardedResponse,
-  filterHeaders,
+  fromFields,
   requestHeaders,
   responseHeaders,
+  toFields,
 } from "../http-exchange.ts";
 import { HttpRequestSchema } from "../proto/gen/fabric_pb.ts";
 
-interface HttpCaller {
+export interface HttpCaller {
   readonly node: { readonly name: string };
   call(name: "http", request: UnaryInput<"http">, options: CallOptions): Promise<UnaryOutput<"http">>;
 }
@@ -21,16 +23,15 @@ interface HttpCaller {
 export async function forwardHttp(
   client: HttpCaller,
   { method, target, body, headers }: Omit<ForwardedRequest, "node">,
-  limits: { readonly signal?: AbortSignal; readonly timeoutMs: number },
+  limits: { readonly signal?: AbortSignal | undefined; readonly timeoutMs: number },
 ): Promise<ForwardedResponse> {
   const message = create(HttpRequestSchema, {
     node: client.node.name,
     method,
     target,
     body,
-    headers: filterHeaders(headers, requestHeaders),
+    headers: toFields(headers, requestHeaders),
   });
-  const action = `forward ${method} ${target.slice(0, 200)}`;
-  const reply = await client.call("http", message, { action, ...limits });
-  return { status: reply.status, headers: filterHeaders(reply.headers, responseHeaders), body: reply.body };
+  const reply = await client.call("http", message, { action: actionOf(message), ...limits });
+  return { status: reply.status, headers: fromFields(reply.headers, responseHeaders), body: reply.body };
 }

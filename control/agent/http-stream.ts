@@ -5,13 +5,15 @@
 import { create } from "@bufbuild/protobuf";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
 import {
+  actionOf,
   type ByteStream,
   dataOf,
-  filterHeaders,
+  fromFields,
   requestHeaders,
   responseHeaders,
   type StreamedRequest,
   type StreamedResponse,
+  toFields,
 } from "../http-exchange.ts";
 import { HttpRequestPartSchema, HttpRequestSchema, type HttpResponsePart } from "../proto/gen/fabric_pb.ts";
 import type { HttpStreamCall } from "./channel.ts";
@@ -19,11 +21,11 @@ import type { HttpStreamCall } from "./channel.ts";
 /** @throws the server's error, CONTROL_UNAVAILABLE, the signal's reason */
 export async function exchangeStreams(
   call: HttpStreamCall,
-  request: StreamedRequest,
+  request: StreamedRequest & { readonly batchedId?: number },
   server: string,
   signal: AbortSignal | undefined,
 ): Promise<StreamedResponse> {
-  const action = `forward ${request.method} ${request.target.slice(0, 200)}`;
+  const action = actionOf(request);
   signal?.addEventListener("abort", () => call.cancel(), { once: true, signal: call.signal });
   const failure = (error: unknown): unknown => {
     if (signal?.aborted) return signal.reason;
@@ -32,9 +34,9 @@ export async function exchangeStreams(
   try {
     signal?.throwIfAborted();
     const parts = call.messages();
-    const { node, method, target } = request;
-    const headers = filterHeaders(request.headers, requestHeaders);
-    const head = create(HttpRequestSchema, { node, method, target, headers });
+    const { node, method, target, batchedId = 0 } = request;
+    const headers = toFields(request.headers, requestHeaders);
+    const head = create(HttpRequestSchema, { node, method, target, headers, batchedId });
     call.write(create(HttpRequestPartSchema, { kind: { case: "head", value: head } }));
     const first = parts.next();
     // An error that stops the upload also stops the response, which reports it.
@@ -45,7 +47,7 @@ export async function exchangeStreams(
     const { status, headers: answered } = kind.value;
     return {
       status,
-      headers: filterHeaders(answered, responseHeaders),
+      headers: fromFields(answered, responseHeaders),
       body: responseBody(call, parts, failure),
     };
   } catch (error) {

@@ -7,9 +7,9 @@
 
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import { FabricError, isFabricError, messageOf } from "../../base/errors/index.ts";
+import { type CallStatus, fromHeaders, statusCode } from "../../base/grpc/index.ts";
 import { fromServiceError } from "../wire-error.ts";
 import { type MessageReader, MessageStream, type Method } from "./message-stream.ts";
-import { type CallStatus, fromHeaders, statusCode } from "./status.ts";
 
 export type CalledMethod<Out, In> = Pick<
   Method<Out, In>,

@@ -216,7 +216,7 @@ function unknownAuthority(server: string, cause: unknown): FabricError {
   );
 }
 
-function tooLate(action: string, server: string): FabricError {
+export function tooLate(action: string, server: string): FabricError {
   return new FabricError("CONTROL_TIMEOUT", `${action}: server ${server} did not answer in time; try again`, {
     details: { server },
   });

@@ -5,10 +5,10 @@ import { Client, type ClientDuplexStream, credentials, type ServiceError, status
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Deadlines } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
+import { encodeFrame } from "../../base/grpc/index.ts";
 import { pauselessClock } from "../../test/fakes/pauseless-clock.ts";
 import { fromServiceError } from "../wire-error.ts";
 import type { Certified } from "./caller.ts";
-import { encodeFrame } from "./frames.ts";
 import { GrpcServer } from "./grpc-server.ts";
 import type { ServerCall } from "./server-call.ts";
 import { unary } from "./unary.ts";

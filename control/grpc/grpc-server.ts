@@ -18,10 +18,10 @@ import {
 } from "node:http2";
 import type { Socket } from "node:net";
 import type { Clock, Deadlines, Due } from "../../base/clock/index.ts";
+import { statusCode } from "../../base/grpc/index.ts";
 import type { Caller, Certified } from "./caller.ts";
 import { cancellationsPerSecond, sessionMemoryMiB } from "./limits.ts";
 import { type ServedMethod, ServerCall } from "./server-call.ts";
-import { statusCode } from "./status.ts";
 
 export interface GrpcServerOptions {
   readonly clock: Clock;

@@ -12,7 +12,7 @@
  */
 import type { Http2Stream } from "node:http2";
 import type { FabricError } from "../../base/errors/index.ts";
-import { encodeFrame, FrameReader } from "./frames.ts";
+import { encodeFrame, FrameReader } from "../../base/grpc/index.ts";
 
 /** Path and codecs of a method, under the names that grpc-js uses. */
 export interface Method<Request, Reply> {
@@ -107,6 +107,15 @@ export abstract class MessageStream<In, Out, Stream extends Http2Stream = Http2S
   /** `taken` is called when the transport has accepted the message. */
   write(message: Out, taken?: () => void): void {
     this.writeFrame(encodeFrame(this.encode(message)), taken);
+  }
+
+  /** For a reply to what is read: while the other end does not read replies, nothing more is read from it. */
+  writeBeforeReading(message: Out): void {
+    const { http2 } = this;
+    this.write(message);
+    if (!this.isCongested || http2.isPaused()) return;
+    http2.pause();
+    http2.once("drain", () => http2.resume());
   }
 
   /** Resolves when the transport has accepted the message, or the call is over. */

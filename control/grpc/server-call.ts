@@ -8,10 +8,10 @@
  */
 import { constants, type OutgoingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { statusCode, toHeaders } from "../../base/grpc/index.ts";
 import { toWireStatus } from "../wire-error.ts";
 import { assertOwnNode, type Caller } from "./caller.ts";
 import { MessageStream, type Method } from "./message-stream.ts";
-import { statusCode, toHeaders } from "./status.ts";
 
 export type ServedMethod<In, Out> = Pick<
   Method<In, Out>,

@@ -93,6 +93,7 @@ const features = {
   },
   reports: { title: "reports for the status of the fabric", since: "0.4.0" },
   "group-reports": { title: "reports on the members of new selectors", since: "0.6.0" },
+  "http-batches": { title: "batches of forwarded requests", since: "0.6.0", isServerOnly: true },
   flows: { title: "flows", since: "0.4.0" },
 } as const satisfies Readonly<Record<string, Feature>>;
 

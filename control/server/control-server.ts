@@ -12,7 +12,7 @@ import { controlService, type UnaryName } from "../control-service.ts";
 import type { Federation } from "../federation/index.ts";
 import { isSocket } from "../grpc/address.ts";
 import { GrpcServer } from "../grpc/grpc-server.ts";
-import type { HttpHandler, HttpStreamHandler } from "../http-exchange.ts";
+import type { HttpHandler } from "../http-exchange.ts";
 import { type ControlServerLimits, controlServerLimits } from "../limits.ts";
 import type { CertificateIssuer } from "../trust/index.ts";
 import { CallCount } from "./calls/call-count.ts";
@@ -49,7 +49,7 @@ export type ControlServerEvent =
   | TrustEvent
   | { readonly kind: "exposed"; readonly address: string }
   | { readonly kind: "keepFailed"; readonly error: unknown }
-  | { readonly kind: "callFailed"; readonly method: UnaryName | "httpStream"; readonly error: unknown };
+  | { readonly kind: "callFailed"; readonly method: UnaryName; readonly error: unknown };
 
 export interface ControlServerOptions {
   /** Server name, shown to agents and in their status. */
@@ -63,8 +63,6 @@ export interface ControlServerOptions {
   readonly store: Store;
   /** Serves HTTP API requests forwarded by agents. */
   readonly http: HttpHandler;
-  /** Like `http`, with streamed bodies. */
-  readonly httpStream: HttpStreamHandler;
   readonly clock: Clock;
   /** Uniform in [0, 1): spreads renewals. */
   readonly random?: () => number;
@@ -128,12 +126,11 @@ export class ControlServer {
     this.#hub = new ViewHub(sources, clock, limits);
     this.#grpc = this.#newGrpc({ isAuthenticated: true });
     const log = (event: ControlServerEvent) => options.log?.(event);
-    const { pools, leave, http, httpStream } = options;
+    const { pools, leave, http } = options;
     serveCalls(this.#grpc, {
       pools,
       leave,
       http,
-      httpStream,
       ask: (target, json) => this.askNode(target, json),
       datacenter: registry.datacenter,
       calls: new CallCount(limits),
@@ -294,7 +291,7 @@ export class ControlServer {
   }
 }
 
-/** The session, and one that replaces it. */
+/** The session, one that replaces it, and the batches of requests. */
 const streamsBesideCalls = 8;
 /** Time for final messages to agents; calls still in progress afterwards are aborted. */
 const shutdownGraceMs = 500;

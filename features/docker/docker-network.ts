@@ -119,9 +119,9 @@ export async function openDockerNetwork(options: DockerNetworkOptions): Promise<
 
 function fabricPlan({ dataplane, client, fabric, clock }: DockerNetworkOptions): FabricPlan {
   const change = async (method: string, target: string, body: object | undefined, signal: AbortSignal) => {
-    const headers = [{ name: "content-type", value: "application/json" }];
+    const headers = { "content-type": "application/json" };
     const bytes = Buffer.from(body === undefined ? "" : JSON.stringify(body));
-    const response = await client.http({ method, target, headers, body: bytes }, { signal });
+    const response = await client.http.whole({ method, target, headers, body: bytes }, { signal });
     if (response.status >= 300) throw refusalOf(response.body);
   };
   return {

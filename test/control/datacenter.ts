@@ -68,8 +68,7 @@ export class TestDatacenter {
       version: "test",
       trust: issuer,
       pools: new PoolAuthority(store, clock),
-      http: async () => ({ status: 200, headers: [], body: new Uint8Array() }),
-      httpStream: async ({ body }) => ({ status: 200, headers: [], body }),
+      http: async () => ({ status: 200, headers: {}, body: new Uint8Array() }),
     });
     const acl = serverAcl(store, registry, clock, policy);
     const api = createApi({

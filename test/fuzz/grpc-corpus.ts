@@ -1,6 +1,6 @@
 /** Valid and mutated bodies of gRPC calls, and the reference implementation that says how each must be read. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { encodeFrame } from "../../control/grpc/frames.ts";
+import { encodeFrame } from "../../base/grpc/index.ts";
 import { AgentMessageSchema, ServerMessageSchema } from "../../control/proto/gen/fabric_pb.ts";
 import { mutate, type Random } from "./mutate.ts";
 

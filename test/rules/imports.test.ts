@@ -15,7 +15,7 @@ const layers: readonly (readonly string[])[] = [
   ["bgp", "dns", "etcd", "overlay"],
   ["ipam", "registry"],
   ["store", "kernel", "health", "policy", "kubernetes"],
-  ["base/addr", "base/files", "base/process", "base/x509"],
+  ["base/addr", "base/files", "base/grpc", "base/process", "base/x509"],
   ["base/clock", "base/errors", "base/listeners", "base/memory", "base/queue", "base/search", "base/text"],
 ];
 

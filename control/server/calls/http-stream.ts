@@ -5,7 +5,15 @@
 import { create } from "@bufbuild/protobuf";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
-import { dataOf, filterHeaders, type HttpStreamHandler, requestHeaders } from "../../http-exchange.ts";
+import {
+  dataOf,
+  fromFields,
+  inParts,
+  requestHeaders,
+  responseHeaders,
+  type ServedResponse,
+  toFields,
+} from "../../http-exchange.ts";
 import {
   type HttpRequest,
   type HttpRequestPart,
@@ -13,49 +21,42 @@ import {
   HttpResponsePartSchema,
   HttpResponseSchema,
 } from "../../proto/gen/fabric_pb.ts";
-import type { CallCount } from "./call-count.ts";
+import type { HttpBatchService, HttpContext } from "./http-batches.ts";
 
 export type HttpStreamCall = ServerCall<HttpRequestPart, HttpResponsePart>;
 
-export interface HttpStreamContext {
-  readonly handle: HttpStreamHandler;
-  readonly calls: CallCount;
-  readonly log: (error: unknown) => void;
-}
-
 /** Never rejects: errors are sent to the caller. */
-export async function serveHttpStream(context: HttpStreamContext, call: HttpStreamCall): Promise<void> {
+export async function serveHttpStream(
+  { handle, calls, log }: HttpContext,
+  batches: HttpBatchService,
+  call: HttpStreamCall,
+): Promise<void> {
   const { signal } = call;
   try {
     const parts = call.messages();
-    const head = await readHead(parts);
-    context.calls.enter(head.node);
+    const { node, method, target, headers, body, batchedId } = await readHead(parts);
+    const waiting = batchedId === 0 ? undefined : batches.collect(call.caller, batchedId);
+    if (batchedId !== 0 && !waiting) throw noAnswerWaits();
+    calls.enter(node);
     try {
-      await answer(context.handle, call, head, parts, signal);
+      const request = { node, method, target, headers: fromFields(headers, requestHeaders), body, signal };
+      await answer(call, waiting ?? (await handle({ ...request, upload: dataOf(parts), takesStream: true })));
     } finally {
-      context.calls.leave(head.node);
+      calls.leave(node);
     }
   } catch (error) {
     if (signal.aborted) return;
-    context.log(error);
+    log(error);
     call.fail(error);
   }
 }
 
-async function answer(
-  handle: HttpStreamHandler,
-  call: HttpStreamCall,
-  { node, method, target, headers }: HttpRequest,
-  parts: AsyncIterator<HttpRequestPart>,
-  signal: AbortSignal,
-): Promise<void> {
-  const request = { node, method, target, headers: filterHeaders(headers, requestHeaders) };
-  const response = await handle({ ...request, body: dataOf(parts) }, signal);
-  const head = create(HttpResponseSchema, { status: response.status, headers: [...response.headers] });
+async function answer(call: HttpStreamCall, { status, headers, body }: ServedResponse): Promise<void> {
+  const head = create(HttpResponseSchema, { status, headers: toFields(headers, responseHeaders) });
   const send = (kind: HttpResponsePart["kind"]) => call.written(create(HttpResponsePartSchema, { kind }));
   await send({ case: "head", value: head });
-  for await (const data of response.body) {
-    if (signal.aborted) return;
+  for await (const data of inParts(body)) {
+    if (call.signal.aborted) return;
     await send({ case: "data", value: data });
   }
   call.end();
@@ -69,4 +70,8 @@ async function readHead(parts: AsyncIterator<HttpRequestPart>): Promise<HttpRequ
     "CONTROL_PROTOCOL",
     "serve a streamed request: the request head is missing; install the same release on agent and server",
   );
+}
+
+function noAnswerWaits(): FabricError {
+  return new FabricError("CONTROL_UNAVAILABLE", "collect a long answer: its request has ended; try again");
 }

@@ -3,18 +3,17 @@ import { controlService, type UnaryInput, type UnaryName, type UnaryOutput } fro
 import type { GrpcServer } from "../../grpc/grpc-server.ts";
 import type { ServedMethod } from "../../grpc/server-call.ts";
 import { unary } from "../../grpc/unary.ts";
-import type { HttpStreamHandler } from "../../http-exchange.ts";
+import { HttpBatchService } from "./http-batches.ts";
 import { serveHttpStream } from "./http-stream.ts";
 import { type UnaryContext, unaryCalls } from "./unary-calls.ts";
 
 export interface CallsContext extends UnaryContext {
-  readonly httpStream: HttpStreamHandler;
   /** Called when a call fails for any reason other than a disconnected caller. */
-  readonly log: (method: UnaryName | "httpStream", error: unknown) => void;
+  readonly log: (method: UnaryName, error: unknown) => void;
 }
 
 export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
-  const { calls, httpStream: handle, log } = context;
+  const { calls, http: handle, log } = context;
   const works = unaryCalls(context);
   const serve = <Name extends UnaryName>(name: Name) => {
     const method = controlService[name] as ServedMethod<UnaryInput<Name>, UnaryOutput<Name>>;
@@ -28,6 +27,8 @@ export function serveCalls(grpc: GrpcServer, context: CallsContext): void {
     grpc.serve(method, answer);
   };
   for (const name of Object.keys(works)) serve(name as UnaryName);
-  const streams = { handle, calls, log: (error: unknown) => log("httpStream", error) };
-  grpc.serve(controlService.httpStream, (call) => void serveHttpStream(streams, call));
+  const http = { handle, calls, log: (error: unknown) => log("http", error) };
+  const batches = new HttpBatchService(http);
+  grpc.serve(controlService.httpBatches, (call) => batches.serve(call));
+  grpc.serve(controlService.httpStream, (call) => void serveHttpStream(http, batches, call));
 }

@@ -7,7 +7,14 @@ import { type Cidr, parseCidr, parseIp } from "../../../base/addr/index.ts";
 import { FabricError } from "../../../base/errors/index.ts";
 import type { BlockClaim, StaticClaim } from "../../../ipam/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../control-service.ts";
-import { filterHeaders, type HttpHandler, requestHeaders } from "../../http-exchange.ts";
+import {
+  bytesOf,
+  fromFields,
+  type HttpHandler,
+  requestHeaders,
+  responseHeaders,
+  toFields,
+} from "../../http-exchange.ts";
 import {
   AskNodeReplySchema,
   ClaimReplySchema,
@@ -92,9 +99,13 @@ export function unaryCalls({ pools, leave, http, ask, datacenter, calls }: Unary
       create(AskNodeReplySchema, { json: await ask(target, json) }),
     ),
     http: counted<"http">(async ({ node, method, target, headers, body }, signal) => {
-      const request = { node, method, target, headers: filterHeaders(headers, requestHeaders), body };
-      const response = await http(request, signal);
-      return create(HttpResponseSchema, { ...response, headers: [...response.headers] });
+      const request = { node, method, target, headers: fromFields(headers, requestHeaders), body, signal };
+      const response = await http({ ...request, takesStream: false });
+      return create(HttpResponseSchema, {
+        status: response.status,
+        headers: toFields(response.headers, responseHeaders),
+        body: bytesOf(response.body as string | Uint8Array),
+      });
     }),
   };
 }

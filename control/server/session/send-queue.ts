@@ -9,8 +9,9 @@
  * Always holds: nothing waits while there is room in the window. A message is then sent immediately and not stored,
  * which matters with ten thousand agents.
  */
+
+import { encodeFrame } from "../../../base/grpc/index.ts";
 import { encodeServerMessage } from "../../control-service.ts";
-import { encodeFrame } from "../../grpc/frames.ts";
 import type { ServerCall } from "../../grpc/server-call.ts";
 import type { ServerMessage } from "../../proto/gen/fabric_pb.ts";
 

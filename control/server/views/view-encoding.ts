@@ -1,7 +1,7 @@
 /** Encodes view updates as frames, in parts of limited size. One encoding serves all subscribers. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import type { FabricError } from "../../../base/errors/index.ts";
-import { encodeFrame } from "../../grpc/frames.ts";
+import { encodeFrame } from "../../../base/grpc/index.ts";
 import { ServerMessageSchema, type ViewUpdate, ViewUpdateSchema } from "../../proto/gen/fabric_pb.ts";
 import { encodeError } from "../../wire-error.ts";
 

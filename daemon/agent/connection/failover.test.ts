@@ -6,7 +6,7 @@ import { controlClientLimits, fixedServers, type ServerWelcome } from "../../../
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
 import { until } from "../../../test/fixtures/api.ts";
-import { forwardTo, serveForwarded, serveForwardedStreams } from "../../process/http/forwarding.ts";
+import { forwardTo, serveForwarded } from "../../process/http/forwarding.ts";
 import { Failover } from "./failover.ts";
 
 const lost = new FabricError("CONTROL_UNAVAILABLE", "forward: the connection is lost");
@@ -19,8 +19,7 @@ function request(line: string, more: Partial<ApiRequest> = {}): ApiRequest {
 test("when a server stops, the next one answers all requests except the write that was in flight", async () => {
   const fabric = new TestFabric();
   onTestFinished(() => fabric.close());
-  const serve = (api: ApiHandler) =>
-    fabric.server({ http: serveForwarded(api), httpStream: serveForwardedStreams(api) });
+  const serve = (api: ApiHandler) => fabric.server({ http: serveForwarded(api) });
   const seen = { first: [] as string[], second: [] as string[] };
   const first = await serve(({ target }) => {
     seen.first.push(target);

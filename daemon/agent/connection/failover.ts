@@ -102,5 +102,5 @@ function withRemainingWait(request: ApiRequest, waitedMs: number): ApiRequest {
   const leftMs = Math.max(1, Math.round(waitMs - waitedMs));
   const others = text.split("&").filter((field) => !field.startsWith("wait="));
   const target = `${path}?wait=${leftMs}ms&${others.join("&")}`;
-  return changed(request, { target, wantsStream: request.wantsStream ?? false });
+  return changed(request, { target });
 }

@@ -31,7 +31,7 @@ async function agent(says: Record<string, Said>, journal = new MemoryStore()) {
     await delays[secret];
     if (said === "gone") throw gone();
     if (said === "unknown") return { status: 403, headers: {}, body: "ACL not found" };
-    return { status: 200, headers: { "x-consul-index": "7" }, body: JSON.stringify(said) };
+    return { status: 200, headers: { "X-Consul-Index": "7" }, body: JSON.stringify(said) };
   };
   const log = () => undefined;
   const ownToken = new LiveSetting("");

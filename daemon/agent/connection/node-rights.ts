@@ -135,7 +135,7 @@ export class NodeRights {
         });
         if (response.status !== 200 && response.status !== 403) throw unexpected(response);
         const answer = response.status === 200 ? parse(response) : refusing;
-        index = response.status === 200 ? Number(response.headers["x-consul-index"] ?? 0) : 0;
+        index = response.status === 200 ? Number(response.headers["X-Consul-Index"] ?? 0) : 0;
         this.#set(answer, secret);
         await writeJson(this.#options.journal, journalKey, { ...answer, digest: hash("sha256", secret) });
         if (index > 0) backoff.reset();

@@ -14,7 +14,7 @@ async function crowd(size: number) {
   const fabric = new TestFabric();
   onTestFinished(() => fabric.close());
   const { promise, resolve: respond } = Promise.withResolvers<void>();
-  const http = () => promise.then(() => ({ status: 200, headers: [], body: new Uint8Array() }));
+  const http = () => promise.then(() => ({ status: 200, headers: {}, body: new Uint8Array() }));
   const first = await fabric.server({ http });
   const second = await fabric.server();
   const agents = Array.from({ length: size }, () => {
@@ -52,8 +52,8 @@ test("only the surplus of a crowded server moves, and it moves once", async () =
 test("an agent moves during a read, but not during a write, and not to a server that does not answer", async () => {
   const { agents, second, turn, respond } = await crowd(40);
   const send = (at: number, method: string) =>
-    agents[at]?.client
-      .http({ method, target: "/", headers: [], body: new Uint8Array() })
+    agents[at]?.client.http
+      .whole({ method, target: "/", headers: {}, body: new Uint8Array() })
       .catch(() => undefined);
   const write = send(0, "PUT");
   void send(1, "GET");

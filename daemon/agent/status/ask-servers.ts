@@ -19,7 +19,7 @@ import {
   type ForwardedResponse,
   forwardWithoutSession,
 } from "../../../control/index.ts";
-import { fieldsOf, responseOf } from "../../process/http/forwarding.ts";
+import { headersOf } from "../../process/http/forwarding.ts";
 import { fabricStatusLimits } from "../../process/limits.ts";
 import type { PartsView } from "../../process/part.ts";
 import { clockRow } from "../../process/status/clocks.ts";
@@ -45,11 +45,11 @@ export interface AskingNode {
 export async function askForFabricStatus(node: AskingNode, request: ApiRequest): Promise<ApiResponse> {
   const response = await firstResponse(node, request);
   if (response && response.status !== 404) {
-    if (response.status !== 200 || !lacksSession(node)) return responseOf(response);
+    if (response.status !== 200 || !lacksSession(node)) return response;
     const status = JSON.parse(Buffer.from(response.body).toString()) as FabricStatus;
     // Without the store no node can join, and the server names that cause.
-    if (status.store.state === "lost") return responseOf(response);
-    return { ...responseOf(response), body: JSON.stringify(withProblems(status, [noSession(node)])) };
+    if (status.store.state === "lost") return response;
+    return { ...response, body: JSON.stringify(withProblems(status, [noSession(node)])) };
   }
   const rights = await node.rightsOf(secretOfRequest(request));
   rights.assert("operator", "", "read");
@@ -64,8 +64,8 @@ async function firstResponse(node: AskingNode, received: ApiRequest): Promise<Fo
   const { client, servers, trust, clock, ownToken } = node;
   const timeoutMs = fabricStatusLimits.serverWaitMs;
   const { method, target, body } = received;
-  const request = { method, target, body, headers: fieldsOf(received, ownToken) };
-  const own = await client.http(request, { timeoutMs }).catch(() => undefined);
+  const request = { method, target, body, headers: headersOf(received, ownToken) };
+  const own = await client.http.whole(request, { timeoutMs }).catch(() => undefined);
   if (own) return own;
   const asked = servers.map((server) =>
     forwardWithoutSession(server, trust, { ...request, node: client.node.name }, timeoutMs),

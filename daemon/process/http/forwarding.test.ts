@@ -6,7 +6,7 @@ import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { listen, agentSelf as self, until } from "../../../test/fixtures/api.ts";
 import { EventReader } from "../../../test/fixtures/events.ts";
-import { forwardTo, serveForwarded, serveForwardedStreams } from "./forwarding.ts";
+import { forwardTo, serveForwarded } from "./forwarding.ts";
 
 const fabrics: TestFabric[] = [];
 afterEach(async () => {
@@ -22,7 +22,6 @@ async function behindAgent(streamsMax = 8) {
       late.api?.(request) ?? Promise.reject();
     const server = await fabric.server({
       http: serveForwarded(handle),
-      httpStream: serveForwardedStreams(handle),
     });
     const { registry, writer } = server;
     late.api = createApi({

@@ -4,7 +4,7 @@ import { ApiClient, createApi } from "../../../api/index.ts";
 import { systemClock } from "../../../base/clock/index.ts";
 import { TestFabric } from "../../../test/control/fabric.ts";
 import { agentSelf, listen, startApi, until } from "../../../test/fixtures/api.ts";
-import { forwardTo, serveForwarded, serveForwardedStreams } from "./forwarding.ts";
+import { forwardTo, serveForwarded } from "./forwarding.ts";
 
 async function withKeys(count: number) {
   const { handle, writer, registry } = await startApi();
@@ -13,7 +13,6 @@ async function withKeys(count: number) {
   onTestFinished(() => fabric.close());
   const { address } = await fabric.server({
     http: serveForwarded(handle),
-    httpStream: serveForwardedStreams(handle),
   });
   const { client } = fabric.agent([address]);
   await until(() => client.state.connected);

@@ -5,7 +5,7 @@ import { lazyApi } from "../../../api/index.ts";
 import { count } from "../../../base/text/index.ts";
 import { ControlServer } from "../../../control/index.ts";
 import { printHostPort } from "../../process/host-port.ts";
-import { serveForwarded, serveForwardedStreams } from "../../process/http/forwarding.ts";
+import { serveForwarded } from "../../process/http/forwarding.ts";
 import { controlSocket } from "../../process/options.ts";
 import { requestFailureLog } from "../../process/request-failure-log.ts";
 import { version } from "../../process/version.ts";
@@ -48,7 +48,6 @@ export const controlPart = serverPart({
       leave: (node, epoch) => removeLeavingNode({ store, registry, fabric: api.fabric }, node, epoch),
       store,
       http: serveForwarded(forwarded),
-      httpStream: serveForwardedStreams(forwarded),
       clock,
       federation,
       ...(clusters && { clusters }),

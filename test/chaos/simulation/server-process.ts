@@ -5,8 +5,8 @@
  */
 import { create } from "@bufbuild/protobuf";
 import { Deadlines } from "../../../base/clock/index.ts";
+import { FrameReader } from "../../../base/grpc/index.ts";
 import type { UnaryInput, UnaryName, UnaryOutput } from "../../../control/control-service.ts";
-import { FrameReader } from "../../../control/grpc/frames.ts";
 import type { MessageReader } from "../../../control/grpc/message-stream.ts";
 import { controlServerLimits } from "../../../control/index.ts";
 import { type AgentMessage, AgentMessageSchema } from "../../../control/proto/gen/fabric_pb.ts";

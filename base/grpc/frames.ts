@@ -7,7 +7,7 @@
  *
  * Source: gRPC over HTTP/2, "Length-Prefixed-Message".
  */
-import { FabricError } from "../../base/errors/index.ts";
+import { FabricError } from "../errors/index.ts";
 
 const headerBytes = 5;
 

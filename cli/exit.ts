@@ -50,10 +50,7 @@ export function exitStatusOf(error: unknown): number {
 /** Time in which a process that has finished its work prints its result and ends by itself. */
 const lingerMaxMs = 1000;
 
-/**
- * Ends the process even if a library has left a connection open. grpc-js cannot abort a TLS handshake, and an etcd member
- * without a quorum accepts connections but never answers them.
- */
+/** Ends the process even if a connection or a look-up of a name is still open. */
 export function exitSoon(): void {
   setTimeout(() => process.exit(), lingerMaxMs).unref();
 }

@@ -27,8 +27,6 @@ export async function localMember(dataDir: string): Promise<InspectedMember | un
       );
     return undefined;
   }
-  // grpc-js sends the IP address of an etcd member as TLS server name, for which Node prints the warning DEP0123.
-  process.noDeprecation = true;
   return (await import("../etcd/index.ts")).InspectedMember.open(directory, systemClock);
 }
 

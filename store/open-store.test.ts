@@ -17,9 +17,11 @@ describe("openStore()", () => {
 
   test("does not load the client of an engine that was not chosen", () => {
     const program = `
-      import { Module } from "node:module";
+      import { registerHooks } from "node:module";
+      const urls = [];
+      registerHooks({ load: (url, context, next) => (urls.push(url), next(url, context)) });
       const { openStore } = await import(${JSON.stringify(new URL("./index.ts", import.meta.url).href)});
-      const loaded = () => Object.keys(Module._cache).filter((path) => /(grpc-js|consul)/.test(path));
+      const loaded = () => urls.filter((url) => /store.(etcd.member|consul.consul-api)[.]ts/.test(url));
       await openStore("memory");
       const before = loaded().length;
       await openStore("etcd:http://127.0.0.1:1", { access: { prefix: "" } }).catch(() => undefined);

@@ -16,8 +16,6 @@ export interface ConfiguredStore {
 
 /** @throws FILES_READ_FAILED, CLI_USAGE */
 export async function configuredStore(command: Command): Promise<ConfiguredStore> {
-  // grpc-js sends the IP address of an etcd member as TLS server name, for which Node prints the warning DEP0123.
-  process.noDeprecation = true;
   const given = command.opts<StoreFlags & { readonly config?: string }>();
   const path = given.config ?? (existsSync(configPath) ? configPath : undefined);
   const flags = { ...given };

@@ -2,9 +2,8 @@
  * etcd's Cluster and Maintenance calls, for the servers that run etcd themselves. Each call goes once to one member, given
  * as `HOST:PORT`, and rejects with an error whose message has etcd's reason. Ids of members are hexadecimal.
  */
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { create, type DescMessage, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
-import { type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
 import { tlsTrust } from "../../base/files/index.ts";
 import { encodeStoreRecord } from "../core/store-record.ts";
 import { defaultStorePrefix } from "../engine-access.ts";
@@ -43,13 +42,12 @@ const noSpace = 1;
 const { storeKey } = new Keyspace(defaultStorePrefix);
 
 export class EtcdAdmin {
-  readonly #credentials: ChannelCredentials;
+  readonly #tls: SecureContext;
   readonly #members = new Map<string, Member>();
 
   /** The texts are PEM. */
   constructor(tls: { readonly ca: string; readonly cert: string; readonly key: string }) {
-    const context = createSecureContext({ ...tls, ...tlsTrust(Buffer.from(tls.ca)) });
-    this.#credentials = credentials.createFromSecureContext(context);
+    this.#tls = createSecureContext({ ...tls, ...tlsTrust(Buffer.from(tls.ca)) });
   }
 
   /** A learner and a member without a leader answer too. */
@@ -181,10 +179,10 @@ export class EtcdAdmin {
     output: Output,
     timeoutMs: number = etcdLimits.requestTimeoutMs,
   ): Promise<MessageShape<Output>> {
-    const member = this.#members.get(at) ?? new Member(at, this.#credentials, etcdLimits);
+    const member = this.#members.get(at) ?? new Member(at, this.#tls, etcdLimits);
     this.#members.set(at, member);
     await member.ready(timeoutMs);
-    return member.unary(call(path, input, output), create(input, request), new Metadata(), timeoutMs);
+    return member.unary(call(path, input, output), create(input, request), {}, timeoutMs);
   }
 }
 

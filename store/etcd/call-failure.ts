@@ -5,8 +5,20 @@
  * lost connection, a leader change or a server shutdown, the write may have been applied.
  * Source: etcd's api/v3rpc/rpctypes/error.go.
  */
-import { type ServiceError, status } from "@grpc/grpc-js";
 import { FabricError } from "../../base/errors/index.ts";
+import { statusCode } from "../../base/grpc/index.ts";
+
+/** A call that ended with another status than OK, or without one. */
+export class CallFailure extends Error {
+  readonly code: number;
+  readonly details: string;
+
+  constructor(code: number, details: string) {
+    super(details);
+    this.code = code;
+    this.details = details;
+  }
+}
 
 export type FailureClass =
   /** No effect, and every other member would refuse it too. */
@@ -17,7 +29,7 @@ export type FailureClass =
   | { readonly kind: "token" }
   | { readonly kind: "unknown" };
 
-export function classify(error: ServiceError, action: string): FailureClass {
+export function classify(error: CallFailure, action: string): FailureClass {
   const text = error.details;
   const refused = (
     code: "STORE_LIMIT" | "STORE_DENIED" | "STORE_UNAVAILABLE",
@@ -26,18 +38,18 @@ export function classify(error: ServiceError, action: string): FailureClass {
     kind: "refused",
     error: new FabricError(code, `${action}: ${text}; ${advice}`, { cause: error }),
   });
-  // An error of grpc-js itself: a reply arrived, but its content is lost.
-  if (!text.startsWith("etcdserver:") && error.code === status.RESOURCE_EXHAUSTED) {
+  // An error of etcd's gRPC library, which refuses a large request before etcd sees it, or of a proxy.
+  if (!text.startsWith("etcdserver:") && error.code === statusCode.resourceExhausted) {
     return text.startsWith("grpc:")
       ? refused("STORE_LIMIT", "write less per transaction")
       : { kind: "unknown" };
   }
-  switch (error.code as number) {
-    case status.UNAUTHENTICATED:
+  switch (error.code) {
+    case statusCode.unauthenticated:
       return { kind: "token" };
-    case status.PERMISSION_DENIED:
+    case statusCode.permissionDenied:
       return refused("STORE_DENIED", "grant the user the prefix");
-    case status.NOT_FOUND:
+    case statusCode.notFound:
       if (!text.includes("lease not found")) return refused("STORE_UNAVAILABLE", "see etcd's log");
       return {
         kind: "refused",
@@ -45,29 +57,29 @@ export function classify(error: ServiceError, action: string): FailureClass {
           cause: error,
         }),
       };
-    case status.INVALID_ARGUMENT:
+    case statusCode.invalidArgument:
       if (text.includes("auth store is old")) return { kind: "token" };
       if (text.includes("too large") || text.includes("too many operations"))
         return refused("STORE_LIMIT", "write less per transaction, or raise etcd's own limit");
       if (text.includes("user name") || text.includes("authentication"))
         return refused("STORE_DENIED", "check --store-user and --store-secret");
       return refused("STORE_UNAVAILABLE", "see etcd's log");
-    case status.RESOURCE_EXHAUSTED:
+    case statusCode.resourceExhausted:
       if (text.includes("too many requests")) return { kind: "elsewhere" };
       return refused("STORE_LIMIT", "compact and defragment etcd, raise its quota, then disarm its alarm");
-    case status.UNIMPLEMENTED:
-    case status.FAILED_PRECONDITION:
-    case status.OUT_OF_RANGE:
-    case status.ALREADY_EXISTS:
+    case statusCode.unimplemented:
+    case statusCode.failedPrecondition:
+    case statusCode.outOfRange:
+    case statusCode.alreadyExists:
       return refused("STORE_UNAVAILABLE", "see etcd's log");
-    case status.UNAVAILABLE:
+    case statusCode.unavailable:
       return text === "etcdserver: no leader" ? { kind: "elsewhere" } : { kind: "unknown" };
     default:
       return { kind: "unknown" };
   }
 }
 
-export function ambiguous(action: string, member: string, cause: ServiceError): FabricError {
+export function ambiguous(action: string, member: string, cause: CallFailure): FabricError {
   return new FabricError(
     "STORE_AMBIGUOUS",
     `${action}: the outcome at ${member} is unknown (${cause.details}); read the current state before you write again`,
@@ -84,9 +96,8 @@ export function unavailable(action: string, why: string, cause?: unknown): Fabri
   return new FabricError("STORE_UNAVAILABLE", `${action}: ${why.replaceAll(advice, "")}${advice}`, { cause });
 }
 
-/** @param details of grpc-js, such as `No connection established. Last error: …`; empty if there are none */
-export function unreachable(address: string, details: string): FabricError {
-  const [, last = ""] = /Last error: (?:Error: )?(.*?)\.?\s*(?:Resolution note:.*)?$/s.exec(details) ?? [];
+/** @param last why the last attempt to connect failed; empty if it has not ended */
+export function unreachable(address: string, last: string): FabricError {
   // OpenSSL surrounds the reason with codes and source files, and Node appends advice for programmers.
   const reason = /:SSL routines:[^:]*:([^:]+)/.exec(last)?.[1] ?? last.split(";", 1)[0] ?? "";
   const why = /certificate|SSL routines/i.test(last)

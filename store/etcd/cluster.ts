@@ -13,17 +13,17 @@
  * `Maintenance/Status` for the root user.
  */
 
+import type { SecureContext } from "node:tls";
 import { create } from "@bufbuild/protobuf";
-import { type ChannelCredentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { Backoff, backoffMs, type Clock } from "../../base/clock/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { rolledBack } from "../core/rollback.ts";
 import { storeClosed } from "../core/state-store.ts";
-import { ambiguous, classify, unavailable } from "./call-failure.ts";
+import { ambiguous, type CallFailure, classify, unavailable } from "./call-failure.ts";
 import { type Call, calls } from "./calls.ts";
 import type { EtcdLimits } from "./limits.ts";
-import { Member } from "./member.ts";
+import { Member, type Metadata } from "./member.ts";
 import { advance, isBehind, linearizableHeader, noProgress, type Progress } from "./progress.ts";
 import {
   AuthenticateRequestSchema,
@@ -52,7 +52,8 @@ export interface ClusterOptions {
   readonly addresses: readonly string[];
   /** Calls the listener with the addresses that replace `addresses`. Returns a function that unsubscribes. */
   readonly followAddresses?: (listener: (addresses: readonly string[]) => void) => () => void;
-  readonly credentials: ChannelCredentials;
+  /** Absent: plain text. */
+  readonly secureContext?: SecureContext | undefined;
   readonly user?: { readonly name: string; readonly password: string };
   readonly clock: Clock;
   readonly limits: EtcdLimits;
@@ -112,8 +113,8 @@ export class Cluster {
 
   /** Returns a connection to a member that is not configured, for probes only. It lasts until `keepUnlisted` omits it. */
   unlisted(address: string): Member {
-    const { credentials, limits } = this.#options;
-    const member = this.#unlisted.get(address) ?? new Member(address, credentials, limits);
+    const { secureContext, limits } = this.#options;
+    const member = this.#unlisted.get(address) ?? new Member(address, secureContext, limits);
     if (this.#closed) member.close();
     else this.#unlisted.set(address, member);
     return member;
@@ -231,8 +232,8 @@ export class Cluster {
    * STORE_CORRUPT, STORE_DENIED
    */
   async admit(member: Member, timeoutMs: number): Promise<void> {
-    await member.ready(timeoutMs);
     if (member.admitted) return;
+    await member.ready(timeoutMs);
     const action = `reach etcd at ${member.address}`;
     const request = create(RangeRequestSchema, { key: this.#options.storeKey });
     const options = { action, repeatable: true };
@@ -263,10 +264,10 @@ export class Cluster {
 
   /** Metadata of every call: the token, and the requirement that the member has a leader. */
   async metadata(member: Member, timeoutMs: number): Promise<Metadata> {
-    const metadata = new Metadata();
-    metadata.set("hasleader", "true");
-    if (this.#options.user) metadata.set("token", await this.#authenticated(member, timeoutMs));
-    return metadata;
+    const metadata = { hasleader: "true" };
+    return this.#options.user
+      ? { ...metadata, token: await this.#authenticated(member, timeoutMs) }
+      : metadata;
   }
 
   /** Discards an invalid token. */
@@ -285,12 +286,12 @@ export class Cluster {
 
   /** Keeps the connections to the members that stay. */
   #use(addresses: readonly string[]): void {
-    const { credentials, limits } = this.#options;
+    const { secureContext, limits } = this.#options;
     const previous = this.#members;
     const preferred = previous[this.#first]?.address ?? "";
     this.#members = addresses.map(
       (address) =>
-        previous.find((each) => each.address === address) ?? new Member(address, credentials, limits),
+        previous.find((each) => each.address === address) ?? new Member(address, secureContext, limits),
     );
     this.#first = Math.max(0, addresses.indexOf(preferred));
     for (const member of previous) if (!this.#members.includes(member)) member.close();
@@ -325,7 +326,7 @@ export class Cluster {
         return answer;
       } catch (error) {
         if (error instanceof FabricError) throw error;
-        const failure = error as ServiceError;
+        const failure = error as CallFailure;
         const verdict = classify(failure, action);
         switch (verdict.kind) {
           case "refused":
@@ -370,11 +371,11 @@ export class Cluster {
       .unary(
         calls.authenticate,
         create(AuthenticateRequestSchema, { name, password }),
-        new Metadata(),
+        {},
         Math.max(timeoutMs, limits.attemptTimeoutMs),
       )
       .then((answer) => answer.token)
-      .catch((error: ServiceError) => {
+      .catch((error: CallFailure) => {
         this.#token = undefined;
         const verdict = classify(error, `log in to etcd as "${name}"`);
         throw verdict.kind === "refused"
@@ -386,7 +387,7 @@ export class Cluster {
   }
 }
 
-function denied(action: string, cause: ServiceError): FabricError {
+function denied(action: string, cause: CallFailure): FabricError {
   return new FabricError(
     "STORE_DENIED",
     `${action}: ${cause.details}; check --store-user and --store-secret`,

@@ -1,6 +1,5 @@
 /** The options of a store in etcd, and the clients that they describe. */
 import { createSecureContext } from "node:tls";
-import { credentials } from "@grpc/grpc-js";
 import { systemClock } from "../../base/clock/index.ts";
 import { tlsTrust } from "../../base/files/index.ts";
 import { defaultStoreLimits } from "../core/limits.ts";
@@ -31,14 +30,12 @@ export function connectionOf(options: EtcdStoreOptions) {
   const times: EtcdLimits = { ...etcdLimits, ...options.etcdLimits };
   const space = new Keyspace(options.prefix);
   const { tls } = options;
-  const channel = tls
-    ? credentials.createFromSecureContext(createSecureContext({ ...tls, ...tlsTrust(tls.ca) }))
-    : credentials.createInsecure();
+  const secureContext = tls && createSecureContext({ ...tls, ...tlsTrust(tls.ca) });
   const connect = () =>
     new Cluster({
       ...options,
       storeKey: space.storeKey,
-      credentials: channel,
+      secureContext,
       clock,
       limits: times,
       pendingMax: limits.pendingTxnsMax,

@@ -5,23 +5,18 @@
  * Always holds: each caller gets one result. When the stream is lost, all waiting callers are notified and may retry.
  */
 import { create } from "@bufbuild/protobuf";
-import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import type { Clock } from "../../base/clock/index.ts";
 import { classify } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
-import type { Member } from "./member.ts";
-import {
-  type LeaseKeepAliveRequest,
-  LeaseKeepAliveRequestSchema,
-  type LeaseKeepAliveResponse,
-} from "./proto/gen/etcd_pb.ts";
+import type { Member, OpenCall } from "./member.ts";
+import { type LeaseKeepAliveRequest, LeaseKeepAliveRequestSchema } from "./proto/gen/etcd_pb.ts";
 
 type Answer = (ttlSeconds: number | undefined) => void;
 
 interface Open {
   readonly member: Member;
-  readonly stream: ClientDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  readonly stream: OpenCall<LeaseKeepAliveRequest>;
   readonly waiting: Map<bigint, Answer[]>;
 }
 
@@ -61,18 +56,20 @@ export class LeaseStream {
     // Another caller may have opened the stream in the meantime.
     if (this.#open?.member === member) return this.#open;
     this.close();
-    const open: Open = { member, stream: member.stream(calls.leaseKeepAlive, metadata), waiting: new Map() };
-    open.stream.on("data", ({ id, ttl }: LeaseKeepAliveResponse) => {
-      const [first, ...others] = open.waiting.get(id) ?? [];
-      if (others.length > 0) open.waiting.set(id, others);
-      else open.waiting.delete(id);
-      first?.(Number(ttl));
+    const waiting = new Map<bigint, Answer[]>();
+    const stream = member.stream(calls.leaseKeepAlive, metadata, {
+      reply: ({ id, ttl }) => {
+        const [first, ...others] = waiting.get(id) ?? [];
+        if (others.length > 0) waiting.set(id, others);
+        else waiting.delete(id);
+        first?.(Number(ttl));
+      },
+      ended: (failure) => {
+        if (failure && classify(failure, "keep leases alive").kind === "token") this.#cluster.forgetToken();
+        this.#end(open);
+      },
     });
-    open.stream.on("error", (error: ServiceError) => {
-      if (classify(error, "keep leases alive").kind === "token") this.#cluster.forgetToken();
-      this.#end(open);
-    });
-    open.stream.on("end", () => this.#end(open));
+    const open: Open = { member, stream, waiting };
     this.#open = open;
     return open;
   }

@@ -6,9 +6,8 @@
  * member proves that such URLs work from this host. Otherwise its silence would prove nothing, and it is not observed.
  */
 import { create } from "@bufbuild/protobuf";
-import type { ServiceError } from "@grpc/grpc-js";
 import type { StoreMember } from "../store.ts";
-import { unavailable } from "./call-failure.ts";
+import { type CallFailure, unavailable } from "./call-failure.ts";
 import { calls } from "./calls.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Member } from "./member.ts";
@@ -99,7 +98,7 @@ async function stateOf(
     member.id = (await member.unary(calls.range, request, metadata, timeoutMs)).header?.memberId;
     return "answering";
   } catch (error) {
-    const { details } = error as Partial<ServiceError>;
+    const { details } = error as Partial<CallFailure>;
     if (details === "etcdserver: no leader") return "leaderless";
     // Any other refusal by etcd itself, such as that of an expired token, comes after its check of the leader.
     return typeof details === "string" && /^etcdserver: .*(auth|permission)/.test(details)

@@ -1,90 +1,64 @@
 /**
- * One member of the cluster: its connection, which grpc-js reopens by itself, and its recent state.
+ * One member of the cluster: the gRPC calls to it, and its recent state. No call is ever sent again here, because a write
+ * must be sent only once.
  *
- * grpc-js has no time limit for connecting, and the kernel repeats a lost SYN after up to a minute. So a second attempt
- * starts again and again beside the first one, which may only be slow. The one that connects is kept.
+ * Source: gRPC over HTTP/2.
  */
-import { isIP } from "node:net";
-import { create } from "@bufbuild/protobuf";
-import {
-  type ChannelCredentials,
-  Client,
-  type ClientDuplexStream,
-  connectivityState,
-  Metadata,
-  type ServiceError,
-} from "@grpc/grpc-js";
-import { unreachable } from "./call-failure.ts";
-import { type Call, calls } from "./calls.ts";
+import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
+import type { SecureContext } from "node:tls";
+import { messageOf } from "../../base/errors/index.ts";
+import { encodeFrame, FrameReader, fromHeaders, statusCode } from "../../base/grpc/index.ts";
+import { CallFailure } from "./call-failure.ts";
+import type { Call } from "./calls.ts";
+import { Channel } from "./channel.ts";
 import type { EtcdLimits } from "./limits.ts";
-import { MemberListRequestSchema } from "./proto/gen/etcd_pb.ts";
 
-/** Timeout of the call that only asks why there is no connection. */
-const failureWaitMs = 100;
+/** Headers of a call. */
+export type Metadata = Readonly<Record<string, string>>;
+
+export interface ReplyReader<Output> {
+  reply(message: Output): void;
+  /** Called once and last, unless the caller has cancelled. Without a failure, etcd ended the call with status OK. */
+  ended(failure?: CallFailure): void;
+}
+
+export interface OpenCall<Input> {
+  write(message: Input): void;
+  cancel(): void;
+}
 
 export class Member {
   readonly address: string;
-  /** True when its cluster and leader were checked since it last connected or failed. */
-  admitted = false;
   /** etcd's id of the member that last responded to a probe at this address. */
   id: bigint | undefined;
   /** In monotonic time. */
   penaltyUntilMs = 0;
-  readonly #open: () => Client;
-  readonly #reconnectMs: number;
-  #client: Client;
-  #spare: Client | undefined;
-  /** Start of the latest attempt; undefined while connected. */
-  #triedAtMs: number | undefined;
+  readonly #channel: Channel;
+  readonly #replyBytesMax: number;
+  #admittedOn: object | undefined;
 
-  constructor(address: string, credentials: ChannelCredentials, limits: EtcdLimits) {
+  /** Without `tls`, the connection is plain text. */
+  constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
     this.address = address;
-    // Each attempt looks up a name again, which can occupy a thread for long.
-    const isName = isIP(address.replace(/^\[|\]?:\d+$/g, "")) === 0;
-    this.#reconnectMs = isName ? limits.slowTimeoutMs : limits.reconnectMs;
-    this.#open = () =>
-      new Client(address, credentials, {
-        "grpc.max_receive_message_length": limits.answerBytesMax,
-        "grpc.max_send_message_length": -1,
-        "grpc.initial_reconnect_backoff_ms": 100,
-        "grpc.min_reconnect_backoff_ms": 100,
-        "grpc.max_reconnect_backoff_ms": 2000,
-        // etcd responds to more than one ping in 5 s with GOAWAY (grpc-keepalive-min-time).
-        "grpc.keepalive_time_ms": 10_000,
-        "grpc.keepalive_timeout_ms": 3000,
-        "grpc.use_local_subchannel_pool": 1,
-        // No automatic retries: a write must be sent only once.
-        "grpc.enable_retries": 0,
-        "grpc.service_config_disable_resolution": 1,
-      });
-    this.#client = this.#open();
+    this.#channel = new Channel(address, tls, limits);
+    this.#replyBytesMax = limits.answerBytesMax;
   }
 
-  /**
-   * Resolves when connected; until then nothing has been sent. Rejects as soon as the member is known to be
-   * unreachable.
-   */
-  async ready(timeoutMs: number): Promise<void> {
-    this.#connectAgain();
-    const channel = this.#client.getChannel();
-    const deadline = Date.now() + timeoutMs;
-    for (;;) {
-      const state = channel.getConnectivityState(true);
-      if (state === connectivityState.READY) return;
-      // A new connection may lead to another etcd.
-      this.admitted = false;
-      // grpc-js keeps reconnecting by itself; another member may serve the call.
-      if (state === connectivityState.TRANSIENT_FAILURE || state === connectivityState.SHUTDOWN)
-        throw unreachable(this.address, await this.#lastFailure());
-      await new Promise<void>((resolve, reject) => {
-        channel.watchConnectivityState(state, deadline, (error) =>
-          error ? reject(unreachable(this.address, "")) : resolve(),
-        );
-      });
-    }
+  /** True when its cluster and leader were checked since it last failed. A new connection may lead to another etcd. */
+  get admitted(): boolean {
+    return this.#admittedOn !== undefined && this.#admittedOn === this.#channel.session;
   }
 
-  /** Rejects with a ServiceError. */
+  set admitted(isAdmitted: boolean) {
+    this.#admittedOn = isAdmitted ? this.#channel.session : undefined;
+  }
+
+  /** Resolves when connected; until then nothing has been sent. @throws STORE_UNAVAILABLE */
+  ready(timeoutMs: number): Promise<void> {
+    return this.#channel.connected(timeoutMs);
+  }
+
+  /** Needs a connection, as `stream` does. Rejects with a CallFailure. */
   unary<Input, Output>(
     call: Call<Input, Output>,
     message: Input,
@@ -92,63 +66,115 @@ export class Member {
     timeoutMs: number,
   ): Promise<Output> {
     return new Promise((resolve, reject) => {
-      this.#client.makeUnaryRequest(
-        call.path,
-        call.requestSerialize,
-        call.responseDeserialize,
-        message,
-        metadata,
-        { deadline: Date.now() + timeoutMs },
-        (error: ServiceError | null, answer?: Output) => (error ? reject(error) : resolve(answer as Output)),
-      );
+      const frame = encodeFrame(call.encode(message));
+      const http2 = this.#begin(call, { ...metadata, "grpc-timeout": `${Math.ceil(timeoutMs)}m` });
+      if (!http2) return reject(noConnection());
+      let reply: Output | undefined;
+      const timer = setTimeout(() => {
+        cancel();
+        reject(new CallFailure(statusCode.deadlineExceeded, `no reply within ${Math.ceil(timeoutMs)} ms`));
+      }, timeoutMs);
+      const cancel = this.#read(http2, call, {
+        reply: (message) => {
+          reply = message;
+        },
+        ended: (failure) => {
+          clearTimeout(timer);
+          if (!failure && reply !== undefined) resolve(reply);
+          else reject(failure ?? new CallFailure(statusCode.internal, "the call ended without a reply"));
+        },
+      });
+      http2.end(frame);
     });
   }
 
-  stream<Input, Output>(call: Call<Input, Output>, metadata: Metadata): ClientDuplexStream<Input, Output> {
-    return this.#client.makeBidiStreamRequest(
-      call.path,
-      call.requestSerialize,
-      call.responseDeserialize,
-      metadata,
-    );
+  stream<Input, Output>(
+    call: Call<Input, Output>,
+    metadata: Metadata,
+    reader: ReplyReader<Output>,
+  ): OpenCall<Input> {
+    const http2 = this.#begin(call, metadata);
+    if (!http2) {
+      const failing = setImmediate(() => reader.ended(noConnection()));
+      return { write: () => undefined, cancel: () => clearImmediate(failing) };
+    }
+    return {
+      write: (message) => void (http2.closed || http2.write(encodeFrame(call.encode(message)))),
+      cancel: this.#read(http2, call, reader),
+    };
   }
 
   close(): void {
-    this.#client.close();
-    this.#spare?.close();
+    this.#channel.close();
   }
 
-  /** grpc-js tells why it cannot connect only in the error of a call, which then fails at once. */
-  async #lastFailure(): Promise<string> {
-    try {
-      await this.unary(calls.memberList, create(MemberListRequestSchema), new Metadata(), failureWaitMs);
-      return "";
-    } catch (error) {
-      return (error as Partial<ServiceError>).details ?? "";
-    }
+  #begin({ path }: { readonly path: string }, metadata: Metadata): ClientHttp2Stream | undefined {
+    return this.#channel.session?.request({
+      ":method": "POST",
+      ":path": path,
+      ":authority": this.address,
+      "content-type": "application/grpc",
+      te: "trailers",
+      ...metadata,
+    });
   }
 
-  #connectAgain(): void {
-    if (
-      this.#spare &&
-      stateOf(this.#spare) === connectivityState.READY &&
-      stateOf(this.#client) !== connectivityState.READY
-    ) {
-      [this.#client, this.#spare] = [this.#spare, this.#client];
-      this.admitted = false;
-    }
-    const state = stateOf(this.#client);
-    const isSettled = state === connectivityState.READY || state === connectivityState.SHUTDOWN;
-    const nowMs = performance.now();
-    this.#triedAtMs ??= nowMs;
-    if (!isSettled && nowMs - this.#triedAtMs < this.#reconnectMs) return;
-    this.#spare?.close();
-    this.#spare = isSettled ? undefined : this.#open();
-    this.#spare?.getChannel().getConnectivityState(true);
-    this.#triedAtMs = isSettled ? undefined : nowMs;
+  /** Returns the function that cancels the call. */
+  #read<Output>(
+    http2: ClientHttp2Stream,
+    { decode }: Call<never, Output>,
+    reader: ReplyReader<Output>,
+  ): () => void {
+    const frames = new FrameReader(this.#replyBytesMax);
+    let headers: IncomingHttpHeaders = {};
+    let isOver = false;
+    const cancel = () => {
+      if (isOver) return;
+      isOver = true;
+      this.#channel.count(-1);
+      if (!http2.closed) http2.close(constants.NGHTTP2_CANCEL);
+    };
+    const end = (failure: CallFailure | undefined) => {
+      if (isOver) return;
+      cancel();
+      reader.ended(failure);
+    };
+    const fail = (error: unknown) => end(new CallFailure(statusCode.unavailable, messageOf(error)));
+    const keep = (received: IncomingHttpHeaders) => {
+      headers = received;
+    };
+    const finish = () => isOver || end(failureIn(headers));
+    this.#channel.count(1);
+    http2.on("response", keep).on("trailers", keep).on("error", fail).on("end", finish).on("close", finish);
+    http2.on("data", (chunk: Buffer) => {
+      let replies: readonly Output[] = [];
+      try {
+        replies = frames.read(chunk).map(decode);
+      } catch (error) {
+        fail(error);
+      }
+      for (const reply of replies) if (!isOver) reader.reply(reply);
+    });
+    return cancel;
   }
 }
 
-function stateOf(client: Client): connectivityState {
-  return client.getChannel().getConnectivityState(false);
+function noConnection(): CallFailure {
+  return new CallFailure(statusCode.unavailable, "the connection has ended");
 }
+
+function failureIn(headers: IncomingHttpHeaders): CallFailure | undefined {
+  const status = fromHeaders(headers);
+  if (status) return status.code === statusCode.ok ? undefined : new CallFailure(status.code, status.details);
+  // A proxy before etcd may refuse a call by its HTTP status alone.
+  const http = Number(headers[":status"] ?? 200);
+  const why = http === 200 ? "the connection ended during the call" : `the reply has HTTP status ${http}`;
+  return new CallFailure(codeOfHttpStatus.get(http) ?? statusCode.unavailable, why);
+}
+
+/** Source: gRPC's http-grpc-status-mapping.md. */
+const codeOfHttpStatus: ReadonlyMap<number, number> = new Map([
+  [401, statusCode.unauthenticated],
+  [403, statusCode.permissionDenied],
+  [404, statusCode.unimplemented],
+]);

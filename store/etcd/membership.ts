@@ -7,8 +7,9 @@
  * recorded members counts as forced. That includes the orderly step from two members to one while no server is connected
  * to the remaining one; the price is a needless recovery.
  */
-import { type ServiceError, status } from "@grpc/grpc-js";
 import { isFabricError } from "../../base/errors/index.ts";
+import { statusCode } from "../../base/grpc/index.ts";
+import type { CallFailure } from "./call-failure.ts";
 import type { MemberListResponse } from "./proto/gen/etcd_pb.ts";
 
 /** Returns the sorted ids of the members that vote. One that was added but has never started has no data to lose. */
@@ -56,6 +57,7 @@ export function isForced(
 
 function isUnimplemented(error: unknown): boolean {
   return (
-    isFabricError(error) && (error.cause as Partial<ServiceError> | undefined)?.code === status.UNIMPLEMENTED
+    isFabricError(error) &&
+    (error.cause as Partial<CallFailure> | undefined)?.code === statusCode.unimplemented
   );
 }

@@ -1,4 +1,3 @@
-import { credentials } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemClock } from "../../base/clock/index.ts";
 import { waitFor } from "../../test/lab/command.ts";
@@ -30,11 +29,9 @@ async function fed(
 ) {
   const limits = etcdLimits;
   const clock = systemClock;
-  const credential = credentials.createInsecure();
   const cluster = new Cluster({
     addresses: etcd.addresses,
     storeKey: new Keyspace("feed/").storeKey,
-    credentials: credential,
     clock,
     limits,
     pendingMax: 10,

@@ -13,7 +13,6 @@
  */
 
 import { create } from "@bufbuild/protobuf";
-import type { ServiceError } from "@grpc/grpc-js";
 import { Backoff, type Clock, type Timer } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
 import { RevisionWaiters } from "../core/revision-waiters.ts";
@@ -131,7 +130,7 @@ export class WatchFeed {
     let served = false;
     try {
       await cluster.admit(member, connectMs);
-      const stream = member.stream(calls.watch, await cluster.metadata(member, connectMs));
+      const metadata = await cluster.metadata(member, connectMs);
       this.#partial = [];
       const reason = await new Promise<string>((resolve) => {
         let silence: Timer;
@@ -152,27 +151,28 @@ export class WatchFeed {
             listen("probed");
           });
         };
+        const stream = member.stream(calls.watch, metadata, {
+          reply: (response) => {
+            silence.cancel();
+            listen("quiet");
+            if (response.canceled) {
+              this.#compacted = response.compactRevision > 0n;
+              // An expired token is reported here, with a text that differs between versions.
+              if (!this.#compacted) cluster.forgetToken();
+              lose(response.cancelReason || "etcd canceled it");
+            } else if (response.created) {
+              served = true;
+              this.#requestProgress = requestProgress;
+              hub.resume();
+            } else this.#take(response);
+          },
+          ended: (failure) => {
+            if (failure && classify(failure, "watch").kind === "token") cluster.forgetToken();
+            lose(failure?.details ?? `${member.address} ended it`);
+          },
+        });
         listen("quiet");
         this.#lose = lose;
-        stream.on("error", (error: ServiceError) => {
-          if (classify(error, "watch").kind === "token") cluster.forgetToken();
-          lose(error.details);
-        });
-        stream.on("end", () => lose(`${member.address} ended it`));
-        stream.on("data", (response: WatchResponse) => {
-          silence.cancel();
-          listen("quiet");
-          if (response.canceled) {
-            this.#compacted = response.compactRevision > 0n;
-            // An expired token is reported here, with a text that differs between versions.
-            if (!this.#compacted) cluster.forgetToken();
-            lose(response.cancelReason || "etcd canceled it");
-          } else if (response.created) {
-            served = true;
-            this.#requestProgress = requestProgress;
-            hub.resume();
-          } else this.#take(response);
-        });
         stream.write(this.#request(space));
         if (this.#closed) lose("the store is closed");
       });

@@ -14,5 +14,4 @@ ClusterClient.prototype.markForced = async function (view) {
   if (step === "marked") await markForced.call(this, view);
   die();
 };
-process.noDeprecation = true;
 await EtcdMember.open({ directory, name, address: parseIp(address), clock: systemClock });

@@ -3,7 +3,6 @@
  * replacement, and one of them either rolls it back or completes it.
  */
 
-import { credentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type Clock, systemClock } from "../../base/clock/index.ts";
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
@@ -60,7 +59,6 @@ function crashable(prefix: string, lives: number) {
   const cluster = new Cluster({
     addresses: etcd.addresses,
     storeKey: new Keyspace(prefix).storeKey,
-    credentials: credentials.createInsecure(),
     clock: systemClock,
     limits: etcdLimits,
     pendingMax: 10,

@@ -1,0 +1,161 @@
+/**
+ * The HTTP/2 connection to one member. A lost one is opened again at the next use. After a failed attempt, the member counts
+ * as unreachable until a later attempt in the background succeeds, so that calls go to other members at once.
+ *
+ * An attempt has no time limit, because it may only be slow. But the kernel repeats a lost SYN after up to a minute, so a
+ * second attempt starts again and again beside the first one. The one that connects is kept.
+ */
+import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import { connect as connectTcp, isIP, type Socket } from "node:net";
+import { connect as connectTls, type SecureContext } from "node:tls";
+import { Backoff } from "../../base/clock/index.ts";
+import { messageOf } from "../../base/errors/index.ts";
+import { unreachable } from "./call-failure.ts";
+import type { EtcdLimits } from "./limits.ts";
+
+const retryMs = { min: 100, max: 2000 } as const;
+/** etcd ends a connection that pings more often than every 5 s, or while it has no call. */
+const pingEveryMs = 10_000;
+const pingWaitMs = 3000;
+/** Unread replies per call and per connection. */
+const windowBytes = 4 * 1024 * 1024;
+/** Never applies, because the number of calls and the size of replies are limited already. */
+const sessionMemoryMiB = 16 * 1024;
+
+export class Channel {
+  readonly #address: string;
+  readonly #target: { readonly host: string; readonly port: number };
+  readonly #tls: SecureContext | undefined;
+  readonly #secondAttemptMs: number;
+  readonly #backoff = new Backoff(retryMs.min, retryMs.max);
+  readonly #waiting = new Set<(failure?: string) => void>();
+  #session: ClientHttp2Session | undefined;
+  /** The first attempt, and the latest beside it. */
+  #attempts: Socket[] = [];
+  #attemptedAtMs = 0;
+  /** Why the last attempt failed, until one succeeds. */
+  #failure: string | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #calls = 0;
+  #isClosed = false;
+
+  /** `address` is `HOST:PORT`, with IPv6 in brackets. */
+  constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
+    const host = address.replace(/^\[|\]?:\d+$/g, "");
+    this.#address = address;
+    this.#target = { host, port: Number(address.slice(address.lastIndexOf(":") + 1)) };
+    this.#tls = tls;
+    // Each attempt looks up a name again, which can occupy a thread for long.
+    this.#secondAttemptMs = isIP(host) === 0 ? limits.slowTimeoutMs : limits.reconnectMs;
+  }
+
+  /** Undefined while there is no connection that takes new calls. */
+  get session(): ClientHttp2Session | undefined {
+    const session = this.#session;
+    return this.#isClosed || session?.closed || session?.destroyed ? undefined : session;
+  }
+
+  /** Rejects as soon as the member is known to be unreachable. @throws STORE_UNAVAILABLE */
+  async connected(timeoutMs: number): Promise<void> {
+    if (this.session) return;
+    const isOverdue =
+      this.#attempts.length > 0 && performance.now() - this.#attemptedAtMs >= this.#secondAttemptMs;
+    if (isOverdue || (this.#attempts.length === 0 && this.#failure === undefined)) this.#attempt();
+    const failure = this.#failure ?? (await this.#outcome(timeoutMs));
+    if (failure !== undefined) throw unreachable(this.#address, failure);
+  }
+
+  /** Counts a call that begins (1) or ends (-1). Only a connection with calls keeps the process alive. */
+  count(change: 1 | -1): void {
+    this.#calls += change;
+    if (this.#calls === 0) this.#idle();
+    else if (change === 1 && this.#calls === 1) this.#session?.ref();
+  }
+
+  /** Calls in progress may finish. */
+  close(): void {
+    this.#settle("the client is closed");
+    this.#isClosed = true;
+    if (this.#calls === 0) this.#idle();
+  }
+
+  #idle(): void {
+    // A graceful end would wait for the member, which may be frozen.
+    if (this.#isClosed) this.#session?.destroy();
+    else this.#session?.unref();
+  }
+
+  #outcome(timeoutMs: number): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      const done = (failure?: string) => {
+        clearTimeout(timer);
+        this.#waiting.delete(done);
+        resolve(failure);
+      };
+      const timer = setTimeout(done, timeoutMs, "");
+      this.#waiting.add(done);
+    });
+  }
+
+  #attempt(): void {
+    for (const second of this.#attempts.splice(1)) second.destroy();
+    this.#attemptedAtMs = performance.now();
+    const socket = this.#open();
+    this.#attempts.push(socket);
+    const fail = (error: unknown) => {
+      if (!this.#attempts.includes(socket)) return;
+      // Node reports the failures of a name's addresses together, without a message.
+      this.#settle(messageOf(error instanceof AggregateError ? error.errors.at(-1) : error));
+      this.#retry = setTimeout(() => this.#attempt(), this.#backoff.nextMs()).unref();
+    };
+    socket.unref();
+    socket.on("error", fail).once("close", () => fail("the member closed the connection"));
+    socket.once(this.#tls ? "secureConnect" : "connect", () => {
+      const session = connectHttp2(`${this.#tls ? "https" : "http"}://etcd`, {
+        createConnection: () => socket,
+        maxSessionMemory: sessionMemoryMiB,
+        settings: { enablePush: false, initialWindowSize: windowBytes },
+      });
+      session.on("error", fail);
+      // TLS 1.3 refuses the client's certificate only after the handshake, so the settings are the first proof.
+      session.once("remoteSettings", () => this.#attempts.includes(socket) && this.#use(session, socket));
+    });
+  }
+
+  #open(): Socket {
+    const { host } = this.#target;
+    if (!this.#tls) return connectTcp(this.#target).setNoDelay();
+    const named = isIP(host) === 0 && { servername: host };
+    return connectTls({
+      ...this.#target,
+      ...named,
+      secureContext: this.#tls,
+      ALPNProtocols: ["h2"],
+    }).setNoDelay();
+  }
+
+  #use(session: ClientHttp2Session, socket: Socket): void {
+    this.#attempts = this.#attempts.filter((other) => other !== socket);
+    this.#session = session;
+    if (this.#calls > 0) session.ref();
+    session.setLocalWindowSize(windowBytes);
+    const pings = setInterval(() => this.#calls > 0 && checkByPing(session), pingEveryMs).unref();
+    session.once("close", () => clearInterval(pings));
+    this.#backoff.reset();
+    this.#settle(undefined);
+  }
+
+  /** Ends all attempts, and tells the callers that wait. */
+  #settle(failure: string | undefined): void {
+    clearTimeout(this.#retry);
+    for (const socket of this.#attempts.splice(0)) socket.destroy();
+    this.#failure = failure;
+    for (const done of this.#waiting) done(failure);
+  }
+}
+
+function checkByPing(session: ClientHttp2Session): void {
+  if (session.destroyed) return;
+  const late = setTimeout(() => session.destroy(new Error("the member answers no ping")), pingWaitMs).unref();
+  session.ping(() => clearTimeout(late));
+}

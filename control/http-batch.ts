@@ -3,8 +3,8 @@
  * (docs/internals/decisions/091-three-server-speed.md). A message has all that became ready in one turn of the event loop.
  * Its heads are one JSON text, because V8 reads that several times faster than protobuf's nested messages.
  *
- * Always holds: no request and no answer's body in a batch has more than `batchedBytesMax`. So a long one never delays the
- * others, and a batch fits into a message.
+ * Always holds: no request and no answer's body in a batch has more than `batchedBytesMax`. So none queues behind a long
+ * one, and a batch fits into a message.
  */
 import { FabricError } from "../base/errors/index.ts";
 import type { HttpHeaders } from "./http-exchange.ts";

@@ -41,7 +41,7 @@ export interface ControlServerLimits {
   readonly historyItemsMax: number;
   /** Maximum wait for this server to reach the revision that an agent has seen on another one. */
   readonly catchUpMs: number;
-  /** Maximum number of concurrent unary calls per agent, and for all agents together. */
+  /** Maximum number of concurrent calls per agent. */
   readonly callsPerAgentMax: number;
   /** Concurrent calls of all agents. */
   readonly callsMax: number;
@@ -73,9 +73,9 @@ export interface ControlServerLimits {
   readonly questionsMax: number;
   /** Timeout for the answer to such a question. */
   readonly questionTimeoutMs: number;
-  /** Maximum size of such a question, and of its answer. */
+  /** Maximum size of such a question. */
   readonly questionMaxBytes: number;
-  /** Its answer. */
+  /** Maximum size of its answer. */
   readonly answerMaxBytes: number;
   /** Maximum size of a node's report; a larger one is ignored. */
   readonly reportMaxBytes: number;

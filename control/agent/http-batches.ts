@@ -6,7 +6,7 @@
  *
  * Always holds: every request settles once, at the latest when the call ends.
  */
-import { FabricError } from "../../base/errors/index.ts";
+import type { FabricError } from "../../base/errors/index.ts";
 import type { ClientCall } from "../grpc/client-call.ts";
 import { tooLate } from "../grpc/grpc-client.ts";
 import {
@@ -28,6 +28,7 @@ import {
 } from "../http-exchange.ts";
 import type { HttpBatch } from "../proto/gen/fabric_pb.ts";
 import { asFabricError, decodeError } from "../wire-error.ts";
+import { interrupted } from "./unavailable.ts";
 
 const unwatchedMs = 50;
 
@@ -140,11 +141,10 @@ export class HttpBatches {
   }
 
   #end(error: FabricError | undefined): void {
-    const { server } = this.#options;
-    const why = `forward a request: server ${server} closed the stream without a response; try again`;
-    const reason = error ?? new FabricError("CONTROL_UNAVAILABLE", why, { details: { server } });
+    const isRefusal = error !== undefined && error.code !== "CONTROL_UNAVAILABLE";
     this.isOver = true;
     clearTimeout(this.#sweep);
-    for (const id of this.#open.keys()) this.#take(id)?.reject(reason);
+    for (const [id, { request }] of this.#open)
+      this.#take(id)?.reject(isRefusal ? error : interrupted(request, this.#options.server, error));
   }
 }

@@ -1,4 +1,5 @@
 /** The three ways in which an agent forwards a request of the HTTP API to its server. */
+import { isFabricError } from "../../base/errors/index.ts";
 import {
   actionOf,
   type ForwardedRequest,
@@ -12,6 +13,7 @@ import type { Connection } from "./connection.ts";
 import { forwardHttp, type HttpCaller } from "./forward-http.ts";
 import type { BatchedRequest } from "./http-batches.ts";
 import type { OpenCalls } from "./open-calls.ts";
+import { interrupted } from "./unavailable.ts";
 
 export interface HttpCallsOptions {
   readonly client: HttpCaller;
@@ -45,7 +47,11 @@ export class HttpCalls {
     options: { readonly signal?: AbortSignal | undefined; readonly timeoutMs?: number } = {},
   ): Promise<ForwardedResponse> {
     const { client, timeoutMs } = this.#options;
-    return forwardHttp(client, request, { timeoutMs, ...options });
+    return forwardHttp(client, request, { timeoutMs, ...options }).catch((error: unknown) => {
+      const details = isFabricError(error, "CONTROL_UNAVAILABLE") ? error.details : {};
+      // Only a call that has begun has a status.
+      throw "grpcStatus" in details ? interrupted(request, String(details["server"]), error) : error;
+    });
   }
 
   /** Has no timeout. The body throws CONTROL_UNAVAILABLE when the connection is lost. */

@@ -1,5 +1,6 @@
 /** Errors for callers while no server is connected. */
 import { FabricError, isFabricError } from "../../base/errors/index.ts";
+import { actionOf, type ForwardedRequest } from "../http-exchange.ts";
 
 /** Left out of a quoted reason, because the quoting error ends with the same advice. */
 const automaticRetry = /; the agent (?:retries|reconnects) automatically/g;
@@ -28,4 +29,17 @@ export function moved(server: string, reason: string): FabricError {
       details: { movesTo: server },
     },
   );
+}
+
+/** The error of a forwarded request whose connection ended before its answer. The agent never repeats a write. */
+export function interrupted(
+  request: Pick<ForwardedRequest, "method" | "target">,
+  server: string,
+  cause: unknown,
+): FabricError {
+  const advice = ["GET", "HEAD"].includes(request.method)
+    ? "try again"
+    : "the write may have been applied, so read the current state before you write again";
+  const message = `${actionOf(request)}: the connection to server ${server} ended before its answer; ${advice}`;
+  return new FabricError("CONTROL_UNAVAILABLE", message, { cause, details: { server } });
 }

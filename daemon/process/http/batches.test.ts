@@ -90,10 +90,17 @@ test("a request counts at the server until its client leaves or its time is over
 
 test("the end of the connection ends the requests at both sides, and the next one serves again", async () => {
   const { client, waiting, send, echo } = await connected();
-  const waited = send("/wait");
-  await until(() => waiting.size === 1);
+  const sent = [
+    send("/wait", "", { method: "GET" }),
+    send("/wait"),
+    send("/wait", "x".repeat(batchedBytesMax)),
+  ];
+  await until(() => waiting.size === 3);
   client.rejoin();
-  await expect(waited).rejects.toMatchObject({ code: "CONTROL_UNAVAILABLE" });
+  const failed = (text: RegExp) => ({ code: "CONTROL_UNAVAILABLE", message: expect.stringMatching(text) });
+  const write = failed(/^forward PUT .wait: .*may have been applied/);
+  const failures = await Promise.all(sent.map((each) => each.catch((error) => error)));
+  expect(failures).toMatchObject([failed(/^forward GET .wait: .*try again$/), write, write]);
   await until(() => waiting.size === 0 && client.state.connected);
   expect(await echo("a")).toBe("a");
 });

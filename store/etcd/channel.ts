@@ -17,8 +17,6 @@ const retryMs = { min: 100, max: 2000 } as const;
 /** etcd ends a connection that pings more often than every 5 s, or while it has no call. */
 const pingEveryMs = 10_000;
 const pingWaitMs = 3000;
-/** Unread replies per call and per connection. */
-const windowBytes = 4 * 1024 * 1024;
 /** Never applies, because the number of calls and the size of replies are limited already. */
 const sessionMemoryMiB = 16 * 1024;
 
@@ -114,7 +112,8 @@ export class Channel {
       const session = connectHttp2(`${this.#tls ? "https" : "http"}://etcd`, {
         createConnection: () => socket,
         maxSessionMemory: sessionMemoryMiB,
-        settings: { enablePush: false, initialWindowSize: windowBytes },
+        // The windows keep their 64 KiB. On a slow path, more would hold up the read that tells it from a broken one.
+        settings: { enablePush: false },
       });
       session.on("error", fail);
       // TLS 1.3 refuses the client's certificate only after the handshake, so the settings are the first proof.
@@ -138,7 +137,6 @@ export class Channel {
     this.#attempts = this.#attempts.filter((other) => other !== socket);
     this.#session = session;
     if (this.#calls > 0) session.ref();
-    session.setLocalWindowSize(windowBytes);
     const pings = setInterval(() => this.#calls > 0 && checkByPing(session), pingEveryMs).unref();
     session.once("close", () => clearInterval(pings));
     this.#backoff.reset();

@@ -2,6 +2,7 @@
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
+import { callbackify } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { etcdLimits } from "../../store/index.ts";
 import { put } from "../contract/store-subject.ts";
@@ -22,13 +23,20 @@ test("a member of etcd is reached again although the first attempt to connect ha
 describe.each(engines)("a store in %s", (engine) => {
   test("opens although each look-up of its name takes longer than a call may", async () => {
     const { far } = await distantEngine(engine);
-    const lookup = vi.spyOn(dns.promises, "lookup").mockImplementation(async () => {
+    const lookup = vi.fn(async () => {
       await sleep(etcdLimits.requestTimeoutMs + 1000);
-      return [{ address: "127.0.0.1", family: 4 }] as never;
+      return [{ address: "127.0.0.1", family: 4 }];
     });
+    // The client of Consul looks names up itself, and that of etcd leaves it to its socket.
+    const spies = [
+      vi.spyOn(dns.promises, "lookup").mockImplementation(lookup as never),
+      vi
+        .spyOn(dns, "lookup")
+        .mockImplementation(callbackify((_name: string, _options: object) => lookup()) as never),
+    ];
     syncBuiltinESMExports();
     onTestFinished(() => {
-      lookup.mockRestore();
+      for (const spy of spies) spy.mockRestore();
       syncBuiltinESMExports();
     });
     const store = await far("localhost");

@@ -167,7 +167,10 @@ describe("a fabric over three clouds", { timeout: 3 * healingMs }, () => {
       await waitFor("the MTU", () => from.run(["ip", "route", "get", on(to).ipv4]).includes("mtu 1200"));
     expect(a2.run(["ip", "route", "get", on(b1).ipv6])).toContain("mtu 1280");
     const narrow = /WireGuard path to node b\d drops packets above \d+ bytes, and containers send 1280/;
-    await waitFor("the status to name it", () => narrow.test(fabric.component(a2, "paths")?.summary ?? ""));
+    // The summary has only the oldest fault, and a path to cloud c is as narrow if its relay is in cloud b.
+    const failing = () => JSON.stringify(fabric.component(a2, "paths")?.details?.["failing"]);
+    await waitFor("the status to name it", () => narrow.test(failing()));
+    expect(fabric.component(a2, "paths")?.summary).toMatch(/WireGuard path to node \w+ drops packets above/);
     on(b1).container.start(["busybox", "nc", "-l", "-p", "8999", "-e", "head", "-c", "100000", "/dev/zero"]);
     await waitFor("the listener", () => on(b1).container.run(["ss", "-ltn"]).includes(":8999"));
     const client = on(a2).container.start(["bash", "-c", `wc -c < /dev/tcp/${on(b1).ipv4}/8999`]);

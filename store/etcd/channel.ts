@@ -6,7 +6,7 @@
  * second attempt starts again and again beside the first one. The one that connects is kept.
  */
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
-import { connect as connectTcp, isIP, type Socket } from "node:net";
+import { connect as connectTcp, isIP, type Socket, type TcpNetConnectOpts } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
 import { Backoff } from "../../base/clock/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
@@ -22,7 +22,7 @@ const sessionMemoryMiB = 16 * 1024;
 
 export class Channel {
   readonly #address: string;
-  readonly #target: { readonly host: string; readonly port: number };
+  readonly #target: TcpNetConnectOpts & { readonly host: string };
   readonly #tls: SecureContext | undefined;
   readonly #secondAttemptMs: number;
   readonly #backoff = new Backoff(retryMs.min, retryMs.max);
@@ -41,7 +41,9 @@ export class Channel {
   constructor(address: string, tls: SecureContext | undefined, limits: EtcdLimits) {
     const host = address.replace(/^\[|\]?:\d+$/g, "");
     this.#address = address;
-    this.#target = { host, port: Number(address.slice(address.lastIndexOf(":") + 1)) };
+    const port = Number(address.slice(address.lastIndexOf(":") + 1));
+    // Node gives up each address of a name but the last after this time, by default 250 ms.
+    this.#target = { host, port, autoSelectFamilyAttemptTimeout: limits.connectTimeoutMs };
     this.#tls = tls;
     // Each attempt looks up a name again, which can occupy a thread for long.
     this.#secondAttemptMs = isIP(host) === 0 ? limits.slowTimeoutMs : limits.reconnectMs;

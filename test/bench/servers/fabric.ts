@@ -1,4 +1,4 @@
-/** What the measurements need of a running fabric, whichever program runs it. */
+/** The interface that the benchmark uses for both Heddle and Consul. */
 import type { ApiClient } from "../../../api/index.ts";
 import type { Host } from "../../lab/host.ts";
 

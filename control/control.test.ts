@@ -76,6 +76,22 @@ describe("join", () => {
     expect(flaps).not.toContain(false);
   });
 
+  test("a join that waits for the store renews the lease of the node's previous session", async () => {
+    const server = await fabric.server({ limits: { liveTtlMs: 3000 } });
+    const node = fabric.identity();
+    await (await joined(server, { node })).client.close();
+    await vi.waitFor(() => expect(server.server.status().sessions).toBe(0));
+    const lease = server.registry.liveness(node.name)?.lease;
+    const keeps = vi.spyOn(fabric.store, "keepAlive");
+    const stalled = Promise.withResolvers<never>();
+    vi.spyOn(fabric.store, "txn").mockReturnValueOnce(stalled.promise);
+    const agent = fabric.agent([server.address], { node });
+    await vi.waitFor(() => expect(keeps).toHaveBeenCalledWith(lease));
+    expect(agent.client.state.connected).toBe(false);
+    stalled.reject(new FabricError("STORE_AMBIGUOUS", "write: the member is lost"));
+    await connected(agent);
+  });
+
   test("refuses a second live agent with the same name and another id, on this and on another server", async () => {
     const one = await fabric.server();
     const two = await fabric.server();

@@ -39,7 +39,7 @@ export interface NodeLiveness {
 }
 
 export interface StoreContact {
-  /** Whether the registry follows the store; false while it reconnects, or the store is lost. */
+  /** Whether the registry follows the store; false while the store is lost, but not during an election in it. */
   readonly following: boolean;
   /** Whole milliseconds since memory was last known to be current; 0 while an embedded store works. */
   readonly lastContactMs: number;

@@ -12,10 +12,11 @@ import { type NodeRecord, type RegistryWrites, refusedWireguardKey } from "../..
 import { follow, type Store } from "../../store/index.ts";
 
 const retryMs = 1000;
-/** Time in which a running agent reports: its longest delay between two attempts, and the timeouts of one attempt. */
+/**
+ * Time in which a running agent reports, or joins after the recovery: twice its longest delay between two attempts, because
+ * a lost server that has returned can take the turn of this one, and the timeouts of one attempt.
+ */
 const reportWithinMs = 30_000;
-/** Time for which a node that has reported counts as alive without a session: more than its longest delay. */
-const returnWithinMs = 15_000;
 
 export interface RecoveryWatch {
   /** Returns undefined while no recovery is in progress. */
@@ -70,7 +71,7 @@ export function recoveryBackend(
   const enroll = async (nodes: readonly ReportedInventory[]) => {
     for (const { record } of nodes) await restoreNode(writer, record as NodeRecord);
     // A lease per node, because a shared one could run out while thousands of nodes are written.
-    for (const { node } of nodes) await writer.setLive(node, (await store.grantLease(returnWithinMs)).id);
+    for (const { node } of nodes) await writer.setLive(node, (await store.grantLease(reportWithinMs)).id);
   };
   const shown = (status: Awaited<ReturnType<Recovery["status"]>>) => ({
     phase: status.phase,

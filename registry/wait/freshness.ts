@@ -78,7 +78,10 @@ export class Freshness {
 
   contact(): StoreContact {
     if (this.isAlwaysCurrent) return inContact;
-    return { following: this.#isWatching && !this.loss.aborted, lastContactMs: Math.ceil(this.#ageMs()) };
+    const lastContactMs = Math.ceil(this.#ageMs());
+    // An election ends the watch too. A shared store therefore gets the same time to return as a silent one.
+    const isWatching = this.#isWatching || (this.#isShared && lastContactMs < confirmTimeoutMs);
+    return { following: isWatching && !this.loss.aborted, lastContactMs };
   }
 
   setWatching(isWatching: boolean): void {

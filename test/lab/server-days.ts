@@ -147,7 +147,9 @@ export class ServerDays implements AsyncDisposable {
     const results = () => this.#lookups?.stdout ?? "";
     const { length } = results();
     await waitFor("a further lookup", () => results().length > length);
-    expect(results().replaceAll(/\.{2,}|^\.$/g, "")).toBe("");
+    const faults = results().replaceAll(/\.{2,}|^\.$/g, "");
+    // A report of CI may show only the failure, so it carries the log of the service's node.
+    expect(faults, this.#agentLogs.map((log) => log().split("\n").slice(-12).join("\n")).join("\n")).toBe("");
   }
 
   async #problems(host: Host): Promise<readonly string[]> {

@@ -88,3 +88,12 @@ test("a lease that the store lost is replaced at the next heartbeat", async () =
   await sendHeartbeats(live, 1000);
   expect(registry.isLive("n1")).toBe(true);
 });
+
+test("a lease that ends before its time is replaced at the next heartbeat, before a renewal is due", async () => {
+  const { store, registry, liveness, sendHeartbeats } = await fixture();
+  const live = liveness();
+  await live.start();
+  await store.revokeLease(live.lease as string);
+  await sendHeartbeats(live, 2000);
+  expect(registry.isLive("n1")).toBe(true);
+});

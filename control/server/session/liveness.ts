@@ -7,11 +7,12 @@
  *
  * A delayed join can write the key under its own lease after its agent has moved to another server, and would delete
  * the key when that lease ends. Each heartbeat therefore checks the key's lease, and moves the key back if necessary.
+ * It also writes a missing key at once, since etcd can end a lease before its time.
  *
  * An operator can free a node's blocks only while this key does not exist (ipam/node-leases.ts). The node lease is therefore
  * checked again after the key was written: a node whose blocks were freed just before is not welcomed under it.
  */
-import type { Clock } from "../../../base/clock/index.ts";
+import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError } from "../../../base/errors/index.ts";
 import type { RegistryReads, RegistryWrites } from "../../../registry/index.ts";
 import type { Store } from "../../../store/index.ts";
@@ -25,6 +26,21 @@ export interface LivenessOptions {
   /** Checks that the node lease is still valid; called after each write of the key. @throws IPAM_STALE_EPOCH */
   readonly confirm: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
+}
+
+/**
+ * Renews the lease of a node's previous session if its join is slow, as when a write waits for a lost member of the store.
+ * The node has shown that it is alive, but may have spent most of the TTL on noticing the loss of its server.
+ */
+export function renewDuringJoin(
+  node: string,
+  { store, registry, clock }: Pick<LivenessOptions, "store" | "registry" | "clock">,
+  ttlMs: number,
+): Timer {
+  return clock.setTimer(ttlMs / 10, () => {
+    const lease = registry.liveness(node)?.lease;
+    if (lease !== undefined) store.keepAlive(lease).catch(() => undefined);
+  });
 }
 
 export class Liveness {
@@ -71,7 +87,7 @@ export class Liveness {
   heartbeat(): void {
     const { clock, ttlMs } = this.#options;
     const isDue = clock.monotonicMs() - this.#renewedAtMs >= ttlMs / 3;
-    if (this.#isBusy || this.#ended || !(isDue || this.#hasForeignLease())) return;
+    if (this.#isBusy || this.#ended || !(isDue || this.#lacksKey())) return;
     this.#isBusy = true;
     this.#busy = this.#renew()
       .catch(this.#options.onFailure)
@@ -92,9 +108,8 @@ export class Liveness {
     await this.#options.confirm();
   }
 
-  #hasForeignLease(): boolean {
-    const lease = this.#options.registry.liveness(this.#node)?.lease;
-    return lease !== undefined && lease !== this.#lease;
+  #lacksKey(): boolean {
+    return this.#options.registry.liveness(this.#node)?.lease !== this.#lease;
   }
 
   async #renew(): Promise<void> {

@@ -32,7 +32,7 @@ import type { PoolService } from "../calls/pool-service.ts";
 import { Subscriptions } from "../views/subscriptions.ts";
 import type { ViewHub } from "../views/view-hub.ts";
 import type { JoinQueue } from "./join-queue.ts";
-import { Liveness } from "./liveness.ts";
+import { Liveness, renewDuringJoin } from "./liveness.ts";
 import { NodeLeaseRenewal } from "./node-lease-renewal.ts";
 import { NodeQuestions, nodeUnreachable, type QuestionOrder } from "./node-questions.ts";
 import { nodeRecordOf, readHello } from "./read-hello.ts";
@@ -205,7 +205,10 @@ export class Session implements Due, MessageReader<AgentMessage> {
         return;
       }
       this.#phase = { kind: "joining" };
-      const join = () => this.#join(kind.value);
+      const join = () => {
+        const renewal = renewDuringJoin(kind.value.node, this.#context, this.#context.limits.liveTtlMs);
+        return this.#join(kind.value).finally(() => renewal.cancel());
+      };
       this.#context.joins
         .take(() => this.#isClosed(), join)
         .catch((error: unknown) => {

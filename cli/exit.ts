@@ -51,8 +51,8 @@ export function exitStatusOf(error: unknown): number {
 const lingerMaxMs = 1000;
 
 /** Ends the process even if a connection or a look-up of a name is still open. */
-export function exitSoon(): void {
-  setTimeout(() => process.exit(), lingerMaxMs).unref();
+export function exitSoon(withinMs = lingerMaxMs): void {
+  setTimeout(() => process.exit(), withinMs).unref();
 }
 
 export function reportError(thrown: unknown, json: boolean): void {

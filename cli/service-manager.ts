@@ -2,8 +2,13 @@
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { FabricError } from "../base/errors/index.ts";
+import { setSocketKeeper } from "../base/files/index.ts";
 
 export const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-server.service"];
+/** The run directory of the packaged units. */
+export const packagedRunDir = "/run/heddle";
+
+let onReady: (() => void) | undefined;
 
 /**
  * Tells systemd that this process is ready (sd_notify(3)), so that units ordered after it start when it responds. Uses
@@ -11,8 +16,26 @@ export const packagedUnits = ["heddle.service", "heddle-agent.service", "heddle-
  */
 export function notifyReady(env: NodeJS.ProcessEnv = process.env): void {
   if (!env["NOTIFY_SOCKET"]) return;
+  onReady?.();
   const notifier = spawn("systemd-notify", ["--ready"], { env, stdio: "ignore" });
   notifier.on("error", (error) => process.stderr.write(`heddle: notify systemd: ${error.message}\n`));
+}
+
+/**
+ * Lets systemd keep the listening sockets across restarts, if the unit asks for that. A process that exits before
+ * `notifyReady` closes them, because clients would otherwise wait for as long as the unit fails.
+ */
+export async function keepSockets(env: NodeJS.ProcessEnv = process.env): Promise<void> {
+  if (env["HEDDLE_KEEP_SOCKETS"] !== "1") return;
+  const store = (await import("../kernel/index.ts")).DescriptorStore.open(env);
+  if (!store) return;
+  setSocketKeeper(store);
+  const releaseAll = () => store.releaseAll();
+  process.once("exit", releaseAll);
+  onReady = () => {
+    process.off("exit", releaseAll);
+    store.releaseUnused();
+  };
 }
 
 /** Returns the unit whose main process this is. A process that only runs in a unit, such as that of sshd, has none. */

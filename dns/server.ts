@@ -4,7 +4,8 @@
  */
 import { randomInt } from "node:crypto";
 import type { Ip } from "../base/addr/index.ts";
-import type { Durations } from "../base/clock/index.ts";
+import { type Durations, waitAtMost } from "../base/clock/index.ts";
+import { drainMs, socketKeeper } from "../base/files/index.ts";
 import { Counters, type DnsStats } from "./counters.ts";
 import { type ExplainParts, type ExplainQuestion, type Explanation, explain } from "./explain/index.ts";
 import { FailureLog } from "./failure-log.ts";
@@ -138,11 +139,14 @@ class Server implements DnsServer {
     this.#unsubscribe();
     this.#unsubscribe = () => {};
     this.#stubs?.stop();
-    this.#forwarder?.close();
     const listeners = [...this.#udp, ...this.#tcp];
     this.#udp = [];
     this.#tcp = [];
-    await Promise.all(listeners.map((listener) => listener.stop()));
+    const stopped = Promise.all(listeners.map((listener) => listener.stop()));
+    // The queries in progress still need the forwarder.
+    if (socketKeeper()) await waitAtMost(this.#options.clock, drainMs, stopped);
+    this.#forwarder?.close();
+    await stopped;
   }
 
   /** Cached responses must also report that names of our own domains may be out of date. */

@@ -4,6 +4,7 @@ export type * from "./bpf/traffic-control.ts";
 export { chosenRoute } from "./chosen-route.ts";
 export type { Flow, FlowFilter } from "./conntrack/index.ts";
 export { describeOperation } from "./describe-operation.ts";
+export { DescriptorStore } from "./descriptor-store.ts";
 export {
   defaultScope,
   isFloodMac,

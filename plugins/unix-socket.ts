@@ -3,7 +3,7 @@ import { lstatSync, rmSync } from "node:fs";
 import { connect, type Server } from "node:net";
 import { dirname } from "node:path";
 import { type ErrorCode, FabricError } from "../base/errors/index.ts";
-import { keepSocket, makeDirectory } from "../base/files/index.ts";
+import { keepSocket, makeDirectory, socketKeeper } from "../base/files/index.ts";
 
 /** @throws `code` when another process listens there or the path is not a socket, FILES_DIRECTORY_FAILED */
 export async function listenPrivately(
@@ -12,7 +12,8 @@ export async function listenPrivately(
   directoryMode: number,
   code: ErrorCode,
 ): Promise<void> {
-  await clearSocket(path, code);
+  const keeper = socketKeeper();
+  if (!keeper?.hasUnix(path)) await clearSocket(path, code);
   makeDirectory(dirname(path), directoryMode);
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) =>
@@ -21,12 +22,19 @@ export async function listenPrivately(
     // libuv binds synchronously within `listen`, so no other code sees this umask.
     const mask = process.umask(0o177);
     try {
-      server.listen(path, resolve);
+      server.listen(keeper ? { fd: keeper.unix(path) } : { path }, resolve);
+    } catch (error) {
+      server.emit("error", error);
     } finally {
       process.umask(mask);
     }
   });
   keepSocket(server, path, { allowHalfOpen: true });
+}
+
+/** Removes the file of a closed listener. A kept socket stays, so that calls wait for the next process. */
+export function removeSocket(path: string): void {
+  if (!socketKeeper()?.hasUnix(path)) rmSync(path, { force: true });
 }
 
 /** Removes an unused socket: one without a listener was left by a terminated agent. */

@@ -2,14 +2,18 @@
  * The HTTP listener: node:http on TCP, with or without TLS, or on a unix socket, with the limits of this API. It
  * handles one request at a time per connection, so that a read after a write on one connection sees the write. It
  * closes gracefully: it accepts no new requests, ends long polls and completes the rest.
+ *
+ * If its socket is kept for the next process, a restart shows no error to clients: long polls end as if their wait had run
+ * out, and the clients' next connections wait in the socket's queue.
  */
 
 import { chmod, rm } from "node:fs/promises";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
-import { keepSocket } from "../../base/files/index.ts";
-import { mayWait, type ResponseTimes } from "../metrics/response-times.ts";
+import { drainMs, keepSocket, socketKeeper } from "../../base/files/index.ts";
+import { mayWait, type ResponseTimes, withoutWait } from "../metrics/response-times.ts";
 import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
 import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
 import {
@@ -32,6 +36,8 @@ export type HttpAddress =
 export interface HttpServerOptions {
   readonly handle: ApiHandler;
   readonly listen: HttpAddress;
+  /** TCP only: the socket outlives this process, if it has a keeper. */
+  readonly mayBeKept?: boolean;
   /** TCP only: the connections use TLS. */
   readonly tls?: Omit<TlsFrontOptions, "handshakeMs">;
   readonly limits?: Partial<HttpLimits>;
@@ -57,6 +63,9 @@ export class HttpServer implements Departures {
   /** Requests that wait for earlier ones of their connection. */
   readonly #pipelined = new Map<Socket, (() => void)[]>();
 
+  /** The long polls of a kept socket, which end before the other requests. */
+  #polls: { closing: FabricError | undefined; readonly waiting: Set<AbortController> } | undefined;
+
   /** @throws API_LISTEN */
   static async listen(options: HttpServerOptions): Promise<HttpServer> {
     const http = new HttpServer(options);
@@ -67,8 +76,12 @@ export class HttpServer implements Departures {
       await new Promise<void>((resolve, reject) => {
         http.#server.once("error", reject);
         const done = () => resolve();
-        if (listen.kind === "tcp") http.#server.listen({ host: listen.host, port: listen.port }, done);
-        else http.#server.listen({ path: listen.path }, done);
+        const keeper = listen.kind === "tcp" && options.mayBeKept ? socketKeeper(listen.port) : undefined;
+        if (keeper) http.#polls = { closing: undefined, waiting: new Set() };
+        if (listen.kind === "unix") http.#server.listen({ path: listen.path }, done);
+        else if (keeper)
+          http.#server.listen({ fd: keeper.tcp({ address: listen.host, port: listen.port }) }, done);
+        else http.#server.listen({ host: listen.host, port: listen.port }, done);
       });
       if (listen.kind === "unix") await chmod(listen.path, 0o600);
       if (listen.kind === "unix") keepSocket(http.#server, listen.path, { allowHalfOpen: true });
@@ -123,7 +136,13 @@ export class HttpServer implements Departures {
 
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    this.closing = new FabricError("API_CLOSING", "the process is stopping; retry, or use another server");
+    const closing = new FabricError("API_CLOSING", "the process is stopping; retry, or use another server");
+    if (this.#polls) {
+      this.#polls.closing = closing;
+      for (const controller of this.#polls.waiting) controller.abort(closing);
+      await waitAtMost(systemClock, drainMs, closed);
+    }
+    this.closing = closing;
     this.#front?.abortHandshakes();
     for (const socket of this.#silent) socket.destroy();
     for (const controller of this.waiting) controller.abort(this.closing);
@@ -172,11 +191,24 @@ export class HttpServer implements Departures {
     // Blocking queries are answered in turns of their own (turns.ts).
     const isBlocking = mayWait(message.url);
     const startMs = isBlocking ? 0 : performance.now();
+    if (isBlocking && this.#polls && message.method === "GET")
+      return this.#poll(message, response, this.#polls);
     this.#handle(new IncomingRequest(message, response, this, body)).then(
       (answer) =>
         isBlocking ? this.#write(response, answer) : this.#writeInBatch(response, answer, startMs),
       () => this.#giveUp(response),
     );
+  }
+
+  /** A poll that the stop interrupts is repeated as a read that does not wait. */
+  #poll(message: IncomingMessage, response: ServerResponse, polls: Departures): void {
+    const finish = (answer?: ApiResponse) => {
+      if (answer && (answer.status < 500 || !polls.closing)) return this.#write(response, answer);
+      if (!polls.closing || response.closed) return this.#giveUp(response);
+      message.url = withoutWait(message.url);
+      this.#answer(message, response, noBody);
+    };
+    this.#handle(new IncomingRequest(message, response, polls, noBody)).then(finish, () => finish());
   }
 
   #writeInBatch(response: ServerResponse, answer: ApiResponse, startMs: number): void {
@@ -195,7 +227,7 @@ export class HttpServer implements Departures {
     try {
       writeResponse(response, answer, {
         stallMs: this.#limits.streamStallMs,
-        isLast: this.closing !== undefined,
+        isLast: (this.#polls ?? this).closing !== undefined,
       });
     } catch {
       this.#giveUp(response);

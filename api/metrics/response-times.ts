@@ -7,6 +7,11 @@ export function mayWait(target = ""): boolean {
   return /[?&](?:index|hash)=/.test(target);
 }
 
+/** Returns the target of the same read, for which `mayWait` is false. */
+export function withoutWait(target = ""): string {
+  return target.replace(/(?<=[?&])(?:index|hash)=[^&]*&?/g, "");
+}
+
 export class ResponseTimes {
   /** By method and status, such as `GET 200`. */
   readonly #byOutcome = new Map<string, Durations>();

@@ -14,6 +14,13 @@ export { losslessBytes, losslessText } from "./lossless-text.ts";
 export { makeDirectory } from "./make-directory.ts";
 export { isNestedDeeper } from "./nesting.ts";
 export { printable, printableJson, printableJsonText, printableLines } from "./printable.ts";
+export {
+  drainMs,
+  type SocketAddress,
+  type SocketKeeper,
+  setSocketKeeper,
+  socketKeeper,
+} from "./socket-keeper.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeFile,

@@ -5,7 +5,7 @@
 
 import type { Cidr } from "../../base/addr/index.ts";
 import { messageOf } from "../../base/errors/index.ts";
-import { printable } from "../../base/files/index.ts";
+import { printable, socketKeeper } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
 import { claimRole, type ProcessLog, type Role } from "../../daemon/index.ts";
 import type { Reread } from "../config/configured.ts";
@@ -82,7 +82,8 @@ export async function runProcess<Flags extends ProcessFlags, Options>(
     process.off("SIGHUP", onHangup);
     removeReloadResult(flags.runDir, role);
     giveBack();
-    exitSoon();
+    // The clients of kept sockets wait for the next process.
+    exitSoon(socketKeeper() ? 20 : undefined);
   }
 }
 

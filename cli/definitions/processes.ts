@@ -88,7 +88,7 @@ export function defineProcesses(program: Command): void {
     .option(...serviceRange)
     .option(...publicRange)
     .action((_, command) =>
-      configured<AgentFlags>(command, async (flags, reread) =>
+      withAgent(command, async (flags, reread) =>
         (await import("../commands/run.ts")).up(
           flags,
           reread,
@@ -174,9 +174,7 @@ export function defineProcesses(program: Command): void {
       "/var/run/secrets/heddle/token",
     )
     .action((_, command) =>
-      configured<AgentFlags>(command, async (flags, reread) =>
-        (await import("../commands/run.ts")).agent(flags, reread),
-      ),
+      withAgent(command, async (flags, reread) => (await import("../commands/run.ts")).agent(flags, reread)),
     );
   define(
     program,
@@ -217,4 +215,10 @@ export function defineProcesses(program: Command): void {
     .option("--force", "with --rollback: continue even if that release lacks a feature that is in use")
     .option("--dry-run", "print the changes without making them")
     .action(async (options) => (await import("../commands/down.ts")).down(options));
+}
+
+/** The sockets come first, so that an invalid configuration file closes them too. */
+async function withAgent(command: Command, run: Parameters<typeof configured<AgentFlags>>[1]): Promise<void> {
+  await (await import("../service-manager.ts")).keepSockets();
+  await configured(command, run);
 }

@@ -7,6 +7,7 @@ import { createSocket } from "node:dgram";
 import { constants } from "node:os";
 import { errno, load } from "koffi";
 import { familyOf, type Ip, ipFromBytes, ipToBytes, parseIp } from "../../base/addr/index.ts";
+import { socketKeeper } from "../../base/files/index.ts";
 import type { Endpoint } from "../listen/index.ts";
 
 const afInet = 2;
@@ -55,8 +56,16 @@ const fcntl: (fd: number, command: number, value: number) => number = libc.func(
 const ifNameToIndex: (name: string) => number = libc.func("unsigned int if_nametoindex(const char *)");
 const close: (fd: number) => number = libc.func("int close(int)");
 
-/** @throws an Error with `code`, like Node's sockets */
+/** Takes the socket of the previous process, if it was kept. @throws an Error with `code`, like Node's sockets */
 export function openUdpSocket(endpoint: Endpoint, receiveBufferBytes: number, timeoutMs: number): number {
+  const open = () => bindUdpSocket(endpoint, receiveBufferBytes, timeoutMs);
+  const fd = socketKeeper(endpoint.port)?.udp(endpoint, open) ?? open();
+  // A process that was killed may have left it non-blocking.
+  fcntl(fd, fSetfl, 0);
+  return fd;
+}
+
+function bindUdpSocket(endpoint: Endpoint, receiveBufferBytes: number, timeoutMs: number): number {
   const six = familyOf(endpoint.address) === 6;
   const fd = check(socket(six ? afInet6 : afInet, sockDgramCloexec, 0), "socket");
   try {

@@ -12,6 +12,7 @@ import { extname } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Ip } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { drainMs, socketKeeper } from "../../base/files/index.ts";
 import { type Endpoint, listenFailed, type UdpHandlers, type UdpLimits } from "../listen/index.ts";
 import type { CookiePolicy, ExemptRange, RateLimitOptions } from "../serve/index.ts";
 import type { TableBounds } from "./answer-table.ts";
@@ -39,6 +40,7 @@ import {
 /** Maximum time that the thread blocks in the kernel, and therefore the maximum time to stop it. */
 const sleepMs = 50;
 const restartAfterMs = 1000;
+const drainPollMs = 5;
 /** A thread on demand starts after this many queries within this time. Fewer cost the main thread about 1 % of a core. */
 export const demand = { queries: 1000, withinMs: 10_000 } as const;
 
@@ -104,6 +106,7 @@ export class WorkerUdpListener {
     const worker = this.#worker;
     this.#worker = undefined;
     if (worker) await once(worker, "exit");
+    if (socketKeeper()) await this.#drain();
     if (this.#fd >= 0) closeSocket(this.#fd);
     this.#fd = -1;
   }
@@ -118,6 +121,12 @@ export class WorkerUdpListener {
       dropped: read(counter.dropped),
       limited: read(counter.limited),
     };
+  }
+
+  /** Answers the queries that were taken from the socket. The next process gets all others. */
+  async #drain(): Promise<void> {
+    for (let ms = 0; this.#inflight > 0 && ms < drainMs; ms += drainPollMs)
+      await this.#facts.clock.sleep(drainPollMs);
   }
 
   /** Counts a query. Returns true if a thread is worth its memory now. */

@@ -9,6 +9,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { familyOf, type Ip, parseZonedIp } from "../../base/addr/index.ts";
 import type { Clock, Timer } from "../../base/clock/index.ts";
+import { socketKeeper } from "../../base/files/index.ts";
 import type { Certificate } from "./certificate.ts";
 import { type Endpoint, listenFailed } from "./endpoint.ts";
 import { FrameReader, frame } from "./frames.ts";
@@ -28,6 +29,9 @@ export interface TcpLimits {
   readonly queryBytesMax: number;
   readonly unreadReplyBytesMax: number;
 }
+
+/** Time in which a client that has just connected sends its query. */
+const firstQueryMs = 50;
 
 export class TcpListener {
   readonly #handlers: TcpHandlers;
@@ -59,7 +63,8 @@ export class TcpListener {
     try {
       const listening = once(server, "listening");
       const ipv6Only = familyOf(endpoint.address) === 6;
-      server.listen({ host: endpoint.address, port: endpoint.port, ipv6Only });
+      const fd = socketKeeper(endpoint.port)?.tcp(endpoint);
+      server.listen(fd === undefined ? { host: endpoint.address, port: endpoint.port, ipv6Only } : { fd });
       await listening;
     } catch (error) {
       this.#certificate?.stop();
@@ -82,6 +87,7 @@ export class TcpListener {
     this.#certificate?.stop();
     const closed = once(server, "close");
     server.close();
+    if (socketKeeper() && this.#connections.size > 0) await this.#clock.sleep(firstQueryMs);
     for (const connection of this.#connections) connection.finish();
     for (const socket of this.#negotiating.values()) socket.destroy();
     await closed;

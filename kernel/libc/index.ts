@@ -4,6 +4,8 @@ export {
   bindSocket,
   closeDescriptor,
   controlDevice,
+  duplicateDescriptor,
+  listenOn,
   openMemoryFile,
   openSocket,
   receive,

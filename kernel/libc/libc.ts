@@ -12,6 +12,8 @@ const cSocket = self.func("int socket(int domain, int type, int protocol)") as (
 const cSetns = self.func("int setns(int fd, int nstype)") as (fd: number, type: number) => number;
 const cDup3 = self.func("int dup3(int from, int to, int flags)") as (...args: number[]) => number;
 const cClose = self.func("int close(int fd)") as (fd: number) => number;
+const cListen = self.func("int listen(int fd, int backlog)") as (fd: number, backlog: number) => number;
+const cFileControl = self.func("int fcntl(int fd, int command, int value)") as (...args: number[]) => number;
 type WithBytes = (fd: number, bytes: Uint8Array, length: number) => number;
 const cBind = self.func("int bind(int fd, void *address, uint32_t length)") as WithBytes;
 type WithFlags = (fd: number, bytes: Uint8Array, length: number, flags: number) => number;
@@ -75,6 +77,10 @@ export function bindSocket(fd: number, address: Uint8Array): void {
   checked(cBind(fd, address, address.length), "bind a socket");
 }
 
+export function listenOn(fd: number, backlog: number): void {
+  checked(cListen(fd, backlog), "listen on a socket");
+}
+
 export function setSocketOption(fd: number, level: number, name: number, value: Uint8Array): void {
   checked(cSetOption(fd, level, name, value, value.length), `set socket option ${level}/${name}`);
 }
@@ -105,6 +111,14 @@ export function controlDevice(fd: number, request: number, argument: Uint8Array,
 export function replaceDescriptor(from: number, to: number): void {
   checked(cDup3(from, to, closeOnExec), "duplicate a descriptor");
 }
+
+/** Returns a second descriptor of the file, which no child process inherits. */
+export function duplicateDescriptor(fd: number): number {
+  return checked(cFileControl(fd, duplicateCloseOnExec, 0), "duplicate a descriptor");
+}
+
+/** F_DUPFD_CLOEXEC */
+const duplicateCloseOnExec = 1030;
 
 export function closeDescriptor(fd: number): void {
   cClose(fd);

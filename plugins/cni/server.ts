@@ -4,10 +4,9 @@
  *
  * Connections, request size and request time are limited. A caller beyond a limit gets an error.
  */
-import { rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "../../base/clock/index.ts";
-import { listenPrivately } from "../unix-socket.ts";
+import { listenPrivately, removeSocket } from "../unix-socket.ts";
 import { type CniAnswer, cniErrorNumbers, errorAnswer } from "./answer.ts";
 import { requestBytesMax } from "./shim/index.ts";
 import { newestCniVersion } from "./version.ts";
@@ -61,7 +60,7 @@ export class CniServer {
     });
     await closed;
     timer.cancel();
-    rmSync(this.#options.socketPath, { force: true });
+    removeSocket(this.#options.socketPath);
   }
 
   #serve(socket: Socket): void {

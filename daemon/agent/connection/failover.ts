@@ -36,14 +36,17 @@ export class Failover {
       this.#end();
     } else if (event.kind === "disconnected") {
       this.#connection = undefined;
-      const untried = new Set(this.#servers.all());
-      if (untried.size < 2) return;
-      const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => this.#end());
-      this.#running = { untried, timer };
+      if (this.#servers.all().length > 1) this.begin();
     } else if (event.kind === "refused") {
       this.#running?.untried.delete(event.address);
       if (this.#running?.untried.size === 0) this.#end();
     }
+  }
+
+  /** An agent also calls this at its start, if clients have waited for it in the queue of a kept socket. */
+  begin(): void {
+    const timer = this.#clock.setTimer(controlClientLimits.failoverHoldMs, () => this.#end());
+    this.#running = { untried: new Set(this.#servers.all()), timer };
   }
 
   /** Returns a handler that holds requests during a failover, and repeats the reads that the failover interrupted. */
@@ -64,7 +67,8 @@ export class Failover {
         return forward(withRemainingWait(request, this.#clock.monotonicMs() - sentAtMs));
       }
     };
-    return (request) => (this.#servers.all().length < 2 ? forward : acrossFailover)(request);
+    return (request) =>
+      (this.#servers.all().length < 2 && !this.#running ? forward : acrossFailover)(request);
   }
 
   /** Resolves at the end of the failover. @throws the reason of the request's signal */

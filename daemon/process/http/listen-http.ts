@@ -106,6 +106,7 @@ export async function listenHttp(
       times,
       limits,
       listen: { kind: "tcp", host: http.ip, port: http.port },
+      mayBeKept: hasAgent,
     }),
   );
   if (!https || !certificate) return;

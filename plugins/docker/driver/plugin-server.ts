@@ -4,9 +4,8 @@
  *
  * Source: https://docs.docker.com/engine/extend/plugin_api/
  */
-import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { listenPrivately } from "../../unix-socket.ts";
+import { listenPrivately, removeSocket } from "../../unix-socket.ts";
 import type { PluginAnswer } from "./docker-plugin.ts";
 
 export interface PluginServerLimits {
@@ -66,7 +65,7 @@ export class PluginServer {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#server.closeIdleConnections();
     await closed;
-    rmSync(this.#options.socketPath, { force: true });
+    removeSocket(this.#options.socketPath);
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {

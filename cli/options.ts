@@ -114,6 +114,7 @@ export interface AgentFlags extends ListeningFlags, KubernetesFlags, NamingFlags
   readonly servicesDir: string;
   /** False: no Docker Engine. */
   readonly docker: string | false;
+  readonly dockerTags?: "traefik";
   readonly dockerPluginDir?: string;
   readonly dockerGrace: string;
 }

@@ -18,7 +18,12 @@ export function printSecret(
 }
 
 /** Prints the completed or planned changes of an installation. */
-export function printActions(options: { readonly json?: boolean }, actions: readonly InstallAction[]): void {
-  const lines = actions.map(({ kind, path }) => `${kind.padEnd(7)}${path}`);
+export function printActions(
+  options: { readonly json?: boolean },
+  actions: readonly (InstallAction & { readonly change?: string })[],
+): void {
+  const lines = actions.map(
+    ({ kind, path, change }) => `${kind.padEnd(7)}${path}${change ? `  ${change}` : ""}`,
+  );
   print(options, actions, () => lines.join("\n") || "nothing to do");
 }

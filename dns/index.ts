@@ -3,9 +3,11 @@
  * The catalog itself is implemented elsewhere and is read through `CatalogReader`.
  */
 export {
+  CatalogAge,
   type CatalogChange,
   type CatalogReader,
   type ClientLocation,
+  type ContactState,
   changeKey,
   DampedCatalog,
   dampingDefaults,
@@ -19,6 +21,7 @@ export {
   type Remote,
   type ReverseTarget,
   remoteChange,
+  type ServerContact,
   type ServiceInstance,
 } from "./catalog/index.ts";
 export { type NameServer, queryDns } from "./client/index.ts";

@@ -77,6 +77,8 @@ export interface DnsServerOptions {
    * Returns the networks of a client that is a container; in them, it can use names without a domain. Default: none.
    */
   readonly networksOf?: (client: Ip) => readonly string[];
+  /** Returns the Compose project of a client. Default: none. */
+  readonly projectOf?: (client: Ip) => string | undefined;
   readonly ttl?: Partial<TtlPolicy>;
   readonly health?: Partial<HealthPolicy>;
   /** Naming schemes in addition to Consul's. Default: none. */
@@ -125,6 +127,7 @@ export interface SettledOptions {
     | undefined;
   readonly reversePools: () => readonly Cidr[];
   readonly networksOf: (client: Ip) => readonly string[];
+  readonly projectOf: (client: Ip) => string | undefined;
   readonly ttl: TtlPolicy;
   readonly health: HealthPolicy;
   readonly namingSchemes: readonly NamingScheme[];
@@ -192,6 +195,7 @@ export function settleOptions(options: DnsServerOptions): SettledOptions {
     },
     reversePools: options.reversePools ?? (() => []),
     networksOf: options.networksOf ?? (() => []),
+    projectOf: options.projectOf ?? (() => undefined),
     ttl,
     health,
     namingSchemes: schemes,

@@ -47,6 +47,7 @@ export { withoutChangeTime } from "./catalog/change-time.ts";
 export { derivedNodeId, planNode } from "./catalog/plan-node.ts";
 export type { RegisteredCheck } from "./catalog/plan-registration.ts";
 export { assertMeta, planCheck, planService } from "./catalog/plan-registration.ts";
+export { type RouterConflict, routerConflicts } from "./catalog/router-conflicts.ts";
 export { cleanAddress, cleanName, dnsNameWarning } from "./catalog/typed-names.ts";
 export { type Change, type ChangeBatch, type ChangeSubject, changePath } from "./change/change.ts";
 export type { ChangeCursor, ChangePosition } from "./change/change-log.ts";
@@ -65,10 +66,13 @@ export { kvAt } from "./history/history-writer.ts";
 export {
   assertNoRegistrarMeta,
   assertNotReserved,
+  composeLabels,
+  composeName,
   evaluatedGroups,
   isInternal,
   peerGroupOf,
   peerGroupService,
+  projectMeta,
   registrarMeta,
   reservedUse,
 } from "./internal-records.ts";

@@ -22,6 +22,20 @@ export const registrarMeta = {
   digest: "heddle-digest",
 } as const;
 
+/** Metadata of a container's name: its Compose project. */
+export const projectMeta = "heddle-project";
+
+export const composeLabels = {
+  project: "com.docker.compose.project",
+  service: "com.docker.compose.service",
+} as const;
+
+/** Returns `PROJECT-SERVICE` for a container of Compose. */
+export function composeName(labels: Readonly<Record<string, string>> = {}): string | undefined {
+  const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
+  return project && service ? `${project}-${service}` : undefined;
+}
+
 /** The service whose instances are the members of a peer group. Its dot keeps it apart from names that DNS can query. */
 export function peerGroupService(group: string): string {
   return `${group}.policy-peers`;

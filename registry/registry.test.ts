@@ -349,6 +349,22 @@ describe("following the store", () => {
     expect(registry.kv("k")).toBeDefined();
   });
 
+  test("a shared store counts as lost only if its watch stays away for longer than an election takes", async () => {
+    const store = new MemoryStore();
+    const clock = new ManualClock();
+    const down = () => {
+      throw new FabricError("STORE_UNAVAILABLE", "no leader");
+    };
+    store.watch = down;
+    const registry = await Registry.open({ store, clock, datacenter: "dc1", shared: true });
+    onTestFinished(() => registry.close());
+    store.range = async () => down();
+    await clock.advance(3000);
+    expect(registry.contact().following).toBe(true);
+    await clock.advance(2000);
+    expect(registry.contact().following).toBe(false);
+  });
+
   test("a registry that opens later has the same content", async () => {
     const { store, registry, writer } = await setup();
     await writer.upsertNode(node("n1", true));

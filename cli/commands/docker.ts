@@ -1,24 +1,93 @@
-/** `heddle docker install | uninstall`: the file that registers the plugin with the Docker Engines of this host. */
+/**
+ * `heddle docker install | uninstall`: the file that registers the plugin with the Docker Engines of this host, and with
+ * `--dns` the engine's name server. Advice goes to standard error, so that the scripts of the packages show it too.
+ */
 
 import { join, resolve } from "node:path";
+import { printable } from "../../base/files/index.ts";
 import { dockerSocket } from "../../daemon/index.ts";
-import { installDocker, uninstallDocker } from "../../plugins/index.ts";
+import {
+  type DnsChange,
+  engineConfigPath,
+  engineResolver,
+  findEngine,
+  installDocker,
+  installEngineDns,
+  uninstallDocker,
+  uninstallEngineDns,
+} from "../../plugins/index.ts";
 import { printActions } from "../print.ts";
+import { packagedRunDir } from "../service-manager.ts";
 
 interface DockerOptions {
   readonly pluginDir: string;
   readonly runDir: string;
+  readonly dns?: boolean;
+  readonly engineConfig?: string;
   readonly dryRun?: boolean;
   readonly json?: boolean;
 }
 
+const restart = "`systemctl restart docker` does that, and restarts the containers";
+
 export async function install(options: DockerOptions): Promise<void> {
-  const { pluginDir, runDir, dryRun = false } = options;
-  const address = `unix://${join(resolve(runDir), dockerSocket)}`;
-  printActions(options, installDocker({ pluginDir: resolve(pluginDir), address, dryRun }));
+  const { pluginDir, dryRun = false } = options;
+  const runDir = resolve(options.runDir);
+  const engine = options.dns ? findEngine() : undefined;
+  const path = resolve(options.engineConfig ?? engineConfigPath(engine));
+  const change = options.dns ? [installEngineDns({ path, runDir, dryRun }, engine)] : [];
+  const address = `unix://${join(runDir, dockerSocket)}`;
+  const actions = installDocker({ pluginDir: resolve(pluginDir), address, dryRun });
+  printActions(options, [...actions, ...change.map(described)]);
+  for (const { kind, after } of change) {
+    const others = after.slice(1).join(" ");
+    if (kind === "write" && others)
+      advise(
+        `containers will ask ${others} only while Heddle does not answer; if those servers have names of their own, give them to the agent with --upstream`,
+      );
+    if (dryRun) advise("this was a dry run, which changed nothing");
+    else if (engine && (kind === "write" || engineResolver(engine) === "pending"))
+      advise(`Docker reads the setting at its next start; ${restart}`);
+  }
 }
 
 export async function uninstall(options: DockerOptions): Promise<void> {
   const { pluginDir, dryRun = false } = options;
-  printActions(options, uninstallDocker({ pluginDir: resolve(pluginDir), dryRun }));
+  const actions = uninstallDocker({ pluginDir: resolve(pluginDir), dryRun });
+  // A second agent of this host, with a run directory of its own, takes back only its own change.
+  const runDir = resolve(options.runDir);
+  const change = undo(options.engineConfig, { dryRun, ...(runDir !== packagedRunDir && { runDir }) });
+  printActions(options, [...actions, ...change.map(described)]);
+}
+
+/** The step of `heddle down --purge`. Returns its lines. */
+export function undoEngineDns({
+  runDir,
+  dryRun = false,
+}: Pick<DockerOptions, "runDir" | "dryRun">): readonly string[] {
+  return undo(undefined, { runDir: resolve(runDir), dryRun }).map(
+    (change) => `restore ${change.path}: ${described(change).change}`,
+  );
+}
+
+function undo(
+  config: string | undefined,
+  how: { readonly runDir?: string; readonly dryRun: boolean },
+): DnsChange[] {
+  const engine = findEngine();
+  const isInUse = engine !== undefined && engineResolver(engine) === "heddle";
+  const change = uninstallEngineDns({ ...how, path: resolve(config ?? engineConfigPath(engine)) });
+  if (change && isInUse)
+    advise(`Docker's containers ask Heddle for all names until Docker starts again; ${restart}`);
+  return change ? [change] : [];
+}
+
+function described(change: DnsChange): DnsChange & { readonly change: string } {
+  const list = (servers: readonly string[]) => printable(servers.join(", ")) || "unset";
+  const from = change.kind === "keep" ? "" : `${list(change.before)} -> `;
+  return { ...change, change: `"dns": ${from}${list(change.after)}` };
+}
+
+function advise(text: string): void {
+  process.stderr.write(`heddle: ${printable(text)}\n`);
 }

@@ -27,7 +27,8 @@ import { connect } from "../connection.ts";
 import { storedSetNames } from "../declaration/stored-sets.ts";
 import type { ProcessFlags } from "../options.ts";
 import { print } from "../print.ts";
-import { startingUnits, stopUnit, unitOf } from "../service-manager.ts";
+import { packagedRunDir, startingUnits, stopUnit, unitOf } from "../service-manager.ts";
+import { undoEngineDns } from "./docker.ts";
 
 interface DownFlags extends ProcessFlags {
   readonly purge?: boolean;
@@ -39,8 +40,6 @@ interface DownFlags extends ProcessFlags {
 
 const stopTimeoutMs = 15_000;
 const pollMs = 20;
-/** The run directory of the packaged units. */
-const packagedRunDir = "/run/heddle";
 
 export async function down(flags: DownFlags): Promise<void> {
   const running = runningProcesses(flags.runDir);
@@ -72,6 +71,7 @@ export async function down(flags: DownFlags): Promise<void> {
     for (const each of runningProcesses(flags.runDir)) await stop(each);
     if (flags.purge) done.push(...(await purge(flags)));
   }
+  if (flags.purge) done.push(...undoEngineDns(flags));
   if (flags.purge && existsSync(memberDirectory(flags.dataDir))) {
     const how = { isDryRun: flags.dryRun ?? false, keepsData: flags.keepEtcdData ?? false };
     done.push(...(await (await loadMemberPurge()).purgeMember(flags.dataDir, how)));

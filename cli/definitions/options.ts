@@ -204,6 +204,12 @@ export function agentOptions(command: Command): Command {
       "/run/docker.sock",
     )
     .option("--no-docker", "do not register containers of a Docker Engine")
+    .addOption(
+      new Option(
+        "--docker-tags <proxy>",
+        "register containers that have this proxy's labels as services, with the labels as tags",
+      ).choices(["traefik"]),
+    )
     .option(
       "--docker-plugin-dir <dir>",
       "directory in which Docker Engines look for heddle.sock (default: /run/docker/plugins, if the host has an engine)",

@@ -9,6 +9,7 @@ import { isHostLabel } from "../../base/addr/index.ts";
 import { FabricError } from "../../base/errors/index.ts";
 import { makeDirectory, writeWhole } from "../../base/files/index.ts";
 import { formatDuration } from "../../base/text/index.ts";
+import { engineResolver, findEngine } from "../../plugins/index.ts";
 import { examine, findingsText } from "../commands/doctor.ts";
 import { notReady } from "../commands/status.ts";
 import { print } from "../print.ts";
@@ -60,8 +61,19 @@ export async function carryOut(setup: Setup, options: SetupOptions): Promise<voi
   const { fields, text } = await setup.conclude(status);
   const doctor = await examine(machine);
   const result = { ...plan, node: status.node, ...fields, doctor };
-  print(options, result, () => `${text}\n\nFindings of \`heddle doctor\`:\n${findingsText(doctor)}`);
+  print(
+    options,
+    result,
+    () => `${text}${dockerOffer()}\n\nFindings of \`heddle doctor\`:\n${findingsText(doctor)}`,
+  );
   if (doctor.obstacles.length > 0) process.exitCode = 1;
+}
+
+/** The step needs a restart of the engine, so it is left to the operator. */
+function dockerOffer(): string {
+  const engine = findEngine();
+  if (!engine || engineResolver(engine) !== "other") return "";
+  return "\n\nDocker runs on this machine. To let its containers find those of other hosts by name, run `heddle docker install --dns`, and then restart Docker.";
 }
 
 function planText({ changes, uses, notes }: Setup): string {

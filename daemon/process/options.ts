@@ -141,6 +141,8 @@ export interface AgentOptions extends ProcessOptions {
   readonly servicesDir: string;
   /** Socket of the Docker Engine whose containers are followed, if any. */
   readonly docker?: string;
+  /** The proxy whose labels become the tags of services. */
+  readonly dockerTags?: "traefik";
   /** Directory in which engines look for `heddle.sock`; default: /run/docker/plugins on a host with an engine. */
   readonly dockerPluginDir?: string;
   /** How long an object must be missing at the engine before it is removed. */

@@ -41,7 +41,16 @@ const workloadRows = [
   "docker-driver",
 ];
 const catalogRows = ["dns", "names", "catalog-sync", "registrations", "definitions"];
-const hostRows = ["journal", "descriptors", "docker", "bridge filter", "bgp", "releases", "host"];
+const hostRows = [
+  "journal",
+  "descriptors",
+  "docker",
+  "docker dns",
+  "bridge filter",
+  "bgp",
+  "releases",
+  "host",
+];
 const agentRows = [...fabricRows, ...workloadRows, ...catalogRows, ...hostRows];
 
 export function inStatusOrder(

@@ -176,8 +176,11 @@ export interface CatalogReader {
   /** Returns undefined if no prepared query has this name. */
   query(name: string, datacenter: string): MaybePromise<QueryAnswer | undefined>;
   nodes(datacenter: string): MaybePromise<readonly NodeAnswer[]>;
-  /** Addresses of the containers with this name or alias in the network, except those on nodes that are down. */
-  container(name: string, network: string, datacenter: string): MaybePromise<readonly Ip[]>;
+  /**
+   * Addresses of the containers with this name or alias in the network, except those on nodes that are down. If some belong
+   * to the given Compose project, the others are left out.
+   */
+  container(name: string, network: string, datacenter: string, project?: string): MaybePromise<readonly Ip[]>;
   /** Returns the owners of this address; empty if there are none. */
   reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]>;
   /** The key `path` and all keys that begin with `path` and a slash. */

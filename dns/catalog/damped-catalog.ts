@@ -93,8 +93,13 @@ export class DampedCatalog implements CatalogReader {
     return this.#inner.nodes(datacenter);
   }
 
-  container(name: string, network: string, datacenter: string): MaybePromise<readonly Ip[]> {
-    return this.#inner.container(name, network, datacenter);
+  container(
+    name: string,
+    network: string,
+    datacenter: string,
+    project?: string,
+  ): MaybePromise<readonly Ip[]> {
+    return this.#inner.container(name, network, datacenter, project);
   }
 
   reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]> {

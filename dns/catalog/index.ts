@@ -1,4 +1,6 @@
 /** The catalog as DNS reads it, and the choice of the instances that an answer may name. */
+
+export { CatalogAge, type ContactState, type ServerContact } from "./catalog-age.ts";
 export {
   type CatalogChange,
   type CatalogReader,

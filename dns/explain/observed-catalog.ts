@@ -70,10 +70,10 @@ export function observedCatalog(
         () => catalog.serviceAddresses(name, dc),
         (all) => all.length,
       ),
-    container: (name, network, dc) =>
+    container: (name, network, dc, project) =>
       noted(
         changeKey({ kind: "container", name, network }),
-        () => catalog.container(name, network, dc),
+        () => catalog.container(name, network, dc, project),
         (all) => all.length,
       ),
     reverse: (ip) =>

@@ -42,6 +42,8 @@ export interface ResolverOptions extends ConsulOptions, ChoicePolicy {
   readonly reversePools: () => readonly Cidr[];
   /** Returns the networks of a client; containers in them can be named without a domain. */
   readonly networksOf: (client: Ip) => readonly string[];
+  /** Returns the Compose project of a client, whose own containers hide others of the same name. */
+  readonly projectOf?: (client: Ip) => string | undefined;
   readonly ttl: TtlPolicy;
   readonly clock: Clock;
   readonly random: () => number;
@@ -162,13 +164,13 @@ export class Resolver {
     labels: readonly string[],
     client: Ip,
   ): Promise<Resolution | undefined> {
-    const { catalog, datacenter, networksOf, ttl, domains } = this.#options;
+    const { catalog, datacenter, networksOf, projectOf, ttl, domains } = this.#options;
     const [name, network, ...more] = labels;
     if (name === undefined || more.length > 0) return undefined;
     const ips: Ip[] = [];
     for (const each of networksOf(client).map((shared) => shared.toLowerCase()))
       if (network === undefined || each === network)
-        ips.push(...(await catalog.container(name, each, datacenter)));
+        ips.push(...(await catalog.container(name, each, datacenter, projectOf?.(client))));
     if (ips.length === 0) return undefined;
     const soa = this.#soa(nameFromLabels(labels), domains[0]);
     return answer(addressAnswers(question, ttl.nodeSeconds, ips), soa, []);

@@ -11,8 +11,14 @@ import { count } from "../../base/text/index.ts";
 import type { ContainerNames } from "../../daemon/agent/index.ts";
 import type { Log, Teardown } from "../../daemon/process/index.ts";
 import type { NodeIpam } from "../../ipam/index.ts";
-import { type EndpointService, type EngineClient, endpointRef, Registrar } from "../../plugins/index.ts";
-import type { DockerLabels } from "./docker-labels.ts";
+import {
+  type DockerLabels,
+  type EndpointService,
+  type EngineClient,
+  endpointRef,
+  Registrar,
+} from "../../plugins/index.ts";
+import type { EngineDns } from "./engine-dns.ts";
 
 export interface ContainersOptions {
   readonly engine: EngineClient;
@@ -25,14 +31,20 @@ export interface ContainersOptions {
   /** Learns the labels of the containers, for network policies. */
   readonly labels: DockerLabels;
   readonly names: Pick<ContainerNames, "learn">;
+  readonly dns: EngineDns;
+  /** Returns true if other nodes have addresses of the network. */
+  readonly spansHosts: (network: string) => boolean;
+  readonly isInternal: (network: string) => boolean;
+  readonly copiesTraefikLabels: boolean;
   readonly log: Log;
 }
 
-/** Returns the function that reports its state in `status`. */
+/** Returns the function that reports its rows of `status`. */
 export async function followContainers(
-  { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, log }: ContainersOptions,
+  options: ContainersOptions,
   teardown: Teardown,
-): Promise<() => ComponentStatus> {
+): Promise<() => readonly ComponentStatus[]> {
+  const { engine, node, nodeAddress, registry, ipam, cutOff, clock, labels, names, dns, log } = options;
   const registrar = new Registrar({
     engine,
     registry: {
@@ -48,6 +60,9 @@ export async function followContainers(
       return nodeAddress();
     },
     clock,
+    copiesTraefikLabels: options.copiesTraefikLabels,
+    isInternal: options.isInternal,
+    onNetwork: dns.noteNetwork,
     onFacts: (facts) => {
       names.learn(facts);
       labels.learn(facts);
@@ -60,7 +75,7 @@ export async function followContainers(
     cutOff.onAdded(({ containerId }) => registrar.noteCutOff(containerId)),
   );
   await registrar.start();
-  return () => containersComponent(registrar);
+  return () => [containersComponent(registrar), ...dns.rows(registrar.containers(), options.spansHosts)];
 }
 
 function containersComponent(registrar: Registrar): ComponentStatus {
@@ -72,7 +87,7 @@ function containersComponent(registrar: Registrar): ComponentStatus {
     ? `; ${count(problemCount, "problem")}, first: ${first.container}: ${first.problem}`
     : "";
   const summary = {
-    connected: `${socketPath}: ${counted}${flaws}`,
+    connected: `${socketPath}: ${counted}${flaws}${status.unrouted > 0 ? "; Traefik's labels are published only with --docker-tags traefik" : ""}`,
     lost: `${socketPath} does not respond (${problem ?? "no response"}); still registered: ${counted}`,
     absent: `no engine at ${socketPath}`,
   }[engine];

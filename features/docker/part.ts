@@ -11,9 +11,10 @@ import {
   underlayPart,
 } from "../../daemon/agent/index.ts";
 import { dockerSocket } from "../../daemon/process/index.ts";
+import { DockerLabels } from "../../plugins/index.ts";
 import { followContainers } from "./containers.ts";
-import { DockerLabels } from "./docker-labels.ts";
 import { openDockerNetwork } from "./docker-network.ts";
+import { openEngineDns } from "./engine-dns.ts";
 import { enginePart } from "./engine-part.ts";
 import { rememberedSockets } from "./plugin-socket.ts";
 
@@ -29,10 +30,14 @@ export const containersPart = agentPart({
     dataplane: dataplanePart,
     names: containerNamesPart,
   },
-  async open({ clock, log, teardown }, { node, underlay, journal, engine, registrations, dataplane, names }) {
+  async open(
+    { options, clock, log, teardown },
+    { node, underlay, journal, engine, registrations, dataplane, names },
+  ) {
     const labels = await DockerLabels.open(journal, (error) => log.warn({ error }, "store labels"));
     if (!engine) return { value: labels };
-    const component = await followContainers(
+    const dns = await openEngineDns(engine, journal, clock, teardown);
+    const status = await followContainers(
       {
         engine,
         node: node.name,
@@ -43,11 +48,24 @@ export const containersPart = agentPart({
         clock,
         labels,
         names,
+        dns,
+        spansHosts: (network) =>
+          dataplane.view.prefixes
+            .entries()
+            .some(
+              ([name, prefixes]) => name !== node.name && prefixes.some((each) => each.network === network),
+            ),
+        isInternal: (network) => dataplane.view.networks.get(network)?.policy === "internal",
+        copiesTraefikLabels: options.dockerTags === "traefik",
         log,
       },
       teardown,
     );
-    return { value: labels, status: () => [component()] };
+    const hostUses = () => {
+      const dnsLinks = dns.servedLinks();
+      return dnsLinks.length > 0 ? { dnsLinks } : {};
+    };
+    return { value: labels, guests: dns.bridges, hostUses, status };
   },
 });
 

@@ -40,7 +40,13 @@ import {
   type NodeReports,
   type ServerWatch,
 } from "../../daemon/server/index.ts";
-import { nodeMaintenanceCheck, type RegistryReads, type Rights } from "../../registry/index.ts";
+import {
+  nodeMaintenanceCheck,
+  type RegistryReads,
+  type Rights,
+  type RouterConflict,
+  routerConflicts,
+} from "../../registry/index.ts";
 import { type CertificateFacts, examineCertificates } from "./certificates.ts";
 import { type CheckFacts, examineChecks } from "./checks.ts";
 import { clockProblems } from "./clocks.ts";
@@ -49,6 +55,7 @@ import { type LostNameFacts, lostNameProblems } from "./lost-names.ts";
 import { examineNodes, examineWaitingNodes, isExplained, type NodeFacts } from "./nodes.ts";
 import { examineBgp, examinePaths, withoutConsequences, withResumedPaths } from "./paths.ts";
 import { examinePools, type PoolFacts } from "./pools.ts";
+import { routerProblems } from "./routers.ts";
 import { examineServers } from "./servers.ts";
 import { examineStandby } from "./standby.ts";
 
@@ -79,6 +86,7 @@ interface Observation {
   readonly status: FabricStatus;
   readonly checks: CheckFacts;
   readonly lostNames: readonly LostNameFacts[];
+  readonly routers: readonly RouterConflict[];
 }
 
 export class FabricObserver {
@@ -92,10 +100,11 @@ export class FabricObserver {
   }
 
   async read(rights: Rights): Promise<FabricStatus> {
-    const { status, checks, lostNames } = await this.#observed();
+    const { status, checks, lostNames, routers } = await this.#observed();
     const { problems, unobserved = [], ...fields } = examineChecks(checks, rights);
     return withProblems({ ...status, ...fields, unobserved: [...status.unobserved, ...unobserved] }, [
       ...lostNameProblems(lostNames, rights),
+      ...routerProblems(routers, rights),
       ...problems,
     ]);
   }
@@ -204,7 +213,8 @@ export class FabricObserver {
     const lostNames = this.#shares(nodes, lostNamesShare, lostNamesShape).flatMap(({ node, value }) =>
       value.map((lost) => ({ ...lost, node })),
     );
-    return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames };
+    const routers = routerConflicts(registry);
+    return { status: withProblems(status, problems), checks: this.#checks(nodes), lostNames, routers };
   }
 
   #nodes(): NodeFacts[] {

@@ -77,8 +77,10 @@ function zoneItemsOf({ flow, trail }: Blocked): ZoneItems {
     case "direct":
     case "public":
     case "answers":
-    case "names":
-      return { zone: "trusted", items: links.map((link) => `interface=${link}`) };
+    case "names": {
+      const trusted = flow.linkPrefix === undefined ? links : [flow.packet.inLink];
+      return { zone: "trusted", items: trusted.map((link) => `interface=${link}`) };
+    }
     default:
       return flow.kind satisfies never;
   }

@@ -39,7 +39,7 @@ export function iptablesCommand({ by, family, table }: PacketFilter): Command {
   return name === "filter" ? [program] : [program, "-t", name];
 }
 
-function matchesFor({ kind, packet, pool, address }: RequiredFlow): readonly Command[] {
+function matchesFor({ kind, linkPrefix, packet, pool, address }: RequiredFlow): readonly Command[] {
   const { port, protocol, inLink, hook } = packet;
   const toContainers = hook === "prerouting" ? [] : ["-o", containers];
   switch (kind) {
@@ -56,7 +56,14 @@ function matchesFor({ kind, packet, pool, address }: RequiredFlow): readonly Com
     case "public":
       return [[...toContainers, "-m", "conntrack", "--ctstate", "DNAT", "--ctorigdst", `${address}`]];
     case "names":
-      return ["udp", "tcp"].map((each) => ["-i", containers, "-p", each, "--dport", `${port}`]);
+      return ["udp", "tcp"].map((each) => [
+        "-i",
+        `${linkPrefix ?? hostPrefix}+`,
+        "-p",
+        each,
+        "--dport",
+        `${port}`,
+      ]);
     case "answers":
       return ["udp", "tcp"].map((each) => [...toContainers, "-p", each, "--sport", "53"]);
     case "vxlan":

@@ -58,7 +58,14 @@ function ruleFor({ flow, filter, trail }: Blocked): Command {
         "accept",
       ];
     case "names":
-      return [...insert, ...from(`${hostPrefix}*`), ...udpAndTcp, "dport", `${port}`, "accept"];
+      return [
+        ...insert,
+        ...from(`${flow.linkPrefix ?? hostPrefix}*`),
+        ...udpAndTcp,
+        "dport",
+        `${port}`,
+        "accept",
+      ];
     case "answers":
       return [...insert, ...toContainers, ...udpAndTcp, "sport", "53", "accept"];
     case "vxlan":

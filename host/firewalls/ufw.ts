@@ -53,7 +53,7 @@ function ruleFor({ flow }: Blocked): Command {
     case "answers":
       return ["allow", "out", "on", containers, "from", "any", "port", "53"];
     case "names":
-      return ["allow", "in", "on", containers, "to", "any", "port", `${port}`];
+      return ["allow", "in", "on", `${flow.linkPrefix ?? hostPrefix}+`, "to", "any", "port", `${port}`];
     case "vxlan":
     case "wireguard":
     case "control":

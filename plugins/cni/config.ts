@@ -54,6 +54,8 @@ const configSchema = z.looseObject({
       ips: z.array(z.string()).nullish(),
       mac: z.string().nullish(),
       portMappings: portMappings.nullish(),
+      /** A list by the CNI conventions; podman sends one per network. */
+      aliases: z.union([z.array(z.string()), z.record(z.string(), z.array(z.string()).nullable())]).nullish(),
     })
     .nullish(),
   args: z.looseObject({ cni: z.looseObject({ ips: z.array(z.string()).nullish() }).nullish() }).nullish(),

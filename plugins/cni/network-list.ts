@@ -11,8 +11,8 @@ import type { CniVersion } from "./version.ts";
 /** Runtimes use the newest version in `cniVersions` that they support; those from before 1.1.0 read only this field. */
 const listVersion: CniVersion = "1.0.0";
 const listVersions: readonly CniVersion[] = ["0.4.0", "1.0.0", "1.1.0"];
-/** Capabilities that runtimes may use: fixed addresses, a MAC, published ports. */
-const capabilities = { ips: true, mac: true, portMappings: true } as const;
+/** Capabilities that runtimes may use: fixed addresses, a MAC, published ports, DNS aliases. */
+const capabilities = { ips: true, mac: true, portMappings: true, aliases: true } as const;
 
 export type Owner = "ours" | "edited" | "foreign";
 

@@ -142,12 +142,15 @@ export class CniPlugin {
       );
     }
     if (!delegated) this.#requireMtu(config, network);
+    const given = config.runtimeConfig?.aliases;
+    const aliases = Array.isArray(given) ? given : given?.[config.name];
     const request: AttachRequest = {
       containerId,
       ifname,
       network,
       origin: { plugin: "cni", name: config.name },
       addresses: requestedAddresses(config, environment),
+      ...(Array.isArray(aliases) && { aliases }),
       labels: labelsOf(config, environment),
       form: delegated ? { kind: "addresses" } : interfaceForm(config, environment),
     };

@@ -69,6 +69,8 @@ export interface AttachRequest extends EndpointRef {
   readonly addresses: readonly Ip[];
   /** For network policies; Docker's are known only after the container has started. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** Further DNS names of the container in this network. */
+  readonly aliases?: readonly string[];
 }
 
 export interface EndpointAddress {

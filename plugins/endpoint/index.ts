@@ -1,5 +1,6 @@
 /** Container interfaces for all plugins. */
 export { containerName, containerNameCharsMax, shortId } from "./container-name.ts";
+export { containerNetworks } from "./container-networks.ts";
 export { withinDeadline } from "./deadline.ts";
 export type {
   AttachRequest,
@@ -10,6 +11,7 @@ export type {
   EndpointRef,
   PortRequest,
 } from "./endpoint.ts";
+export { nameRecords } from "./endpoint-names.ts";
 export { hasLeases } from "./leases.ts";
 export { type OperationLimits, OperationQueue } from "./operation-queue.ts";
 export { type EndpointLimits, endpointLimits } from "./options.ts";

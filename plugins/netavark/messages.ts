@@ -46,6 +46,7 @@ export const podmanContainer = z.looseObject({
   network: podmanNetwork,
   network_options: z.looseObject({
     interface_name: z.string().min(1),
+    aliases: z.array(z.string()).nullish(),
     static_ips: z.array(ip).nullish(),
     static_mac: z.union([z.literal(""), parsed("a MAC", parseMac)]).nullish(),
     /** Those of `podman run --network NAME:OPTION=VALUE` that podman does not know. */

@@ -121,6 +121,7 @@ export class NetavarkPlugin {
       origin: { plugin: "podman", name: network.name },
       addresses: requested.static_ips ?? [],
       labels: labelsOf(container),
+      ...(requested.aliases && { aliases: requested.aliases }),
       form,
     };
     const { link } = await this.#options.endpoints.attach(request);

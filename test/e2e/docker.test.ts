@@ -376,7 +376,7 @@ describe("docker network create", () => {
       "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
     ],
     [
-      "without them, by --ipam-opt",
+      "without them, by --ipam-opt, on an engine before 23.0",
       ["--ipam-driver", "heddle", "--ipam-opt", "heddle.network=demo"],
       "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
     ],

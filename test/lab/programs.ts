@@ -1,6 +1,6 @@
 /**
- * Programs for `npm run test:long` that Debian lacks: Kubernetes, CoreDNS, Helm and Nomad. They come from the folder that
- * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into a cache (900 MB, once
+ * Programs for `npm run test:long` that Debian lacks: Kubernetes, CoreDNS, Helm, Nomad, Traefik and a current Compose. They come from the folder that
+ * `HEDDLE_TEST_PROGRAMS` names. Without that variable, micromamba installs them from conda-forge into a cache (1.2 GB, once
  * per machine). The sandbox has no uplink, so `test/run.ts` does that before it enters it.
  *
  * `test/test-files.ts` finds the calls of `programs` in a test and its tools, so write the names as literals. A run leaves
@@ -24,6 +24,8 @@ const packageOf = {
   coredns: "coredns=1.8.4",
   helm: "kubernetes-helm=4.2.0",
   nomad: "nomad=1.11.3",
+  traefik: "traefik=3.7.1",
+  "docker-compose": "docker-compose=5.5.1",
 } as const;
 
 export type Program = keyof typeof packageOf;

@@ -7,7 +7,8 @@ import { projectRoot } from "../rules/source-files.ts";
 
 const reader = new Reader();
 
-test.each(readdirSync(join(projectRoot, "docs/tutorials")))(
+// compose-tutorial.test.ts has the page that needs further programs.
+test.each(readdirSync(join(projectRoot, "docs/tutorials")).filter((page) => page !== "compose.md"))(
   "the commands of %s print what it shows",
   (page) => reader.follow(`tutorials/${page}`),
 );

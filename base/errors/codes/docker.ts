@@ -8,6 +8,12 @@ export const dockerCodes = [
    */
   "DOCKER_ADDRESS_INVALID",
   /**
+   * `heddle docker install --dns` or its undo cannot edit the engine's daemon.json: the file is invalid, or the engine
+   * has the same setting as a flag. Nothing was changed.
+   * Fix: Correct the file, or move the flag `--dns` of dockerd into the file.
+   */
+  "DOCKER_CONFIG_INVALID",
+  /**
    * Docker created an endpoint that already exists with other addresses.
    * Fix: Disconnect the container from the network and connect it again.
    */

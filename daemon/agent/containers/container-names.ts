@@ -17,6 +17,7 @@ import {
   type EndpointService,
   isNodeGateway,
 } from "../../../plugins/index.ts";
+import { composeLabels } from "../../../registry/index.ts";
 import type { Store, Write } from "../../../store/index.ts";
 import { isNodeAddress } from "../dataplane/node-address.ts";
 
@@ -32,12 +33,14 @@ export interface ContainerNamesOptions {
 export interface InspectedContainer {
   readonly id: string;
   readonly name: string;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly attachments: readonly { readonly addresses: readonly Ip[] }[];
 }
 
 interface DockerName {
   readonly id: string;
   readonly name: string;
+  readonly project?: string | undefined;
   readonly allocatedAtMs: number;
 }
 
@@ -72,6 +75,14 @@ export class ContainerNames {
     );
   }
 
+  /** Returns the Compose project of a Docker container. */
+  projectAt(ip: Ip): string | undefined {
+    const known = this.#ofDocker.get(ip);
+    return known?.allocatedAtMs === this.#options.ipam.leaseAt(ip)?.allocatedAtMs
+      ? known?.project
+      : undefined;
+  }
+
   /** Returns all leases of this node with their holders. */
   leases(): readonly NamedLease[] {
     return this.#options.ipam.leases().map((lease) => this.named(lease));
@@ -84,13 +95,19 @@ export class ContainerNames {
   }
 
   /** Records the name of a Docker container, also after a rename, and drops the names of released addresses. */
-  learn({ id, name, attachments }: InspectedContainer): void {
+  learn({ id, name, labels, attachments }: InspectedContainer): void {
     const { ipam, journal, onFailure } = this.#options;
     const writes: Write[] = [];
+    const project = labels?.[composeLabels.project]?.slice(0, containerNameCharsMax);
     for (const ip of attachments.flatMap(({ addresses }) => addresses)) {
       const lease = ipam.leaseAt(ip);
       if (!lease) continue;
-      const entry = { id, name: name.slice(0, containerNameCharsMax), allocatedAtMs: lease.allocatedAtMs };
+      const entry = {
+        id,
+        name: name.slice(0, containerNameCharsMax),
+        project,
+        allocatedAtMs: lease.allocatedAtMs,
+      };
       const text = JSON.stringify(entry);
       if (text === JSON.stringify(this.#ofDocker.get(ip))) continue;
       this.#ofDocker.set(ip, entry);

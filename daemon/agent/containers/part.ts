@@ -1,21 +1,38 @@
 /** The parts that know the containers of this node by their names, and tell the servers about its addresses. */
 import { every } from "../../../base/clock/index.ts";
+import { nameRecords } from "../../../plugins/index.ts";
 import { addressLimits } from "../../process/limits.ts";
 import { agentPart } from "../agent-part.ts";
 import { connectionPart } from "../connection/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { journalPart } from "../node/part.ts";
+import { registrationsPart } from "../registrations/part.ts";
 import { ContainerNames } from "./container-names.ts";
 
 export const containerNamesPart = agentPart({
   name: "container names",
-  needs: { journal: journalPart, dataplane: dataplanePart },
-  async open({ log }, { journal, dataplane: { ipam, endpoints } }) {
+  needs: {
+    journal: journalPart,
+    registrations: registrationsPart,
+    connection: connectionPart,
+    dataplane: dataplanePart,
+  },
+  async open({ log }, { journal, registrations, connection, dataplane: { ipam, endpoints } }) {
     const onFailure = (error: unknown) => log.warn({ error }, "store the name of a container");
     const names = await ContainerNames.open({ journal, ipam, endpoints, onFailure });
     const load = () => import("./address-answers.ts");
+    const all = () =>
+      endpoints.list().flatMap((endpoint) => nameRecords(connection.client.node.name, endpoint));
+    let published = all();
+    endpoints.onChange(() => {
+      const before = published;
+      published = all();
+      if (published.length > 0 || before.length > 0) connection.recordsChanged();
+    });
     return {
       value: names,
+      // With `--docker` on podman's socket, the registrar has the same records.
+      records: () => published.filter(({ id }) => !registrations.state.service(id)),
       answers: {
         address: async (json) => JSON.stringify((await load()).answerAddress(json, ipam, names)),
         containers: async (json) => JSON.stringify((await load()).answerContainers(json, names)),

@@ -5,7 +5,7 @@
  */
 
 import type { ComponentStatus, Metric } from "../../../api/index.ts";
-import { type Cidr, cidrContains, type Ip, isLoopback } from "../../../base/addr/index.ts";
+import { type Cidr, cidrContains, hostCidr, type Ip, isLoopback } from "../../../base/addr/index.ts";
 import type { Clock, Timer } from "../../../base/clock/index.ts";
 import { isFabricError, messageOf } from "../../../base/errors/index.ts";
 import {
@@ -30,6 +30,7 @@ import type { AnswerOptions } from "../../process/options.ts";
 import { rowOfFindings } from "../../process/status/row-findings.ts";
 import type { Teardown } from "../../process/teardown.ts";
 import { dnsMetrics } from "./dns-meter.ts";
+import type { GuestClients } from "./hooks.ts";
 import { upstreamFindings } from "./upstream-findings.ts";
 
 export interface DnsServiceOptions {
@@ -57,6 +58,9 @@ export interface DnsServiceOptions {
   readonly guard: LookupGuard | undefined;
   /** Returns the networks of the client with this address. */
   readonly networksOf: (client: Ip) => readonly string[];
+  readonly projectOf: (client: Ip) => string | undefined;
+  /** Containers outside of the fabric, which may resolve other names on the containers' listener. */
+  readonly guests: GuestClients | undefined;
   /** Returns the location of the clients in a subnet. */
   readonly whereIs: (subnet: Cidr) => ClientLocation | undefined;
   readonly log: Log;
@@ -136,9 +140,11 @@ export class DnsService {
       dnsTls,
       pools,
       networksOf,
+      projectOf,
       whereIs,
       log,
     } = this.#options;
+    const guests = listen === gatewayListen ? this.#options.guests : undefined;
     return dnsServer({
       listen: [{ address: listen.ip, port: listen.port }],
       catalog,
@@ -146,16 +152,22 @@ export class DnsService {
       clock,
       reversePools: pools,
       networksOf,
+      projectOf,
       whereIs,
       health: { panicThreshold: answers.panicThreshold },
       namingSchemes: answers.namingSchemes,
       servers,
       subset: { instancesMax: answers.subsetMax, node },
-      unlimited: pools,
+      unlimited: () => [hostCidr(gateway4), ...pools(), ...(guests?.subnets() ?? [])],
       limits: this.#options.limits ?? {},
       ...(dnsTls && { tls: dnsTls }),
       forward: {
-        allowed: (client) => isLoopback(client) || pools().some((pool) => cidrContains(pool, client)),
+        // A container in the host's network sends from the address that it asks.
+        allowed: (client) =>
+          isLoopback(client) ||
+          client === gateway4 ||
+          pools().some((pool) => cidrContains(pool, client)) ||
+          guests?.has(client) === true,
         ...(this.#options.guard && { guard: this.#options.guard }),
         zones: forwardZones,
         watch: this.#watch,

@@ -66,8 +66,13 @@ export class GuardedCatalog implements CatalogReader {
     );
   }
 
-  container(name: string, network: string, datacenter: string): MaybePromise<readonly Ip[]> {
-    return this.#catalog.container(name, network, datacenter);
+  container(
+    name: string,
+    network: string,
+    datacenter: string,
+    project?: string,
+  ): MaybePromise<readonly Ip[]> {
+    return this.#catalog.container(name, network, datacenter, project);
   }
 
   reverse(ip: Ip): MaybePromise<readonly ReverseTarget[]> {

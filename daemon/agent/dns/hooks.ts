@@ -1,5 +1,5 @@
 /** The hooks by which parts shape the answers of DNS. At most one part has each, and it precedes the part that reads it. */
-import type { Ip } from "../../../base/addr/index.ts";
+import type { Cidr, Ip } from "../../../base/addr/index.ts";
 import type { LookupGuard } from "../../../dns/index.ts";
 
 export interface DnsHooks {
@@ -7,6 +7,13 @@ export interface DnsHooks {
   readonly lookupGuard?: LookupGuard;
   /** Answers leave out the instances at these addresses. The part `catalog` reads it. */
   readonly unreachable?: UnreachableAddresses;
+  /** Containers of this host that are in no network of the fabric. The part `dns` reads it. */
+  readonly guests?: GuestClients;
+}
+
+export interface GuestClients {
+  has(client: Ip): boolean;
+  subnets(): readonly Cidr[];
 }
 
 export interface UnreachableAddresses {

@@ -1,11 +1,13 @@
 /** The parts for names: the agent's views of the catalog, and the DNS listeners that answer from them. */
 import { DampedCatalog, dampingDefaults, dnsLimitDefaults } from "../../../dns/index.ts";
+import { containerNetworks } from "../../../plugins/index.ts";
 import { linksComponents } from "../../process/federation-component.ts";
 import { lostNamesShare } from "../../process/status/shares.ts";
 import { type AgentContext, agentPart } from "../agent-part.ts";
 import { connectionPart, rightsPart } from "../connection/part.ts";
 import type { RightsNow } from "../connection/rights-now.ts";
 import { hostsOfServers } from "../connection/server-connection.ts";
+import { containerNamesPart } from "../containers/part.ts";
 import { dataplanePart } from "../dataplane/part.ts";
 import { nodePart, underlayPart } from "../node/part.ts";
 import { registrationsPart } from "../registrations/part.ts";
@@ -58,12 +60,15 @@ export const dnsPart = agentPart({
     underlay: underlayPart,
     connection: connectionPart,
     dataplane: dataplanePart,
+    containers: containerNamesPart,
     views: catalogPart,
     rights: rightsPart,
   },
-  async open(context, { node, underlay, connection, dataplane, views, rights }) {
+  async open(context, { node, underlay, connection, dataplane, containers, views, rights }) {
     const { options, clock, log, teardown, parts } = context;
     const [guard] = parts.earlier("lookupGuard");
+    const [guests] = parts.earlier("guests");
+    const networksAt = containerNetworks(dataplane.endpoints);
     const { dns: listen, upstream, forwardZones, dnsTls, answers, datacenter } = options;
     const damping = { ...dampingDefaults, enabled: answers.flapDamping };
     const guarded = new GuardedCatalog(views, rights.own);
@@ -85,10 +90,12 @@ export const dnsPart = agentPart({
         listen,
         pools: () => dataplane.view.pools,
         guard,
+        guests,
         networksOf: (ip) => {
           const lease = dataplane.ipam.leaseAt(ip);
-          return lease ? [lease.network] : [];
+          return lease ? (networksAt(ip) ?? [lease.network]) : [];
         },
+        projectOf: (ip) => containers.projectAt(ip),
         whereIs: (subnet) => locations.whereIs(subnet),
         log,
         forwardZones,

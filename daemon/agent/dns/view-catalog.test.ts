@@ -2,9 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { FabricError } from "../../../base/errors/index.ts";
 import { Listeners } from "../../../base/listeners/index.ts";
 import type { ViewHandle } from "../../../control/index.ts";
-import type { CatalogChange } from "../../../dns/index.ts";
+import type { CatalogChange, ContactState } from "../../../dns/index.ts";
 import { ManualClock } from "../../../test/fakes/manual-clock.ts";
-import type { ContactState } from "./catalog-age.ts";
 import { ViewCatalog } from "./view-catalog.ts";
 
 /** A server's views: those in `contents` exist; others are refused if `refuses` is set, or never get a response. */

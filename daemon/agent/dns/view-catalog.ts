@@ -25,24 +25,26 @@ import {
   serviceAddressView,
   type ViewHandle,
 } from "../../../control/index.ts";
-import type {
-  CatalogChange,
-  CatalogReader,
-  KeyTree,
-  MaybePromise,
-  NodeAnswer,
-  QueryAnswer,
-  ReverseTarget,
-  ServiceInstance,
+import {
+  CatalogAge,
+  type CatalogChange,
+  type CatalogReader,
+  type KeyTree,
+  type MaybePromise,
+  type NodeAnswer,
+  type QueryAnswer,
+  type ReverseTarget,
+  type ServerContact,
+  type ServiceInstance,
 } from "../../../dns/index.ts";
 import {
   containerNameKind,
   containerServiceName,
   parseContainerService,
   peerGroupOf,
+  projectMeta,
 } from "../../../registry/index.ts";
 import { instancesOf, isUp, nodeOf } from "../../process/view-answers.ts";
-import { CatalogAge, type ServerContact } from "./catalog-age.ts";
 import { FederatedViews } from "./federated-views.ts";
 import type { UnreachableAddresses } from "./hooks.ts";
 import type { LostNames } from "./lost-names.ts";
@@ -172,12 +174,18 @@ export class ViewCatalog implements CatalogReader {
     );
   }
 
-  container(name: string, network: string): MaybePromise<readonly Ip[]> {
+  container(
+    name: string,
+    network: string,
+    _datacenter: string,
+    project?: string,
+  ): MaybePromise<readonly Ip[]> {
     const serviceName = containerServiceName(name, network);
     return this.#read(`service/${serviceName}`, { kind: "container", name, network }, (items) => {
       this.#noteLookup(serviceName, items);
-      return [...items.values()].flatMap((item) => {
-        const { service, checks } = item as ServiceViewItem;
+      const all = [...items.values()] as ServiceViewItem[];
+      const own = project ? all.filter(({ service }) => service.meta[projectMeta] === project) : [];
+      return (own.length > 0 ? own : all).flatMap(({ service, checks }) => {
         const named = service.kind === containerNameKind && isUp({ checks });
         return named && isIp(service.address) ? [parseIp(service.address)] : [];
       });

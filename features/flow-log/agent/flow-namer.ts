@@ -3,7 +3,7 @@ import type { Flow, FlowEnd } from "../../../api/index.ts";
 import { type Ip, parseIp } from "../../../base/addr/index.ts";
 import { type Connection, hasPorts, type Traffic } from "../../../kernel/index.ts";
 import { isGateway, type PublishedPort, type ServiceAddress } from "../../../overlay/index.ts";
-import { isInternal, type ServiceRecord } from "../../../registry/index.ts";
+import { composeName, isInternal, type ServiceRecord } from "../../../registry/index.ts";
 import type { AddressIndex } from "../../flows/address-index.ts";
 import type { LocalDecisions } from "../../policy/agent/local-decisions.ts";
 import { flowLogLimits } from "../collector/limits.ts";
@@ -154,8 +154,11 @@ export class FlowNamer {
     const hasPort = (service: ServiceRecord) => service.port === port;
     if (end.kind === "node") return withServices(end, at([address, ""]).filter(hasPort));
     const { name, hasEnded } = containers.at(address, atMs);
-    const services = hasEnded ? [] : at(decisions.endpoint(address)?.ips ?? [address]);
-    const named = { ...end, ...(name !== undefined && { container: name }) };
+    const endpoint = hasEnded ? undefined : decisions.endpoint(address);
+    const services = hasEnded ? [] : at(endpoint?.ips ?? [address]);
+    // A registered service takes the place of Compose's.
+    const service = composeName(endpoint?.labels);
+    const named = { ...end, ...(name !== undefined && { container: name }), ...(service && { service }) };
     return withServices(named, [...services.filter(hasPort), ...services]);
   }
 

@@ -8,10 +8,9 @@ import {
   hostInterfaceName,
   type PolicyEndpoint,
 } from "../../../overlay/index.ts";
-import type { AttachRequest, Endpoint } from "../../../plugins/index.ts";
+import type { AttachRequest, DockerLabels, Endpoint } from "../../../plugins/index.ts";
 import { nodeLabels, nodesNetwork } from "../../../policy/index.ts";
 import { policyClusterKey } from "../../../registry/index.ts";
-import type { DockerLabels } from "../../docker/docker-labels.ts";
 import type { NodePods } from "./node-pods.ts";
 
 export interface LocalEndpointsOptions {

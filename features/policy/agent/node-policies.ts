@@ -24,10 +24,9 @@ import {
   PolicyFilter,
   type Problem,
 } from "../../../overlay/index.ts";
-import type { AttachRequest } from "../../../plugins/index.ts";
+import type { AttachRequest, DockerLabels } from "../../../plugins/index.ts";
 import { GroupIndex, type NetworkPolicy } from "../../../policy/index.ts";
 import { clusterPoliciesPrefix, networkPoliciesPrefix, nodeKey } from "../../../registry/index.ts";
-import type { DockerLabels } from "../../docker/docker-labels.ts";
 import { awaitMembers } from "./await-members.ts";
 import { type FabricPolicies, readFabricPolicies } from "./fabric-policies.ts";
 import { policyChangeLimits } from "./limits.ts";

@@ -50,6 +50,18 @@ test.each(["-s 203.0.113.0/24", "-m set --match-set office src", "-m conntrack -
   (match) => expect(problems("filter", [...onlyFabric, `-A FORWARD ${match} -j ACCEPT`], served)).toEqual([]),
 );
 
+test("Docker's bridges need a rule for DNS while their containers ask Heddle", () => {
+  const closed = [":INPUT ACCEPT [0:0]", "-A INPUT -i hd+ -j ACCEPT", "-A INPUT -p udp --dport 53 -j DROP"];
+  const dnsLinks = [{ link: "br-0123456789ab", subnet: parseCidr("172.18.0.0/16") }];
+  expect(problems("filter", closed)).toEqual([]);
+  expect(problems("filter", closed, { dnsLinks }).join()).toMatch(
+    /Docker's bridges \| iptables -I INPUT -i br-\+ -p udp/,
+  );
+  expect(
+    problems("filter", ["-A INPUT -i br-+ -p udp --dport 53 -j ACCEPT", ...closed], { dnsLinks }),
+  ).toEqual([]);
+});
+
 test("an output filter that lets replies pass is no problem", () => {
   const closed = [":OUTPUT DROP [0:0]"];
   expect(problems("filter", closed).join()).toMatch(/blocks DNS of containers \| iptables -I OUTPUT -o hd\+/);

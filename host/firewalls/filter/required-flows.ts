@@ -23,6 +23,8 @@ export interface RequiredFlow {
   readonly packet: Packet;
   /** For `direct`: the pool whose packets arrive without a tunnel. */
   readonly pool?: Cidr;
+  /** For `names`: the beginning of the interfaces' names, unless they are Heddle's. */
+  readonly linkPrefix?: string;
   /** For `public`: the address that clients dial. */
   readonly address?: Ip;
 }
@@ -49,6 +51,7 @@ export function requiredFlows(
 ): readonly RequiredFlow[] {
   const flows = [
     ...([4, 6] as const).flatMap((family) => containerFlows(uses, family, uplink)),
+    ...bridgeQueries(uses),
     ...(underlayLink === undefined ? [] : arrivingFlows(uses, underlayLink)),
     ...(uplink === undefined ? [] : nodeFlows(uses, uplink)),
   ];
@@ -150,6 +153,23 @@ export function leavingPacket(from: Ip, to: Ip, outLink: string): Packet {
 export function arrivingQuery(pool: Cidr): Packet {
   const ends = { from: cidrNth(pool, 2), to: containerDns.ip, isToHost: true };
   return { hook: "prerouting", protocol: "udp", port: containerDns.port, inLink: one, ...ends };
+}
+
+/** Docker generates a name for each new bridge, so one rule covers all such names. */
+function bridgeQueries({ dnsLinks = [] }: HostUses): RequiredFlow[] {
+  return dnsLinks.map(({ link: inLink, subnet }) => ({
+    kind: "names",
+    purpose: "DNS of containers on Docker's bridges",
+    linkPrefix: /^br-[0-9a-f]{12}$/.test(inLink) ? "br-" : inLink,
+    packet: {
+      hook: "input",
+      protocol: "udp",
+      port: 53,
+      from: cidrNth(subnet, 2),
+      to: containerDns.ip,
+      inLink,
+    },
+  }));
 }
 
 function dnsFlows(container: Ip): RequiredFlow[] {

@@ -185,11 +185,21 @@ describe("pools", () => {
 
   const right = "--ipv6 --subnet 10.1.0.0/24 --subnet fd01::/64 -o heddle.network=demo";
 
+  test("of an existing network is offered for any block, to each Docker network", async () => {
+    const rig = await dockerRig(await dockerNode(demo));
+    const Options = { "heddle.network": "demo" };
+    for (const id of ["n1", "n2"])
+      expect((await createNetwork(rig, id, { Options })).Pool).toBe("10.1.0.0/24");
+    expect((await requestPool(rig, { Options, V6: true })).Pool).toBe("fd01::/64");
+  });
+
   test.each(["", "10.2.0.0/24"])(
     "of an existing network refuses another block (%j), and names the right one",
     async (Pool) => {
       const rig = await dockerRig(await dockerNode(demo));
       const Options = { "heddle.network": "demo" };
+      // An engine that declines the network's pool holds it, and asks again.
+      await requestPool(rig, { Options });
       const asked = await rig.call("IpamDriver.RequestPool", { AddressSpace: "heddle", Pool, Options });
       expect(asked["Error"]).toContain(right);
       const pool = await requestPool(rig, { Pool });

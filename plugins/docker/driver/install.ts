@@ -72,9 +72,10 @@ function readOwn(path: string): string | undefined {
   );
 }
 
-function attempt(action: string, path: string, work: () => void): void {
+/** @throws DOCKER_INSTALL_FAILED */
+export function attempt<T>(action: string, path: string, work: () => T): T {
   try {
-    work();
+    return work();
   } catch (cause) {
     throw failed(action, path, cause);
   }

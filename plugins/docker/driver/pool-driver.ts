@@ -18,16 +18,20 @@ import {
 import type { Clock } from "../../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../../base/errors/index.ts";
 import { gatewayOf } from "../../../overlay/index.ts";
-import type { FabricPlan } from "./fabric-plan.ts";
+import type { FabricPlan, PlannedNetwork } from "./fabric-plan.ts";
 import type { DockerJournal } from "./journal.ts";
 import type { AddressMessage } from "./messages.ts";
 import { networkOption } from "./network-options.ts";
 import { drawPool } from "./pool-draw.ts";
+import type { DockerPool } from "./records.ts";
 import { subnetProblem } from "./subnets.ts";
 
 /** Name of Heddle's address space. Docker checks pools for overlaps only in its local space. */
 export const addressSpace = "heddle";
 export const gatewayKey = "com.docker.network.gateway";
+
+/** Time within which an engine repeats RequestPool for a block that it has declined. */
+const askAgainMs = 10_000;
 
 export interface PoolDriverOptions {
   readonly journal: DockerJournal;
@@ -53,8 +57,8 @@ export class PoolDriver {
       );
     const family: Family = message.V6 ? 6 : 4;
     const requestedNetwork = message.Options[networkOption];
-    const requestedBlock = message.Pool === "" ? undefined : blockIn(message.Pool);
     const named = requestedNetwork === undefined ? undefined : plan.network(requestedNetwork);
+    const requestedBlock = message.Pool === "" ? named && this.#offer(named, family) : blockIn(message.Pool);
     const problem = named && subnetProblem(named, requestedBlock);
     if (problem !== undefined) throw poolInvalid(message.Pool, problem);
     const cidr = requestedBlock ?? this.#draw(family);
@@ -85,6 +89,21 @@ export class PoolDriver {
     if (pool && (pool.takenBy === undefined || !journal.networks.get(pool.takenBy)))
       await journal.pools.delete(PoolID);
     return {};
+  }
+
+  /**
+   * Returns the network's pool for a request without a subnet, unless Docker has just declined it. Engines before 23.0
+   * do that, and ask again while they hold it, because every node has a route to each pool.
+   */
+  #offer({ name, pools }: PlannedNetwork, family: Family): Cidr | undefined {
+    const { journal, clock } = this.#options;
+    const cidr = pools.find((pool) => cidrFamily(pool.cidr) === family)?.cidr;
+    const isHeld = (pool: DockerPool) =>
+      pool.wanted === name &&
+      pool.cidr === cidr &&
+      pool.takenBy === undefined &&
+      clock.wallMs() - pool.createdAtMs < askAgainMs;
+    return journal.pools.list().some(isHeld) ? undefined : cidr;
   }
 
   #draw(family: Family): Cidr {

@@ -2,9 +2,6 @@
  * Checks the subnets of a Docker network on an existing fabric network. Docker shows the subnets that it
  * requested. So they must be the fabric network's pools; otherwise `docker network inspect` would show another
  * block.
- *
- * RequestPool cannot return an existing network's pool for "any". Docker accepts an automatic block only if it
- * overlaps no route of the host, and each pool of the fabric has a route on every node.
  */
 import { type Cidr, cidrFamily } from "../../../base/addr/index.ts";
 import type { PlannedNetwork } from "./fabric-plan.ts";

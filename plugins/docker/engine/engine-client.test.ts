@@ -229,7 +229,7 @@ describe("an event", () => {
       Type: "network",
       Actor: { ID: "n1", Attributes: { container: "c2" } },
     });
-    expect(parseEvent(joined)).toEqual({ containerId: "c2", action: "connect", atMs: 2000 });
+    expect(parseEvent(joined)).toEqual({ containerId: "c2", action: "connect", networkId: "n1", atMs: 2000 });
   });
 
   test("of podman has Docker's name", () => {

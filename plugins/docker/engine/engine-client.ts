@@ -105,14 +105,21 @@ export class EngineClient {
     return this.#getJson(`/containers/${encodeURIComponent(id)}/json`, signal);
   }
 
-  /** Networks whose driver or IPAM driver has the name. @throws DOCKER_ENGINE_* */
-  async networks(driver: string, signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
+  /** All networks, without their endpoints. @throws DOCKER_ENGINE_* */
+  async listNetworks(signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
     const list = await this.#getJson("/networks", signal);
     if (!Array.isArray(list)) throw unreadable("/networks", "it is not a list");
-    const found: EngineNetwork[] = [];
-    for (const item of list) {
+    return list.map((item) => {
       const listed = parseNetwork(item);
       if (!listed) throw unreadable("/networks", "it has an entry that is not a network");
+      return listed;
+    });
+  }
+
+  /** Networks whose driver or IPAM driver has the name. @throws DOCKER_ENGINE_* */
+  async networks(driver: string, signal?: AbortSignal): Promise<readonly EngineNetwork[]> {
+    const found: EngineNetwork[] = [];
+    for (const listed of await this.listNetworks(signal)) {
       if (listed.driver !== driver && listed.ipamDriver !== driver) continue;
       const path = `/networks/${encodeURIComponent(listed.id)}`;
       const inspection = await this.#getJson(path, signal);

@@ -9,6 +9,8 @@ export interface EngineEvent {
   readonly containerId: string;
   /** `start`, `die`, `health_status: healthy`, …; a network's are `connect` and `disconnect`. */
   readonly action: string;
+  /** For `connect`. */
+  readonly networkId?: string;
   /** For `kill`: the number of the signal. */
   readonly signal?: number;
   readonly atMs: number;
@@ -39,6 +41,7 @@ export function parseEvent(line: string): EngineEvent | undefined {
     containerId,
     action: podmanActions.get(action) ?? action,
     ...(action === "kill" && Number.isInteger(signal) && { signal }),
+    ...(action === "connect" && { networkId: actor.ID }),
     atMs: timeNano / 1e6,
   };
 }

@@ -6,6 +6,8 @@ export interface EngineNetwork {
   readonly id: string;
   readonly driver: string;
   readonly ipamDriver: string;
+  /** Set for a network of Docker's bridge driver whose interface has a chosen name. */
+  readonly bridgeName?: string;
   readonly endpoints: readonly string[];
   /** Addresses of containers, and those reserved by `--aux-address` and `--gateway`. */
   readonly addresses: readonly Ip[];
@@ -18,6 +20,7 @@ const text = z
 const networkSchema = z.object({
   Id: z.string().min(1),
   Driver: z.string(),
+  Options: z.record(z.string(), z.string()).nullish().catch(null),
   IPAM: z.object({
     Driver: z.string(),
     Config: z
@@ -33,17 +36,19 @@ const networkSchema = z.object({
 export function parseNetwork(inspection: unknown): EngineNetwork | undefined {
   const parsed = networkSchema.safeParse(inspection);
   if (!parsed.success) return undefined;
-  const { Id: id, Driver: driver, IPAM, Containers } = parsed.data;
+  const { Id: id, Driver: driver, IPAM, Options, Containers } = parsed.data;
   const members = Object.values(Containers ?? {});
   const aside = (IPAM.Config ?? []).flatMap(({ Gateway, AuxiliaryAddresses }) => [
     Gateway,
     ...Object.values(AuxiliaryAddresses ?? {}),
   ]);
   const own = members.flatMap(({ IPv4Address, IPv6Address }) => [IPv4Address, IPv6Address]);
+  const bridgeName = driver === "bridge" ? Options?.["com.docker.network.bridge.name"] : undefined;
   return {
     id,
     driver,
     ipamDriver: IPAM.Driver,
+    ...(bridgeName && { bridgeName }),
     endpoints: members.map(({ EndpointID }) => EndpointID),
     addresses: [...aside, ...own].map(withoutPrefix).filter(isIp).map(parseIp),
   };

@@ -56,7 +56,12 @@ describe("an inspection", () => {
       published: [{ number: 80, protocol: "tcp", hostAddress: "", hostPort: 8080 }],
       onHostNetwork: false,
       attachments: [
-        { network: "shop", addresses: [parseIp("10.1.0.5")], names: ["web-1", "web", "c0ffee000000"] },
+        {
+          network: "shop",
+          dockerNetwork: "shop",
+          addresses: [parseIp("10.1.0.5")],
+          names: ["web-1", "web", "c0ffee000000"],
+        },
       ],
     });
   });

@@ -4,6 +4,7 @@
  */
 import * as z from "zod";
 import { type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
+import { composeName } from "../../../registry/index.ts";
 import { signalNumber } from "./stop-signal.ts";
 
 export type Protocol = "tcp" | "udp";
@@ -25,10 +26,12 @@ export type Health = "starting" | "healthy" | "unhealthy";
 export interface Attachment {
   /** Name of the fabric network. */
   readonly network: string;
+  /** Name of the network in the engine. */
+  readonly dockerNetwork?: string;
   readonly addresses: readonly Ip[];
   /** Absent before Docker has connected it. */
   readonly endpointId?: string;
-  /** In lower case: the container's name, its aliases, its short id. */
+  /** In lower case: the container's name, its aliases, its short id, and Compose's `PROJECT-SERVICE`. */
   readonly names: readonly string[];
 }
 
@@ -49,6 +52,8 @@ export interface ContainerFacts {
   readonly exposed: readonly Port[];
   readonly published: readonly PublishedPort[];
   readonly onHostNetwork: boolean;
+  /** Its own name servers; absent if it has those of the engine. */
+  readonly dns?: readonly string[];
   readonly attachments: readonly Attachment[];
   /** The endpoint ids in all its networks, including networks in which this node leases no address to it. */
   readonly endpointIds?: readonly string[];
@@ -93,7 +98,7 @@ const inspectionSchema = z.object({
     ExposedPorts: z.record(z.string(), z.unknown()).nullish().catch(null),
     StopSignal: z.string().nullish().catch(null),
   }),
-  HostConfig: z.object({ NetworkMode: text }),
+  HostConfig: z.object({ NetworkMode: text, Dns: texts }),
   NetworkSettings: z.object({
     Ports: z
       .record(z.string(), z.array(z.object({ HostIp: text, HostPort: text })).nullable())
@@ -125,27 +130,31 @@ export function readFacts(
   if (!parsed.success || !parsed.data.State.Running) return undefined;
   const { Id: id, Name, State, Config, HostConfig, NetworkSettings } = parsed.data;
   const name = Name.replace(/^\//, "");
+  const ofCompose = composeName(Config.Labels ?? {}) ?? "";
   const status = State.Health?.Status;
   const output = State.Health?.Log?.at(-1)?.Output ?? "";
-  const attachments = Object.values(NetworkSettings.Networks ?? {}).flatMap((joined): Attachment[] => {
-    const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
-    const network = addresses.map(networkOf).find((found) => found !== undefined);
-    const names = new Set(
-      [name, ...(joined.Aliases ?? []), ...(joined.DNSNames ?? []), id.slice(0, 12)].map((each) =>
-        each.toLowerCase(),
-      ),
-    );
-    return network === undefined
-      ? []
-      : [
-          {
-            network,
-            addresses,
-            ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
-            names: [...names].filter(Boolean).slice(0, limits.namesMax),
-          },
-        ];
-  });
+  const attachments = Object.entries(NetworkSettings.Networks ?? {}).flatMap(
+    ([dockerNetwork, joined]): Attachment[] => {
+      const addresses = [joined.IPAddress, joined.GlobalIPv6Address].filter(isIp).map(parseIp);
+      const network = addresses.map(networkOf).find((found) => found !== undefined);
+      const names = new Set(
+        [name, ...(joined.Aliases ?? []), ...(joined.DNSNames ?? []), id.slice(0, 12), ofCompose].map(
+          (each) => each.toLowerCase(),
+        ),
+      );
+      return network === undefined
+        ? []
+        : [
+            {
+              network,
+              dockerNetwork,
+              addresses,
+              ...(joined.EndpointID !== "" && { endpointId: joined.EndpointID }),
+              names: [...names].filter(Boolean).slice(0, limits.namesMax),
+            },
+          ];
+    },
+  );
   return {
     id,
     name,
@@ -162,6 +171,7 @@ export function readFacts(
       portOf(spec).flatMap((port) => (bindings ?? []).slice(0, 1).flatMap((at) => publishedPort(port, at))),
     ),
     onHostNetwork: HostConfig.NetworkMode === "host",
+    ...(HostConfig.Dns?.length && { dns: HostConfig.Dns }),
     attachments,
     endpointIds: Object.values(NetworkSettings.Networks ?? {}).flatMap(({ EndpointID }) => EndpointID || []),
   };

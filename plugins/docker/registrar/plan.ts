@@ -9,17 +9,21 @@ import { createHash } from "node:crypto";
 import { familyOf, type Ip } from "../../../base/addr/index.ts";
 import { FabricError, isFabricError } from "../../../base/errors/index.ts";
 import {
+  composeLabels,
   containerNameKind,
   containerServiceName,
   primaryNameTag,
+  projectMeta,
   registrarMeta,
   reservedUse,
   type ServiceDefinition,
 } from "../../../registry/index.ts";
+import { containerNameCharsMax } from "../../endpoint/index.ts";
 import { checksOf, dockerCheckId, invalid, truth } from "./checks.ts";
 import type { Attachment, ContainerFacts, Port } from "./facts.ts";
 import { portOf } from "./facts.ts";
 import { type Fields, readFields, type ServiceFields } from "./fields.ts";
+import { assertRoutable, isRouted, runningCheck, traefikTags, withTraefikFields } from "./traefik.ts";
 
 export interface PlanOptions {
   /** Name of this node, as in service ids. */
@@ -29,6 +33,10 @@ export interface PlanOptions {
   readonly engineId: string;
   /** Maximum number of services of one container. */
   readonly servicesMax: number;
+  /** True if the labels of Traefik make a container a service. */
+  readonly copiesTraefikLabels?: boolean | undefined;
+  /** Returns true for a network with the isolation `internal`. */
+  readonly isInternal?: ((network: string) => boolean) | undefined;
 }
 
 export interface Registration {
@@ -49,7 +57,11 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
   const problems: string[] = [];
   const services: Registration[] = [];
   const taken = new Set<string>();
-  const fields = readFields(facts.labels, facts.environment);
+  const given = readFields(facts.labels, facts.environment);
+  const isForTraefik = options.copiesTraefikLabels === true && isRouted(facts);
+  const fields = isForTraefik
+    ? withTraefikFields(given, facts, (network) => options.isInternal?.(network) ?? false)
+    : given;
   for (const name of fields.unknown) problems.push(`${name} is unknown and ignored`);
   const attempt = (act: () => void) => {
     try {
@@ -70,7 +82,7 @@ export function planContainer(facts: ContainerFacts, options: PlanOptions): Plan
             "REGISTRAR_LIMIT",
             `register the services of ${facts.name}: the maximum is ${options.servicesMax}; split the container`,
           );
-        const one = planService(facts, options, merged, port);
+        const one = planService(facts, options, merged, port, isForTraefik && services.length === 0);
         if (taken.has(one.serviceId))
           throw new FabricError(
             "REGISTRAR_ID_TAKEN",
@@ -170,8 +182,15 @@ function planService(
   options: PlanOptions,
   fields: Fields,
   port: Port | undefined,
+  isForTraefik: boolean,
 ): Registration {
   const { node, nodeAddress } = options;
+  if (isForTraefik)
+    assertRoutable(
+      facts,
+      port !== undefined,
+      options.isInternal?.(fields.get("network") ?? facts.attachments[0]?.network ?? "") ?? false,
+    );
   const { address, port: number, attachment } = placeOf(facts, fields, port);
   const name = fields.get("name") ?? "";
   const protocol = port?.protocol === "udp" ? ":udp" : "";
@@ -181,20 +200,23 @@ function planService(
   const reserved = reservedUse({ id: serviceId, name, kind: "" });
   if (reserved) throw new FabricError("REGISTRAR_LABEL_INVALID", `register service "${name}": ${reserved}`);
   truth(fields, "check.docker");
-  const checks = checksOf(
+  const requested = checksOf(
     serviceId,
     fields,
     { address: address || nodeAddress, port: number },
     facts.health !== undefined,
   );
   const healthCheck = dockerCheckId(serviceId);
+  const checks = isForTraefik
+    ? [...requested, runningCheck(serviceId, `${address || node}:${number}`)]
+    : requested;
   const meta = [...fields].flatMap(([field, value]) =>
     field.startsWith("meta.") ? [[field.slice("meta.".length), value] as const] : [],
   );
   return seal(facts, options, "service", {
     id: serviceId,
     name,
-    tags: splitTags(fields.get("tags") ?? ""),
+    tags: [...splitTags(fields.get("tags") ?? ""), ...(isForTraefik ? traefikTags(facts, attachment) : [])],
     address,
     port: number,
     meta: Object.fromEntries(meta),
@@ -205,6 +227,7 @@ function planService(
 }
 
 function planNames(facts: ContainerFacts, options: PlanOptions): readonly Registration[] {
+  const project = facts.labels[composeLabels.project]?.slice(0, containerNameCharsMax);
   return facts.attachments.flatMap(({ network, addresses, names }) =>
     names.flatMap((name) =>
       addresses.map((address) =>
@@ -213,6 +236,7 @@ function planNames(facts: ContainerFacts, options: PlanOptions): readonly Regist
           name: containerServiceName(name, network),
           kind: containerNameKind,
           ...(name === facts.name.toLowerCase() && { tags: [primaryNameTag] }),
+          ...(project && { meta: { [projectMeta]: project } }),
           address,
         }),
       ),

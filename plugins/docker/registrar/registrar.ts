@@ -22,6 +22,7 @@ import { ownedServices } from "./owned.ts";
 import type { RegistrarLog, ServiceRegistry } from "./ports.ts";
 import { isAlive, markProcess, type ProcessMark } from "./process-watch.ts";
 import { initialState, type RegistrarEvent, type RegistrarState, step } from "./step.ts";
+import { isRouted } from "./traefik.ts";
 
 export interface RegistrarOptions {
   readonly engine: EngineClient;
@@ -36,6 +37,11 @@ export interface RegistrarOptions {
   readonly log: RegistrarLog;
   /** Called after each inspection of a running container. */
   readonly onFacts?: (facts: ContainerFacts) => void;
+  /** Called when a container joins a network, and without an ID when the engine is reached. */
+  readonly onNetwork?: (id?: string) => void;
+  readonly copiesTraefikLabels?: boolean;
+  /** Returns true for a network with the isolation `internal`. */
+  readonly isInternal?: (network: string) => boolean;
   readonly limits?: Partial<RegistrarLimits>;
 }
 
@@ -50,6 +56,8 @@ export interface RegistrarStatus {
   /** The first problems with registrations of containers. */
   readonly problems: readonly { readonly container: string; readonly problem: string }[];
   readonly problemCount: number;
+  /** Containers of fabric networks whose labels for Traefik are not published. */
+  readonly unrouted: number;
 }
 
 export class Registrar {
@@ -116,6 +124,11 @@ export class Registrar {
         this.#dispatch({ kind: "inspected", id, facts: cutOff(facts) });
   }
 
+  /** Returns the running containers. */
+  containers(): readonly ContainerFacts[] {
+    return [...this.#state.containers.values()].flatMap(({ facts }) => facts ?? []);
+  }
+
   status(): RegistrarStatus {
     const all = [...this.#state.containers].flatMap(([id, { facts, problems }]) =>
       problems.map((problem) => ({ container: facts?.name ?? id.slice(0, 12), problem })),
@@ -129,6 +142,9 @@ export class Registrar {
       registrations: this.#state.registered.size,
       problems: all.slice(0, this.#limits.problemsShownMax),
       problemCount: all.length,
+      unrouted: this.#options.copiesTraefikLabels
+        ? 0
+        : this.containers().filter((each) => each.attachments.length > 0 && isRouted(each)).length,
     };
   }
 
@@ -172,6 +188,7 @@ export class Registrar {
     const sinceMs = this.#lastContactMs;
     this.#engineId = await engine.id(signal);
     const events = await engine.events(sinceMs, signal);
+    this.#options.onNetwork?.();
     try {
       const ids = await engine.running(signal);
       await this.#effects.idle();
@@ -194,6 +211,7 @@ export class Registrar {
     try {
       for await (const event of events) {
         this.#lastContactMs = Math.max(this.#lastContactMs, event.atMs);
+        if (event.networkId !== undefined) this.#options.onNetwork?.(event.networkId);
         this.#dispatch({ kind: "happened", event });
       }
     } finally {
@@ -214,7 +232,7 @@ export class Registrar {
   }
 
   #dispatch(event: RegistrarEvent): void {
-    const { node, nodeAddress } = this.#options;
+    const { node, nodeAddress, copiesTraefikLabels, isInternal } = this.#options;
     const { containersMax, servicesMax } = this.#limits;
     const { state, effects } = step(this.#state, event, {
       node,
@@ -222,6 +240,8 @@ export class Registrar {
       engineId: this.#engineId,
       containersMax,
       servicesMax,
+      copiesTraefikLabels,
+      isInternal,
     });
     this.#state = state;
     for (const effect of effects) {

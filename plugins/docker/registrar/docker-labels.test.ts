@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { MemoryStore } from "../../store/index.ts";
+import { MemoryStore } from "../../../store/index.ts";
 import { DockerLabels } from "./docker-labels.ts";
 
 const container = (endpointId: string, labels = {}) => ({ labels, attachments: [{ endpointId }, {}] });

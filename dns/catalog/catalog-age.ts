@@ -7,7 +7,7 @@
  *
  * Names stay out of date after a new contact until the server has sent the missed changes.
  */
-import type { Clock, Timer } from "../../../base/clock/index.ts";
+import type { Clock, Timer } from "../../base/clock/index.ts";
 
 export interface ContactState {
   readonly connected: boolean;

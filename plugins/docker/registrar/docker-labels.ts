@@ -3,9 +3,9 @@
  * they are known when the registrar has inspected the started container. They are kept on disk, because a restarted agent
  * must not close containers until the engine responds.
  */
-import { Listeners } from "../../base/listeners/index.ts";
-import type { Labels } from "../../policy/index.ts";
-import type { Store } from "../../store/index.ts";
+import { Listeners } from "../../../base/listeners/index.ts";
+import type { Labels } from "../../../policy/index.ts";
+import type { Store } from "../../../store/index.ts";
 
 const prefix = "endpoint-labels/";
 

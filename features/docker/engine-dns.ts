@@ -1,0 +1,57 @@
+/** The agent as the name server of a whole Docker Engine: its bridges as clients, and the containers that ask another server. */
+import type { ComponentStatus } from "../../api/index.ts";
+import { type Clock, Runner } from "../../base/clock/index.ts";
+import { readJson, writeJson } from "../../daemon/agent/index.ts";
+import { rowOfFindings, type Teardown } from "../../daemon/process/index.ts";
+import {
+  type ContainerFacts,
+  EngineBridges,
+  type EngineClient,
+  otherResolvers,
+  watchResolver,
+} from "../../plugins/index.ts";
+import type { Store } from "../../store/index.ts";
+
+const bridgesKey = "docker-bridges";
+
+export type EngineDns = Awaited<ReturnType<typeof openEngineDns>>;
+
+export async function openEngineDns(engine: EngineClient, journal: Store, clock: Clock, teardown: Teardown) {
+  const bridges = new EngineBridges(clock);
+  bridges.chosenNames = (await readJson<readonly string[]>(journal, bridgesKey)) ?? [];
+  let known = new Set<string>();
+  const learner = new Runner({
+    action: "read the names of Docker's bridges",
+    clock,
+    // The row `docker` reports an engine that does not answer.
+    hasOwnStatus: true,
+    async pass() {
+      const networks = await engine.listNetworks();
+      const names = networks.flatMap(({ bridgeName }) => bridgeName ?? []).sort();
+      if (names.join() !== bridges.chosenNames.join()) {
+        bridges.chosenNames = names;
+        await writeJson(journal, bridgesKey, names);
+      }
+      known = new Set(networks.map(({ id }) => id));
+    },
+  });
+  teardown.add("Docker's bridges", () => learner.close());
+  /** Absent until the engine is reached, so that a host without Docker pays nothing. */
+  let resolver: ReturnType<typeof watchResolver> | undefined;
+  return {
+    bridges,
+    /** Call it without an ID after each new connection to the engine. */
+    noteNetwork(id?: string): void {
+      if (id === undefined) resolver = watchResolver(clock);
+      if (id === undefined || !known.has(id)) learner.request();
+    },
+    /** Returns the bridges whose containers ask Heddle, or will after the engine's restart. */
+    servedLinks: () => (["heddle", "pending"].includes(resolver?.() ?? "") ? bridges.list() : []),
+    rows(containers: readonly ContainerFacts[], spansHosts: (network: string) => boolean): ComponentStatus[] {
+      if (!containers.some(({ attachments }) => attachments.length > 0)) return [];
+      const { finding, note } = otherResolvers(containers, resolver?.(), spansHosts);
+      if (finding) return rowOfFindings("docker dns", [finding]);
+      return note ? [{ name: "docker dns", state: "ok", summary: note }] : [];
+    },
+  };
+}

@@ -1,0 +1,95 @@
+/**
+ * Finds out which name server a Docker Engine gives to its containers. The API does not tell, so this reads the flags and
+ * the configuration file of the process. A query from within a container would show it too, but would appear in the
+ * container's flows and in suggested policies. Source: proc(5).
+ */
+import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { uptime } from "node:os";
+import { basename } from "node:path";
+import type { Clock } from "../../../base/clock/index.ts";
+import { argumentsOf } from "../../../base/process/index.ts";
+import { gateway4 } from "../../../overlay/index.ts";
+import { serversIn } from "./daemon-json.ts";
+
+export interface EngineProcess {
+  readonly pid: number;
+  readonly arguments: readonly string[];
+}
+
+/** `pending`: `heddle docker install --dns` ran after the engine had started. `flag`: its `--dns` names another server. */
+export type EngineResolver = "heddle" | "pending" | "flag" | "other";
+
+const defaultConfigPath = "/etc/docker/daemon.json";
+const ticksPerSecond = 100;
+/** The search for an engine that was not found reads all processes, so it is repeated less often. */
+const rereadMs = { found: 1000, missing: 60_000 } as const;
+
+/** Returns the dockerd of this network namespace. Cost: one read per process of the host, unless `known` still runs. */
+export function findEngine(known?: number): EngineProcess | undefined {
+  const own = networkOf("self");
+  const isEngine = (pid: number) =>
+    basename(argumentsOf(pid)[0] ?? "") === "dockerd" && networkOf(pid) === own;
+  const pid =
+    known && isEngine(known) ? known : readdirSync("/proc").map(Number).filter(Boolean).find(isEngine);
+  return pid === undefined ? undefined : { pid, arguments: argumentsOf(pid) };
+}
+
+export function engineConfigPath(engine: EngineProcess | undefined): string {
+  return (engine && flagOf(engine, "--config-file")) ?? defaultConfigPath;
+}
+
+/** The file that records Heddle's change of the configuration. */
+export function recordPath(configPath: string): string {
+  return `${configPath}.heddle`;
+}
+
+/** Returns the first value of a flag. */
+export function flagOf({ arguments: words }: EngineProcess, flag: string): string | undefined {
+  const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
+  return at < 0 ? undefined : words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
+}
+
+/** Returns undefined if the configuration cannot be read. */
+export function engineResolver(engine: EngineProcess): EngineResolver | undefined {
+  const flag = flagOf(engine, "--dns");
+  if (flag !== undefined) return flag === gateway4 ? "heddle" : "flag";
+  // The engine may see other files than this process.
+  const path = `/proc/${engine.pid}/root${engineConfigPath(engine)}`;
+  try {
+    const text = statSync(path, { throwIfNoEntry: false }) ? readFileSync(path, "utf8") : "";
+    if (serversIn(text, path)[0] !== gateway4) return "other";
+    const installedMs = statSync(recordPath(path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    return installedMs > startOf(engine) ? "pending" : "heddle";
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a function that gives the engine's resolver, cheaply enough for every status. */
+export function watchResolver(clock: Clock): () => EngineResolver | undefined {
+  let engine: EngineProcess | undefined;
+  let resolver: EngineResolver | undefined;
+  let untilMs = Number.NEGATIVE_INFINITY;
+  return () => {
+    if (clock.monotonicMs() < untilMs) return resolver;
+    engine = findEngine(engine?.pid);
+    resolver = engine && engineResolver(engine);
+    untilMs = clock.monotonicMs() + rereadMs[engine ? "found" : "missing"];
+    return resolver;
+  };
+}
+
+/** Wall time, rounded up. */
+function startOf({ pid }: EngineProcess): number {
+  const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+  const ticks = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19]);
+  return Date.now() - (uptime() - (ticks + 2) / ticksPerSecond) * 1000;
+}
+
+function networkOf(pid: number | "self"): string | undefined {
+  try {
+    return readlinkSync(`/proc/${pid}/ns/net`);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,5 @@
+/** Heddle as the name server of all containers of a Docker Engine. */
+export { EngineBridges } from "./bridges.ts";
+export { engineConfigPath, engineResolver, findEngine, watchResolver } from "./engine-process.ts";
+export { type DnsChange, installEngineDns, uninstallEngineDns } from "./install.ts";
+export { type OtherResolvers, otherResolvers } from "./other-resolvers.ts";

@@ -1,0 +1,46 @@
+/** Finds the containers of fabric networks that do not ask Heddle for names. Pure. */
+import { someOf } from "../../../base/text/index.ts";
+import { gateway4 } from "../../../overlay/index.ts";
+import type { ContainerFacts } from "../registrar/index.ts";
+import type { EngineResolver } from "./engine-process.ts";
+
+export interface OtherResolvers {
+  /** Containers without a setting of their own, which miss the names of other hosts. */
+  readonly finding?: { readonly summary: string; readonly fix: string };
+  /** Containers that chose another resolver, or whose network is on this host only. */
+  readonly note?: string;
+}
+
+const restart = "restart Docker, which restarts its containers";
+const fixes = {
+  other: `run \`heddle docker install --dns\` and ${restart}; or start them with \`--dns ${gateway4}\``,
+  flag: `make \`--dns ${gateway4}\` the first such flag of dockerd, and ${restart}`,
+  pending: `${restart}, so that it reads its new DNS setting`,
+} as const;
+
+/** @param resolver of the engine; undefined if it is unknown */
+export function otherResolvers(
+  containers: readonly Pick<ContainerFacts, "name" | "dns" | "attachments">[],
+  resolver: EngineResolver | undefined,
+  spansHosts: (network: string) => boolean,
+): OtherResolvers {
+  const fix = resolver === undefined || resolver === "heddle" ? undefined : fixes[resolver];
+  const others = containers.filter(
+    ({ dns = [], attachments }) => attachments.length > 0 && (dns.length > 0 ? dns[0] !== gateway4 : fix),
+  );
+  const missing = others.filter(
+    ({ dns = [], attachments }) => dns.length === 0 && attachments.some(({ network }) => spansHosts(network)),
+  );
+  const rest = others.filter((each) => !missing.includes(each));
+  const named = (some: typeof others) => someOf(some.map(({ name }) => name).sort());
+  // The setting that a running engine had before is not known.
+  const cause =
+    resolver === "pending"
+      ? "Docker has not restarted since its DNS was set, so containers may not"
+      : "containers use another resolver than Heddle, and cannot";
+  const summary = `${cause} look up those of other hosts (${named(missing)})`;
+  return {
+    ...(fix && missing.length > 0 && { finding: { summary, fix } }),
+    ...(rest.length > 0 && { note: `with another resolver than Heddle: ${named(rest)}` }),
+  };
+}

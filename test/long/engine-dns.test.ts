@@ -1,0 +1,185 @@
+/**
+ * Heddle as the name server of whole engines, and the names of Compose's and podman's containers, on two hosts. The tests
+ * build on each other.
+ */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { FabricStatus } from "../../api/index.ts";
+import { createNetwork } from "../lab/docker-fabric.ts";
+import { Engine, image } from "../lab/engine.ts";
+import { Fabric } from "../lab/fabric.ts";
+import type { Host } from "../lab/host.ts";
+import { Lab } from "../lab/lab.ts";
+import { OutsideNames, outsideDns, outsideServer } from "../lab/outside-names.ts";
+import { Podman } from "../lab/podman.ts";
+
+const lab = new Lab();
+const h1 = lab.addHost("h1", 1);
+const h2 = lab.addHost("h2", 1);
+const fabric = new Fabric(h1);
+const config = join(lab.directory, "daemon.json");
+const settings = '{\n\t"log-level": "warn"\n}\n';
+const first = new Engine(h1, { flags: [`--config-file=${config}`] });
+const second = new Engine(h2, { flags: ["--dns=169.254.1.1"] });
+const polling = { interval: 300 };
+let podman: Podman | undefined;
+
+/** Starts a container and returns its address in that network. */
+function run(engine: Engine, network: string, name: string, ...options: readonly string[]): string {
+  const own = ["--name", name, "--network", network, "--stop-timeout", "0", ...options];
+  engine.docker("run", "-d", ...own, image, "/bin/sleep", "3600");
+  return engine.docker("inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", name);
+}
+
+function addressesIn(nslookup: string): readonly string[] {
+  const [, answer = ""] = nslookup.split(/\n\n/, 2);
+  return [...answer.matchAll(/Address:\s+(\S+)/g)].map((match) => match[1] ?? "").toSorted();
+}
+
+function lookUp(engine: Engine, container: string, name: string): readonly string[] {
+  return addressesIn(engine.tryDocker("exec", container, "/bin/nslookup", "-type=a", `${name}.`).stdout);
+}
+
+function ofCompose(project: string, service: string): readonly string[] {
+  const labels = [`com.docker.compose.project=${project}`, `com.docker.compose.service=${service}`];
+  return ["--network-alias", service, ...labels.flatMap((label) => ["-l", label])];
+}
+
+function problems(): readonly string[] {
+  const { stdout } = h1.tryRun(h1.heddle("status", "--fabric", "--json"));
+  return (JSON.parse(stdout) as FabricStatus).problems.map(({ summary }) => summary);
+}
+
+function startAgent(host: Host, { socketPath, pluginDir }: Engine): Promise<unknown> {
+  const docker = ["--docker", socketPath, "--docker-plugin-dir", pluginDir, "--docker-tags", "traefik"];
+  return fabric.startAgent(host, ...docker, "--upstream", outsideDns);
+}
+
+beforeAll(async () => {
+  writeFileSync(config, settings);
+  await Promise.all([OutsideNames.start(lab), fabric.startServer()]);
+  await Promise.all(
+    [first, second].map(async (engine) => {
+      await startAgent(engine.host, engine);
+      await engine.start();
+      engine.loadImage();
+    }),
+  );
+  for (const [name, pool] of Object.entries({ front: "10.8.0.0/16", back: "10.9.0.0/16" })) {
+    fabric.ask(h1, "network", "create", name, "--pool", pool);
+    for (const engine of [first, second]) engine.docker(...createNetwork, "--subnet", pool, name);
+  }
+});
+
+afterAll(async () => {
+  podman?.dispose();
+  await Promise.all([first.stop(), second.stop()]);
+  await lab.dispose();
+});
+
+test("the status names a container that uses another resolver, and its fix works", async () => {
+  const row = () => fabric.component(h1, "docker dns");
+  run(first, "front", "client", "--restart", "always");
+  await expect.poll(row, polling).toMatchObject({ state: "ok", summary: expect.stringContaining("client") });
+  const remote = run(second, "front", "remote");
+  await expect
+    .poll(() => problems().join(), polling)
+    .toContain("cannot look up those of other hosts (client)");
+  expect(row()?.summary).toContain("run `heddle docker install --dns` and restart Docker");
+
+  const installed = h1.tryRun(h1.heddle("docker", "install", "--dns", "--plugin-dir", first.specDir));
+  expect(installed.stdout).toContain(`write  ${config}  "dns": unset -> 169.254.1.1`);
+  expect(readFileSync(config, "utf8")).toBe('{\n\t"dns": ["169.254.1.1"],\n\t"log-level": "warn"\n}\n');
+  await expect.poll(() => row()?.summary, polling).toContain("so that it reads its new DNS setting");
+  await first.stop();
+  await first.start();
+  await expect.poll(() => lookUp(first, "client", "remote"), polling).toEqual([remote]);
+  await expect.poll(row, polling).toBeUndefined();
+});
+
+test("an engine with the flag --dns is refused, because it would not start with both settings", () => {
+  const other = join(lab.directory, "other.json");
+  const { stderr } = h2.tryRun(
+    h2.heddle("docker", "install", "--dns", "--engine-config", other, "--plugin-dir", second.specDir),
+  );
+  expect([stderr, existsSync(other)]).toEqual([expect.stringContaining("dockerd runs with --dns"), false]);
+});
+
+test("containers on Docker's own bridges and in the host's network resolve outside names, and another host does not", async () => {
+  first.docker("network", "create", "plain");
+  first.docker("network", "create", "-o", "com.docker.network.bridge.name=chosen0", "chosen");
+  for (const network of ["bridge", "plain", "chosen", "host"]) {
+    run(first, network, `on-${network}`);
+    await expect
+      .poll(() => lookUp(first, `on-${network}`, "api.example.org"), polling)
+      .toEqual([outsideServer(1)[0]]);
+    expect(lookUp(first, `on-${network}`, "remote")).toEqual([]);
+  }
+  const neighbour = lab.addHost("neighbour", 1);
+  neighbour.run(["ip", "route", "add", "169.254.1.1", "via", h1.address]);
+  expect(neighbour.tryRun(["dig", "+tries=1", "@169.254.1.1", "api.example.org"]).stdout).toMatch(
+    /REFUSED|timed out/,
+  );
+});
+
+test("a container in two networks finds the names of both", async () => {
+  const cache = run(second, "back", "cache");
+  first.docker("network", "connect", "back", "client");
+  await expect.poll(() => lookUp(first, "client", "cache"), polling).toEqual([cache]);
+  expect(lookUp(first, "client", "remote")).toHaveLength(1);
+});
+
+test("two projects in one network each find their own db, and the other one by its full name", async () => {
+  const [shop, blog] = ["shop", "blog"].map((project) => {
+    run(first, "back", `${project}-app-1`, ...ofCompose(project, "app"));
+    return run(second, "back", `${project}-database`, ...ofCompose(project, "db"));
+  });
+  await expect.poll(() => lookUp(first, "client", "db"), polling).toEqual([shop, blog].toSorted());
+  await expect
+    .poll(() => ["shop-app-1", "blog-app-1"].map((app) => lookUp(first, app, "db")), polling)
+    .toEqual([[shop], [blog]]);
+  expect(lookUp(first, "shop-app-1", "blog-db")).toEqual([blog]);
+  first.docker("exec", "shop-app-1", "/bin/busybox", "ping", "-c1", "-W5", `${shop}`);
+  await expect.poll(() => h1.run(h1.heddle("flows")), polling).toContain("shop-database [shop-db]");
+  expect(h1.tryRun(h1.heddle("trace", "shop-app-1", "shop-db")).stdout).toContain("→ shop-database");
+});
+
+test("the status names a router whose rule differs between hosts, until the labels are the same", async () => {
+  const start = (engine: Engine, host: string) => {
+    const labels = ["traefik.enable=true", `traefik.http.routers.site.rule=Host(\`${host}\`)`];
+    run(engine, "front", "site", "--expose", "80", ...labels.flatMap((label) => ["-l", label]));
+  };
+  start(first, "new.example");
+  start(second, "old.example");
+  const conflict = "Traefik drops router site, because its rule differs between site on h1 and site on h2";
+  await expect.poll(problems, polling).toContain(conflict);
+  second.docker("rm", "-f", "site");
+  start(second, "new.example");
+  await expect.poll(problems, polling).not.toContain(conflict);
+});
+
+test("podman's containers and Docker's find each other by name and alias, also after a restart of the agent", async () => {
+  fabric.ask(h2, "cni", "install", "--network", "front", "--bin-dir", h2.binDir, "--conf-dir", h2.confDir);
+  podman = new Podman(h2, "front");
+  podman.serve("Queue", "--network", "front", "--network-alias", "jobs");
+  const addresses = podman.addressesOf("Queue", "eth0");
+  const found = () =>
+    ["queue", "jobs", "queue.front.docker.consul"].map((name) => lookUp(first, "client", name));
+  await expect.poll(found, polling).toEqual([addresses, addresses, addresses]);
+  expect(addressesIn(podman.exec("Queue", "busybox", "nslookup", "-type=a", "client."))).toHaveLength(1);
+  await fabric.agent(h2).killHard();
+  await startAgent(h2, second);
+  h1.run(h1.heddle("wait"));
+  expect(found()).toEqual([addresses, addresses, addresses]);
+  podman.podman("rm", "-f", "-t", "0", "Queue");
+  await expect.poll(found, polling).toEqual([[], [], []]);
+});
+
+test("a purge restores the engine's file, and says that the engine needs a restart", async () => {
+  first.docker("rm", "-f", ...first.docker("ps", "-aq").split("\n"));
+  const { stdout, stderr } = await h1.runAsync(h1.heddle("down", "--purge", "--data-dir", h1.dataDir));
+  expect(stdout).toContain(`restore ${config}`);
+  expect(stderr).toContain("until Docker starts again");
+  expect([readFileSync(config, "utf8"), existsSync(`${config}.heddle`)]).toEqual([settings, false]);
+});

@@ -48,7 +48,9 @@ test("the agent answers DNS without its server, and the server follows when the 
   await fabric.start(voter, "--acl", "deny");
   await expect.poll(async () => (await fabric.api(learner).status()).mode, polling).toBe("up");
   expect(await fabric.api(learner).kvPut("back", "1")).toBe(true);
-  expect(learner.run(["curl", "-sk", "https://127.0.0.1:8501/v1/status/leader"])).toContain(voter.address);
+  // This route shows the last look at the members, which a server takes every 2 s.
+  const leader = () => learner.run(["curl", "-sk", "https://127.0.0.1:8501/v1/status/leader"]);
+  await expect.poll(leader, polling).toContain(voter.address);
   expect(resolve()).toBe("192.0.2.7\n");
 
   // A stop does not wait for the store.

@@ -12,7 +12,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from "node:net";
 import { systemClock, waitAtMost } from "../../base/clock/index.ts";
 import { FabricError, messageOf } from "../../base/errors/index.ts";
-import { drainMs, keepSocket, socketKeeper } from "../../base/files/index.ts";
+import { keepSocket, socketKeeper } from "../../base/files/index.ts";
 import { mayWait, type ResponseTimes, withoutWait } from "../metrics/response-times.ts";
 import { type Departures, gatherBody, IncomingRequest, noBody, uploadOf } from "./incoming-request.ts";
 import { defaultHttpLimits, type HttpLimits } from "./limits.ts";
@@ -140,7 +140,7 @@ export class HttpServer implements Departures {
     if (this.#polls) {
       this.#polls.closing = closing;
       for (const controller of this.#polls.waiting) controller.abort(closing);
-      await waitAtMost(systemClock, drainMs, closed);
+      await waitAtMost(systemClock, this.#limits.closeGraceMs, closed);
     }
     this.closing = closing;
     this.#front?.abortHandshakes();

@@ -21,7 +21,7 @@ export interface SocketKeeper {
   unix(path: string): number;
 }
 
-/** Maximum time that a stopping listener of a kept socket spends on the requests that it has already accepted. */
+/** Maximum time that a stopping DNS listener spends on the queries that it has already read from a kept socket. */
 export const drainMs = 400;
 
 let keeper: SocketKeeper | undefined;

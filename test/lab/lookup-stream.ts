@@ -4,12 +4,13 @@
  *
  *   nsenter --net=… node test/lab/lookup-stream.ts NAME ADDRESS [SERVER PORT]
  *
+ * With SERVER, a query may wait for any time, and counts as lost when the 100th after it is answered.
  * Each new maximum of the time until an answer goes to standard error, in milliseconds.
  */
 import { createSocket } from "node:dgram";
 import { classIn, decodeMessage, emptyMessage, encodeMessage, typeNumber } from "../../dns/wire/index.ts";
 
-const [name = "", address = "", server = "127.0.0.1", port = "8600"] = process.argv.slice(2);
+const [name = "", address = "", server, port = "8600"] = process.argv.slice(2);
 const timeoutMs = 5000;
 const questions = [{ name, type: typeNumber("A") ?? 1, class: classIn }];
 /** The time of each query. */
@@ -24,6 +25,8 @@ const socket = createSocket("udp4", (reply) => {
     slowestMs = tookMs;
     process.stderr.write(`${tookMs}\n`);
   }
+  for (const earlier of server ? pending.keys() : [])
+    if (earlier <= id - 100 && pending.delete(earlier)) report("no answer");
   if (answers.some(({ data }) => data.kind === "A" && data.address === address)) process.stdout.write(".");
   else report(`rcode ${rcode}`);
 });
@@ -32,6 +35,6 @@ let queries = 0;
 setInterval(() => {
   const id = ++queries & 0xffff;
   pending.set(id, performance.now());
-  socket.send(encodeMessage({ ...emptyMessage, id, questions }), Number(port), server);
-  setTimeout(() => pending.delete(id) && report("no answer"), timeoutMs);
+  socket.send(encodeMessage({ ...emptyMessage, id, questions }), Number(port), server ?? "127.0.0.1");
+  if (!server) setTimeout(() => pending.delete(id) && report("no answer"), timeoutMs);
 }, 50);

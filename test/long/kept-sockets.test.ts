@@ -52,7 +52,8 @@ async function lookUpDuring(machine: PackagedHost, what: string, change: string)
   };
   await further(5);
   machine.sh(change);
-  // The output of the time in which this process was blocked comes first. A lost query is reported after 100 later ones.
+  // The answers that have waited come first. A lost query is reported after 100 later ones.
+  await waitFor("the next process", () => machine.sh("heddle status"));
   await further(1);
   await further(120);
   const slowest = streams.map(({ stderr }) => stderr.trim().split("\n").at(-1));

@@ -376,11 +376,6 @@ describe("docker network create", () => {
       "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
     ],
     [
-      "without them, by --ipam-opt, on an engine before 23.0",
-      ["--ipam-driver", "heddle", "--ipam-opt", "heddle.network=demo"],
-      "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
-    ],
-    [
       "as internal, on a network that is not",
       ["--ipam-driver", "heddle", "--internal", "--subnet", "10.90.0.0/16"],
       "exists with policy isolated, not internal",
@@ -406,6 +401,21 @@ describe("docker network create", () => {
     expect(stderr).toContain(expected);
     expect(lab.docker(h1, "network", "ls", "-q", "-f", "name=wrong")).toBe("");
   });
+
+  shortTest(
+    "with --ipam-opt needs no subnet, unless a container of that network runs on the host",
+    async () => {
+      const named = ["--ipam-driver", "heddle", "--ipam-opt", "heddle.network=demo"];
+      expect(create("--ipv6", ...named).status).toBe(0);
+      const { ipv4, ipv6 } = lab.run(h1, "wrong", "c1");
+      expect(`${ipv4} ${ipv6}`).toMatch(/^10\.90\.\S+ fd90:/);
+      expect(tryDocker(h1, "network", "create", "-d", "heddle", ...named, "second").stderr).toContain(
+        "--ipv6 --subnet 10.90.0.0/16 --subnet fd90::/64 -o heddle.network=demo",
+      );
+      await lab.removeContainers(h1);
+      lab.docker(h1, "network", "rm", "wrong");
+    },
+  );
 
   longTest("keeps a gateway and auxiliary addresses of a new network free", async () => {
     const options = [

@@ -123,11 +123,13 @@ test("containers on Docker's own bridges and in the host's network resolve outsi
   );
 });
 
-test("a container in two networks finds the names of both", async () => {
+test("a container in two networks finds the names of both, also beside one of Docker's bridges", async () => {
   const cache = run(second, "back", "cache");
   first.docker("network", "connect", "back", "client");
   await expect.poll(() => lookUp(first, "client", "cache"), polling).toEqual([cache]);
   expect(lookUp(first, "client", "remote")).toHaveLength(1);
+  first.docker("network", "connect", "back", "on-plain");
+  await expect.poll(() => lookUp(first, "on-plain", "cache"), polling).toEqual([cache]);
 });
 
 test("two projects in one network each find their own db, and the other one by its full name", async () => {

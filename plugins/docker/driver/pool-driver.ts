@@ -92,8 +92,8 @@ export class PoolDriver {
   }
 
   /**
-   * Returns the network's pool for a request without a subnet, unless Docker has just declined it. Engines before 23.0
-   * do that, and ask again while they hold it, because every node has a route to each pool.
+   * Returns the network's pool for a request without a subnet, unless Docker has just declined it. Docker declines
+   * a block that overlaps a route of a link, such as that to a running container, and asks again while it holds the block.
    */
   #offer({ name, pools }: PlannedNetwork, family: Family): Cidr | undefined {
     const { journal, clock } = this.#options;

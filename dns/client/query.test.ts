@@ -1,8 +1,8 @@
 /** The client of `heddle dns` against a server that returns given records. */
 import { createSocket } from "node:dgram";
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { listenOnOnePort } from "../../test/fixtures/name-server.ts";
 import { frame } from "../listen/index.ts";
 import { classIn, type DnsRecord, decodeMessage, encodeMessage } from "../wire/index.ts";
 import { queryDns } from "./query.ts";
@@ -18,11 +18,9 @@ async function serve(server: string, data: object | undefined, truncated = false
   const tcp = createServer((socket) =>
     socket.on("data", (bytes: Buffer) => data && socket.write(frame(reply(bytes.subarray(2), false)))),
   );
-  await once(tcp.listen(0, server), "listening");
-  const { port } = tcp.address() as AddressInfo;
   const udp = createSocket(server.includes(":") ? "udp6" : "udp4");
   udp.on("message", (bytes, from) => udp.send(reply(bytes, truncated), from.port, from.address));
-  await once(udp.bind(port, server), "listening");
+  const port = await listenOnOnePort(tcp, udp, server);
   onTestFinished(() => {
     tcp.close();
     udp.close();

@@ -34,7 +34,9 @@ export const firewalld: Firewall = {
         ];
       });
     const policies = distinct(blocked.filter(({ flow }) => flow.kind === "direct").flatMap(policyFor));
-    if (policies.length === 0) return { commands: each("add"), reverse: each("remove"), isSafe: true };
+    // The zone of a bridge may also have the uplink, so the operator decides whether it opens port 53.
+    const isSafe = blocked.every(({ flow }) => flow.linkPrefix === undefined);
+    if (policies.length === 0) return { commands: each("add"), reverse: each("remove"), isSafe };
     const commands = [...each("add"), ...policies, ["firewall-cmd", "-q", "--reload"]];
     return { commands, reverse: [], isSafe: false };
   },
@@ -77,10 +79,11 @@ function zoneItemsOf({ flow, trail }: Blocked): ZoneItems {
     case "direct":
     case "public":
     case "answers":
-    case "names": {
-      const trusted = flow.linkPrefix === undefined ? links : [flow.packet.inLink];
-      return { zone: "trusted", items: trusted.map((link) => `interface=${link}`) };
-    }
+    case "names":
+      // A bridge of Docker stays in its zone, because `trusted` would open every port of the host to it.
+      if (flow.linkPrefix !== undefined)
+        return { zone: zoneOf(trail), items: ["port=53/udp", "port=53/tcp"] };
+      return { zone: "trusted", items: links.map((link) => `interface=${link}`) };
     default:
       return flow.kind satisfies never;
   }

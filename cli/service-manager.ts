@@ -26,9 +26,11 @@ export function notifyReady(env: NodeJS.ProcessEnv = process.env): void {
  * `notifyReady` closes them, because clients would otherwise wait for as long as the unit fails.
  */
 export async function keepSockets(env: NodeJS.ProcessEnv = process.env): Promise<void> {
-  if (env["HEDDLE_KEEP_SOCKETS"] !== "1") return;
+  const isAsked = env["HEDDLE_KEEP_SOCKETS"] === "1";
+  if (!isAsked && !env["LISTEN_FDNAMES"]) return;
   const store = (await import("../kernel/index.ts")).DescriptorStore.open(env);
-  if (!store) return;
+  // The sockets of the previous process would hold the ports.
+  if (!store || !isAsked) return store?.releaseAll();
   setSocketKeeper(store);
   const releaseAll = () => store.releaseAll();
   process.once("exit", releaseAll);

@@ -109,6 +109,25 @@ describe("the kept sockets", () => {
     node().sh("cp /tmp/before /etc/heddle/heddle.yaml; systemctl restart heddle-agent");
   });
 
+  test.each([
+    [
+      "whose unit has no store, as after a downgrade",
+      "FileDescriptorStoreMax=0\nUnsetEnvironment=HEDDLE_KEEP_SOCKETS LISTEN_FDNAMES",
+    ],
+    ["that does not keep them", "Environment=HEDDLE_KEEP_SOCKETS=0"],
+  ])("leave their ports to a process %s", async (_, settings) => {
+    const dropIn = "etc/systemd/system/heddle-agent.service.d/sockets.conf";
+    const restart = "systemctl daemon-reload; systemctl restart heddle-agent";
+    node().write(dropIn, `[Service]\n${settings}\n`);
+    node().sh(restart);
+    expect([node().property("heddle-agent", "NFileDescriptorStore"), listeners(8500)]).toEqual([
+      "0",
+      ["0100007F"],
+    ]);
+    node().sh(`rm /${dropIn}; ${restart}`);
+    await expect.poll(() => node().property("heddle-agent", "NFileDescriptorStore")).not.toBe("0");
+  });
+
   test("close when the next process cannot start, and when the unit stops", async () => {
     node().sh("echo 'no-such-key: 1' >>/etc/heddle/heddle.yaml; systemctl restart heddle-agent || true");
     await expect.poll(() => listeners(8500)).toEqual([]);

@@ -20,13 +20,14 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
   const bridges = new EngineBridges(clock);
   bridges.chosenNames = (await readJson<readonly string[]>(journal, bridgesKey)) ?? [];
   let known = new Set<string>();
+  const ending = new AbortController();
   const learner = new Runner({
     action: "read the names of Docker's bridges",
     clock,
     // The row `docker` reports an engine that does not answer.
     hasOwnStatus: true,
     async pass() {
-      const networks = await engine.listNetworks();
+      const networks = await engine.listNetworks(ending.signal);
       const names = networks.flatMap(({ bridgeName }) => bridgeName ?? []).sort();
       if (names.join() !== bridges.chosenNames.join()) {
         bridges.chosenNames = names;
@@ -35,7 +36,10 @@ export async function openEngineDns(engine: EngineClient, journal: Store, clock:
       known = new Set(networks.map(({ id }) => id));
     },
   });
-  teardown.add("Docker's bridges", () => learner.close());
+  teardown.add("Docker's bridges", () => {
+    ending.abort();
+    return learner.close();
+  });
   /** Absent until the engine is reached, so that a host without Docker pays nothing. */
   let resolver: ReturnType<typeof watchResolver> | undefined;
   return {

@@ -54,8 +54,11 @@ const configSchema = z.looseObject({
       ips: z.array(z.string()).nullish(),
       mac: z.string().nullish(),
       portMappings: portMappings.nullish(),
-      /** A list by the CNI conventions; podman sends one per network. */
-      aliases: z.union([z.array(z.string()), z.record(z.string(), z.array(z.string()).nullable())]).nullish(),
+      /** A list by the CNI conventions; podman sends one per network. Other forms are ignored. */
+      aliases: z
+        .union([z.array(z.string()), z.record(z.string(), z.array(z.string()).nullable())])
+        .nullish()
+        .catch(null),
     })
     .nullish(),
   args: z.looseObject({ cni: z.looseObject({ ips: z.array(z.string()).nullish() }).nullish() }).nullish(),

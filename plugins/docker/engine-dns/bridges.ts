@@ -5,7 +5,7 @@
  * The subnets come from the kernel, because an engine starts containers before it serves its API, as at every boot. Only
  * bridges with a name of the user's choice must be learned from the engine, and the caller stores those names.
  *
- * Cost: one getifaddrs(3) per `freshMs` while queries arrive, or per `missMs` while strangers ask.
+ * Cost: one getifaddrs(3) per `freshMs` while queries arrive, or per `missMs` while unknown clients ask.
  */
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import { type Cidr, cidrContains, cidrFromIp, type Ip, parseIpWithPrefix } from "../../../base/addr/index.ts";

@@ -1,6 +1,6 @@
 /**
  * Edits the key `dns` in the text of an engine's daemon.json, and keeps the user's layout. Pure. An edit of the text is used
- * only if it parses to the intended settings; otherwise the settings are written anew.
+ * only if it parses to the intended settings; otherwise the whole file is rewritten.
  *
  * Source: https://docs.docker.com/reference/cli/dockerd/#daemon-configuration-file
  */

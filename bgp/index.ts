@@ -21,5 +21,6 @@ export { assertNoDuplicate, PeerStore } from "./peer-store.ts";
 export { type Peering, type PeeringNode, peeringsOf } from "./peering.ts";
 export type { Precedence } from "./precedence.ts";
 export { blocksRollback } from "./release-change.ts";
+export { describeFault, familyFault, sessionFault } from "./session-faults.ts";
 export { type BgpSession, bgpPort, carries, lacksPort } from "./sessions.ts";
 export { BgpSpeaker, type SpeakerEvent, type SpeakerStatus } from "./speaker.ts";

@@ -68,6 +68,8 @@ export type { HostState, HostStateJournal } from "./host/index.ts";
 export {
   type ContainerFindings,
   type ContainerWatch,
+  type FailingPath,
+  failingPath,
   type LostProbe,
   type MonitoredFabric,
   type MonitoredPath,
@@ -137,9 +139,13 @@ export {
 export { fabricMtu, underlayMtu, vxlanOverheadBytes } from "./underlay.ts";
 export { UnderlayMtu } from "./underlay-mtu.ts";
 export {
+  type KeyPair,
+  keyPath,
   type Mesh,
   type MeshNode,
   type MeshPath,
+  NodeKey,
+  newKeyPair,
   openMesh,
   wireguardLimits,
   wireguardLinkName,

@@ -3,9 +3,15 @@
 import type { ComponentStatus } from "../../api/index.ts";
 import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
 import { count } from "../../base/text/index.ts";
-import { bgpLimits, carries, type SpeakerStatus } from "../../bgp/index.ts";
+import {
+  bgpLimits,
+  carries,
+  describeFault,
+  familyFault,
+  type SpeakerStatus,
+  sessionFault,
+} from "../../bgp/index.ts";
 import type { ShownSession } from "../../daemon/agent/index.ts";
-import { describeFault, familyFault, sessionFault } from "./session-faults.ts";
 
 /** The node's blocks in advertised networks, and its public addresses. */
 export interface OwnPrefixes {

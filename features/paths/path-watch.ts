@@ -8,6 +8,7 @@ import { type Clock, Runner } from "../../base/clock/index.ts";
 import type { Log } from "../../daemon/process/index.ts";
 import type { SynSocket, Traffic } from "../../kernel/index.ts";
 import {
+  failingPath,
   type MeshPath,
   type MonitoredFabric,
   type MonitoredPath,
@@ -18,7 +19,6 @@ import {
   type PathMonitor,
   type PathObservation,
 } from "../../overlay/index.ts";
-import { failingPath } from "./failing-path.ts";
 import { pathsComponent, pathsMetrics } from "./paths-component.ts";
 
 export interface PathWatchOptions {

@@ -3,8 +3,8 @@ import { type ComponentStatus, counter, gauge, type Metric } from "../../api/ind
 import { count, formatNumber, someOf } from "../../base/text/index.ts";
 import { nodePathsMax } from "../../daemon/agent/index.ts";
 import type { MeshPath, PathObservation } from "../../overlay/index.ts";
+import { type FailingPath, failingPath } from "../../overlay/index.ts";
 import { nodeIsDown } from "./absent-nodes.ts";
-import { type FailingPath, failingPath } from "./failing-path.ts";
 
 /** Maximum number of failing paths in the status; all are counted. */
 export const failingPathsMax = 100;

@@ -16,12 +16,12 @@ import {
   type MeshNode,
   type MeshPath,
   type NodeDesired,
+  NodeKey,
   openMesh,
   wireguardLimits,
   wireguardLinkName,
 } from "../../overlay/index.ts";
 import { isPublic, refusedWireguardKey, type WireguardIdentity } from "../../registry/index.ts";
-import { NodeKey } from "./node-key.ts";
 import { refusedRelayComponent, wireguardComponents } from "./status.ts";
 
 export interface NodeWireguardOptions {

@@ -1,8 +1,7 @@
 /** Lists the files of this node's WireGuard. The purge deletes the link, upon which `wireguard-go` exits. */
 import { networkInterfaces } from "node:os";
 import { wireguardGoSocket } from "../../kernel/index.ts";
-import { wireguardPrefix } from "../../overlay/index.ts";
-import { keyPath } from "./node-key.ts";
+import { keyPath, wireguardPrefix } from "../../overlay/index.ts";
 
 /** Must be called while the link exists. */
 export function wireguardFiles(dataDir: string): readonly string[] {

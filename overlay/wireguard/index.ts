@@ -14,6 +14,7 @@ export {
 export type { MeshNode } from "./members.ts";
 export type { Mesh } from "./mesh.ts";
 export type { MeshPath } from "./mesh-peer.ts";
+export { type KeyPair, keyPath, NodeKey, newKeyPair } from "./node-key.ts";
 
 export async function openMesh(options: MeshOptions): Promise<Mesh> {
   return await (await import("./mesh.ts")).Mesh.open(options);

@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { parseCidr, parseIp } from "../../base/addr/index.ts";
-import { newKeyPair } from "../../features/wireguard/node-key.ts";
 import { openKernel, type WireguardDevice } from "../../kernel/index.ts";
+import { newKeyPair } from "../../overlay/index.ts";
 import { ensureLink, type LinkSettings } from "../../overlay/wireguard/mesh-link.ts";
 import { run, tryRun, waitFor } from "../lab/command.ts";
 

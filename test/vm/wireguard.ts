@@ -6,9 +6,8 @@ import assert from "node:assert/strict";
 import { release } from "node:os";
 import { parseCidr, parseIp, parseMac, parseVni } from "../../base/addr/index.ts";
 import { systemClock } from "../../base/clock/index.ts";
-import { type KeyPair, newKeyPair } from "../../features/wireguard/node-key.ts";
 import { openKernel } from "../../kernel/index.ts";
-import { openMesh, Reconciler } from "../../overlay/index.ts";
+import { type KeyPair, newKeyPair, openMesh, Reconciler } from "../../overlay/index.ts";
 import { wireguardContract } from "../contract/wireguard.ts";
 import { Background, run, runAsync, waitFor } from "../lab/command.ts";
 

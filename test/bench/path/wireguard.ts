@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { newKeyPair } from "../../../features/wireguard/node-key.ts";
+import { newKeyPair } from "../../../overlay/index.ts";
 import { tryRun, waitFor } from "../../lab/command.ts";
 import type { Host } from "../../lab/host.ts";
 import { Lab } from "../../lab/lab.ts";

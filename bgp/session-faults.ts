@@ -2,8 +2,10 @@
  * The faults of BGP sessions, and their fixes. Pure. A cause is named only if BIRD or the kernel has seen it; a
  * silent peer gets a list of things to check. test/long/frr.test.ts carries out the advice.
  */
-import { type Cidr, cidrFamily } from "../../base/addr/index.ts";
-import { type BgpSession, bgpLimits, bgpPort, lacksPort, type Peering } from "../../bgp/index.ts";
+import { type Cidr, cidrFamily } from "../base/addr/index.ts";
+import { bgpLimits } from "./limits.ts";
+import type { Peering } from "./peering.ts";
+import { type BgpSession, bgpPort, lacksPort } from "./sessions.ts";
 
 /** The default of RFC 4271, and that of most routers. A refusal does not tell the router's minimum. */
 const usualHoldTimesSeconds = [90, 180];

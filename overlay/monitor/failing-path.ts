@@ -1,6 +1,8 @@
 /** Describes a failing path with its fix. Pure. */
 import type { Family } from "../../base/addr/index.ts";
-import type { MonitoredPath, PathFault, PathObservation } from "../../overlay/index.ts";
+import type { MonitoredPath } from "./monitored-paths.ts";
+import type { PathFault } from "./path-check.ts";
+import type { PathObservation } from "./path-monitor.ts";
 
 export interface FailingPath extends PathFault {
   readonly node: string;

@@ -7,3 +7,15 @@ export { kubernetesLimits } from "./client/limits.ts";
 export type { Change, Watch, WatchOptions, WatchState } from "./client/watch.ts";
 export { type KubernetesObject, type Labels, readLabels, readShape } from "./objects/object.ts";
 export { type NamedPort, type Pod, readPod } from "./objects/pod.ts";
+export {
+  addressOwner,
+  annotationPrefix,
+  ingressAddresses,
+  type KubernetesService,
+  type LoadBalancer,
+  loadBalancerClass,
+  oldestFirst,
+  readService,
+  syncLabel,
+  watchServices,
+} from "./objects/service.ts";

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { printable } from "../../../base/files/index.ts";
+import type { KubernetesService } from "../../../kubernetes/index.ts";
 import { assertNoRegistrarMeta, defaultAgentLimits, planService } from "../../../registry/index.ts";
 import { kubernetesService } from "../../../test/fixtures/kubernetes-service.ts";
 import { planCatalog } from "./catalog-entries.ts";
-import type { KubernetesService } from "./service.ts";
 
 function plan(services: readonly KubernetesService[], hasAcl = false) {
   const { entries, notices } = planCatalog(services, () => !hasAcl);

@@ -6,7 +6,7 @@
  */
 import type { Ip } from "../../../../base/addr/index.ts";
 import type { Watch } from "../../../../kubernetes/index.ts";
-import { type KubernetesService, watchServices } from "../../services/service.ts";
+import { type KubernetesService, watchServices } from "../../../../kubernetes/index.ts";
 import type { NodeCluster } from "../part.ts";
 import { type EndpointSlice, readSlice, serviceNameLabel, slicesPath } from "./endpoint-slice.ts";
 

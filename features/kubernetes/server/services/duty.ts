@@ -1,8 +1,8 @@
 /** The duty for the Services of a cluster: addresses for LoadBalancers, and Events about these and about the catalog. */
 
+import { addressOwner, watchServices } from "../../../../kubernetes/index.ts";
 import { DutyRunner } from "../../duty-runner.ts";
 import { anyNameLabel, planCatalog } from "../../services/catalog-entries.ts";
-import { addressOwner, watchServices } from "../../services/service.ts";
 import type { Duty, DutyContext } from "../duty.ts";
 import { assignAddresses } from "./load-balancers.ts";
 import { ServiceEvents } from "./service-events.ts";

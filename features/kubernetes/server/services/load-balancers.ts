@@ -7,14 +7,14 @@
 import { familyOf, type Ip } from "../../../../base/addr/index.ts";
 import { isFabricError } from "../../../../base/errors/index.ts";
 import type { Watch } from "../../../../kubernetes/index.ts";
-import type { Notice } from "../../services/catalog-entries.ts";
 import {
   addressOwner,
   ingressAddresses,
   type KubernetesService,
   oldestFirst,
   readService,
-} from "../../services/service.ts";
+} from "../../../../kubernetes/index.ts";
+import type { Notice } from "../../services/catalog-entries.ts";
 import type { DutyContext } from "../duty.ts";
 import { type BalancedService, claimOrder, heldBy, isOurs, planClaim } from "./plan-load-balancer.ts";
 

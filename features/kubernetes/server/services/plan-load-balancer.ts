@@ -1,13 +1,13 @@
 /** Decides whether a Service of the type LoadBalancer is Heddle's, and which addresses to claim for it. Pure. */
 import { familyOf, type Ip, isIp, parseIp, rangeContains } from "../../../../base/addr/index.ts";
-import type { PublicAddressBook, PublicWish } from "../../../../registry/index.ts";
-import { quoted } from "../../services/catalog-entries.ts";
 import {
   annotationPrefix,
   ingressAddresses,
   type KubernetesService,
   type LoadBalancer,
-} from "../../services/service.ts";
+} from "../../../../kubernetes/index.ts";
+import type { PublicAddressBook, PublicWish } from "../../../../registry/index.ts";
+import { quoted } from "../../services/catalog-entries.ts";
 
 const wishAnnotation = `${annotationPrefix}load-balancer-ips`;
 

@@ -4,8 +4,10 @@
  * Source: Kubernetes API reference, core/v1 Service.
  */
 import * as z from "zod";
-import { type Family, type Ip, isIp, parseIp } from "../../../base/addr/index.ts";
-import { type KubernetesClient, readShape, type Watch } from "../../../kubernetes/index.ts";
+import { type Family, type Ip, isIp, parseIp } from "../../base/addr/index.ts";
+import type { KubernetesClient } from "../client/client.ts";
+import type { Watch } from "../client/watch.ts";
+import { readShape } from "./object.ts";
 
 const servicesPath = "/api/v1/services";
 export const syncLabel = "heddle.io/sync";
